@@ -5,7 +5,9 @@
 //! - `fates`: what has befallen messages and calls
 //! - `terse`: how values are written
 //! - `fold`: which lines are left out where there are too many
+//! - `dense`: the same, for a protocol with heartbeats
 
+mod dense;
 mod fates;
 mod fold;
 mod lines;
@@ -13,6 +15,7 @@ mod terse;
 
 use crate::judge::Record;
 
+pub(crate) use fates::address;
 pub use terse::terse;
 
 /// Lines of a story at most; with what is printed around it, a failure stays below 40.
@@ -26,6 +29,8 @@ const LINE_WIDTH: usize = 116;
 enum Rank {
     /// Faults and what they did, and what clients saw.
     Vital,
+    /// Marks and the ends of faults, among the many writes of a protocol with heartbeats.
+    Turn,
     /// What a node writes down.
     Written,
     /// What follows from a call or from a fault.
@@ -58,7 +63,11 @@ pub(crate) fn tell_without(
     faults: &[world::Fault],
     names: &[String],
 ) -> Vec<String> {
-    let told = fold::fold(lines::lines(record, faults, names, noise), MOST_LINES - 1);
+    let (lines, most) = (lines::lines(record, faults, names, noise), MOST_LINES - 1);
+    let told = match noise.is_empty() || lines.len() <= most {
+        true => fold::fold(lines, most),
+        false => dense::dense(lines, names, most),
+    };
     let shown: Vec<usize> = {
         let lines = told.iter().filter_map(|told| told.as_ref().ok());
         let mut nodes: Vec<usize> = lines.map(|line| line.node).collect();
@@ -84,7 +93,9 @@ pub(crate) fn tell_without(
     story.extend(told.into_iter().map(|told| match told {
         Ok(line) => {
             let column = width * shown.iter().position(|node| *node == line.node).unwrap_or(0);
-            clip(&format!("{:>8}   {}", time(line.at), set(&line.text, column, name(line.node))))
+            let time = format!("{:>8}   ", time(line.at));
+            let room = LINE_WIDTH - time.len();
+            clip(&format!("{time}{}", set(&line.text, column, room, name(line.node))))
         }
         Err(hidden) => clip(&format!("{:>TIME_WIDTH$}{hidden}", "⋯ ")),
     }));
@@ -101,8 +112,7 @@ fn mentions(text: &str, word: &str) -> bool {
 }
 
 /// A text in its column. What does not fit there begins before it, and says whose it is.
-fn set(text: &str, column: usize, name: &str) -> String {
-    let room = LINE_WIDTH - TIME_WIDTH;
+fn set(text: &str, column: usize, room: usize, name: &str) -> String {
     let length = text.chars().count();
     if column + length <= room {
         return format!("{:column$}{text}", "");

@@ -52,7 +52,7 @@ impl<'a> Fates<'a> {
 }
 
 /// The address of a message that arrives, or does not.
-pub(super) fn address(event: &TraceEvent) -> Option<Address> {
+pub(crate) fn address(event: &TraceEvent) -> Option<Address> {
     let (from, origin) = (event.peer?, event.origin?);
     Some(Address { from, to: event.node, origin, nth: event.nth })
 }

@@ -62,7 +62,7 @@ fn gaps(kept: &[bool]) -> Vec<Range<usize>> {
 }
 
 /// How many lines are hidden, and what they are about.
-fn say(hidden: &[Line]) -> String {
+pub(super) fn say(hidden: &[Line]) -> String {
     let mut names: Vec<&str> = Vec::new();
     for line in hidden.iter().filter(|line| !line.about.is_empty()) {
         if !names.contains(&&*line.about) {

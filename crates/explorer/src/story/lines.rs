@@ -36,7 +36,8 @@ pub(super) fn lines(
     };
     record.events.iter().for_each(|event| teller.hear(event));
     // A run that stops before its time stops at what is wrong.
-    if let (false, Some(last)) = (teller.healed, teller.told.last_mut()) {
+    let last = teller.told.last_mut().filter(|line| !noise.contains(&&*line.about));
+    if let (false, Some(last)) = (teller.healed, last) {
         last.rank = Rank::Vital;
     }
     teller.told
@@ -159,7 +160,11 @@ impl<'a> Teller<'a> {
         let times = self.said.entry((node, text.clone())).or_default();
         *times += 1;
         let little = *times > 2 || self.noise.contains(&&*about);
-        let rank = if little && rank > Rank::Written { Rank::Again } else { rank };
+        let rank = if little && (rank > Rank::Written || event.what == Happening::Mark) {
+            Rank::Again
+        } else {
+            rank
+        };
         self.told.push(Line { at, node, text, about, rank });
     }
 
@@ -168,8 +173,12 @@ impl<'a> Teller<'a> {
     }
 
     fn tell(&mut self, event: &TraceEvent, text: String) {
+        let turns = matches!(event.what, Happening::Mark | Happening::Lifted);
         let rank = match event.origin {
+            _ if turns && !self.noise.is_empty() => Rank::Turn,
             Some(Origin::Call(_) | Origin::Fault(_)) => Rank::Caused,
+            // Where the scenario names the noise, the rest is news: an election, say.
+            _ if !self.noise.is_empty() => Rank::Caused,
             Some(Origin::Boot(_) | Origin::Heal) | None => Rank::Minor,
         };
         self.rank(event, rank, text);

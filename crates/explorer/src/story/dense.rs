@@ -1,0 +1,97 @@
+//! The story of a protocol that never rests. Heartbeats come between any two lines that matter, so
+//! half of the story would only say what is left out. Here that is said once, at the top.
+
+use super::fold::say;
+use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
+
+/// What a joined line may take: its machine's name must fit before it.
+const ROOM: usize = LINE_WIDTH - TIME_WIDTH - 6;
+
+/// At most so many lines: those that matter most, and of those the last.
+pub(super) fn dense(lines: Vec<Line>, names: &[String], most: usize) -> Vec<Result<Line, String>> {
+    let (mut lines, mut hidden): (Vec<_>, Vec<_>) =
+        lines.into_iter().partition(|line| line.rank < Rank::Minor);
+    if lines.len() >= most {
+        lines = join_nodes(join_writes(lines), names);
+    }
+    let mut by_rank: Vec<usize> = (0..lines.len()).collect();
+    by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
+    by_rank.truncate(most - 1);
+    let mut told = Vec::new();
+    for (index, line) in lines.into_iter().enumerate() {
+        if by_rank.contains(&index) { told.push(Ok(line)) } else { hidden.push(line) }
+    }
+    if !hidden.is_empty() {
+        told.insert(0, Err(format!("between these lines, {}", say(&hidden))));
+    }
+    told
+}
+
+/// What a node forces or writes at one time is one line.
+fn join_writes(lines: Vec<Line>) -> Vec<Line> {
+    let mut joined: Vec<Line> = Vec::new();
+    for line in lines {
+        if let Some(last) = joined.last_mut()
+            && (last.at, last.node, last.rank) == (line.at, line.node, line.rank)
+            && let Some((verb @ ("force" | "write"), what)) = line.text.split_once(' ')
+            && last.text.starts_with(verb)
+            && last.text.len() + what.len() < ROOM
+        {
+            last.text = format!("{}, {what}", last.text);
+        } else {
+            joined.push(line);
+        }
+    }
+    joined
+}
+
+/// What several nodes do alike is one line. Each node's lines keep their order, and none moves past
+/// a fault or a client's line.
+fn join_nodes(lines: Vec<Line>, names: &[String]) -> Vec<Line> {
+    let mut joined: Vec<(Line, Vec<usize>)> = Vec::new();
+    for line in lines {
+        let mut before = joined.iter_mut().rev().take_while(|(earlier, others)| {
+            earlier.rank != Rank::Vital && earlier.node != line.node && !others.contains(&line.node)
+        });
+        let fits = |others: &[usize]| line.text.len() + 10 + 4 * others.len() < ROOM;
+        match before.find(|(earlier, others)| earlier.text == line.text && fits(others)) {
+            Some((_, others)) => others.push(line.node),
+            None => joined.push((line, Vec::new())),
+        }
+    }
+    let named = |(mut line, others): (Line, Vec<usize>)| {
+        let others: Vec<&str> = others.iter().filter_map(|n| Some(&**names.get(*n)?)).collect();
+        if !others.is_empty() {
+            line.text = format!("{} (then {})", line.text, others.join(", "));
+        }
+        line
+    };
+    joined.into_iter().map(named).collect()
+}
+
+#[test]
+fn lines_are_joined_where_no_order_is_lost() {
+    let lines = [
+        (0, "force A", Rank::Written),
+        (0, "force B", Rank::Written),
+        (2, "Ping", Rank::Again),
+        (1, "force A", Rank::Written),
+        (1, "force B", Rank::Written),
+        (0, "C", Rank::Caused),
+        (1, "D", Rank::Caused),
+        (1, "C", Rank::Caused),
+        (0, "FAULT", Rank::Vital),
+        (2, "C", Rank::Caused),
+    ];
+    let line = |(node, text, rank): (usize, &str, Rank)| Line {
+        at: 0,
+        node,
+        text: text.into(),
+        about: text.into(),
+        rank,
+    };
+    let told = dense(lines.map(line).into(), &["n0", "n1", "n2"].map(String::from), 7).into_iter();
+    let told: Vec<_> = told.map(|told| told.map_or_else(|hidden| hidden, |l| l.text)).collect();
+    let hidden = "between these lines, 1 more: Ping";
+    assert_eq!(told, [hidden, "force A, B (then n1)", "C", "D", "C", "FAULT", "C"]);
+}
