@@ -1,11 +1,11 @@
 //! A failure for people: its case made small, its story, its file.
 
-use crate::campaign::{Finding, seed_of};
+use crate::campaign::Finding;
 use crate::engine::Runner;
 use crate::erased::{AnyCase, Erased};
 use crate::generate::{Narrow, of_seed};
 use crate::repro::{self, Repro};
-use crate::shrink::{Begun, Effort, MOST_STEPS, Shrunk, shrink_on};
+use crate::shrink::{Begun, Effort, Shrunk, shrink_on};
 use crate::{story, text};
 use checkers::Anomaly;
 use std::path::Path;
@@ -34,7 +34,7 @@ pub struct Exhibit {
     pub runs: u64,
     /// Shrinking was ended before it was done: the case may be smaller.
     pub cut_short: bool,
-    /// The seed of the small case, as its file has it: another one, if a case of that got smaller.
+    /// The seed of the small case, as its file has it: another one, if its dice need fewer faults.
     pub small_seed: Seed,
     /// The digest of the small case's run, as its file has it.
     pub small_digest: u64,
@@ -121,7 +121,7 @@ fn exhibit_found(
     // Where no run is like another, a failure is kept as it comes: what shrinking would leave out
     // might only have failed to fail.
     let shrunk = match effort.filter(|_| runner.is_deterministic()) {
-        Some(effort) => smallest(runner, case, &signature, Begun::new(effort)),
+        Some(effort) => shrink_on(runner, case, &signature, Begun::new(effort)),
         None => Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false },
     };
     let Shrunk { case, runs, before, after, cut_short, .. } = shrunk;
@@ -153,58 +153,6 @@ fn exhibit_found(
         anomaly,
     })
 }
-
-/// Shrinks a case, and others with the same signature, most of them small from the start: a large
-/// case shrinks to a near minimum, and not always to the smallest one.
-fn smallest(
-    runner: Runner<'_>,
-    case: AnyCase,
-    signature: &str,
-    begun: Begun<'_>,
-) -> Shrunk<AnyCase> {
-    let (seed, mutant) = (case.seed, case.mutant.clone());
-    let mut best = shrink_on(runner, case, signature, begun);
-    let size = |shrunk: &Shrunk<AnyCase>| shrunk.after.0 + 2 * shrunk.after.1;
-    let faults = Some(runner.kinds());
-    let engine = runner.engine();
-    let mut narrow = Narrow { mutant, faults, engine, ..Narrow::default() };
-    // Where a run is a process, each costs as much as a thousand on the heap.
-    let dear = runner.engine().is_some_and(|engine| !engine.sees_effects());
-    let (seeds, most) = if dear { (100, 2) } else { (OTHER_SEEDS, OTHER_HITS) };
-    let mut hits = 0;
-    for index in 0..seeds {
-        begun.best(best.after);
-        if best.cut_short || begun.is_over() {
-            best.cut_short = true;
-            break;
-        }
-        // A few placed faults find what needs one at the right moment, random fates the rest; what
-        // is too rare for small cases is sought in large ones.
-        narrow.max_faults = index.is_multiple_of(2).then_some(2);
-        narrow.max_calls = (index % 4 != 3).then_some(4);
-        let case = of_seed(runner.scenario(), seed_of(seed.0, index), &narrow);
-        best.runs += 1;
-        let outcome = runner.judge(&case);
-        best.steps += outcome.steps;
-        if outcome.verdict.anomaly().is_some_and(|anomaly| anomaly.signature() == signature) {
-            let other = shrink_on(runner, case, signature, begun);
-            best.runs += other.runs;
-            best.steps += other.steps;
-            if size(&other) < size(&best) {
-                (best.case, best.after) = (other.case, other.after);
-            }
-            hits += 1;
-        }
-        if hits == most || best.steps >= MOST_STEPS {
-            break;
-        }
-    }
-    best
-}
-
-/// Cases that are tried beside the one that was found, and how many that fail alike are enough.
-const OTHER_SEEDS: u64 = 10_000;
-const OTHER_HITS: u32 = 10;
 
 /// The machines' names in stories.
 pub(crate) fn names(scenario: &dyn Erased, case: &AnyCase) -> Vec<String> {

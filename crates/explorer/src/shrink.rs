@@ -1,9 +1,13 @@
-//! The shrinker: works on the case as data, never by drawing again. What is left is 1-minimal: no
-//! call, fault or client can be left out without losing the signature, nor a node where the
-//! scenario says how one is. Unless a bound ended it: then it is the best case so far.
+//! The shrinker: works on the case as data, and never takes another case for it, which might have
+//! another bug. What is left is 1-minimal: no call, fault or client can be left out without losing
+//! the signature, nor a node where the scenario says how one is. Unless a bound ended it: then it
+//! is the best case so far.
 
 mod effort;
+mod moves;
+mod needs;
 mod simpler;
+mod walk;
 mod within;
 
 pub use effort::Effort;
@@ -12,11 +16,11 @@ pub(crate) use effort::Begun;
 pub(crate) use simpler::simpler;
 
 use crate::engine::Runner;
-use crate::erased::{AnyCase, erase, typed};
+use crate::erased::{AnyCase, Erased, erase, typed};
 use crate::judge::Record;
 use crate::scenario::{CaseFor, Scenario};
 use node::{EffectKind, Map, NodeId};
-use simpler::shorter;
+use simpler::{joined, shorter, vary};
 use std::cell::OnceCell;
 use std::time::Duration;
 use within::Within;
@@ -42,10 +46,10 @@ pub struct Shrunk<C> {
 }
 
 /// Runs after which the best case so far is taken.
-const MOST_RUNS: u64 = 20_000;
+const MOST_RUNS: u64 = 40_000;
 
 /// Engine steps after which it is taken, for a run may be a thousand times as long as another one.
-pub(crate) const MOST_STEPS: u64 = 100_000_000;
+const MOST_STEPS: u64 = 100_000_000;
 
 /// A run that takes so many times the steps of the one that is made smaller shows something else,
 /// and one that makes no end is known by such a part of it.
@@ -106,11 +110,35 @@ struct Shrinker<'a> {
 
 impl Shrinker<'_> {
     fn run(&mut self) {
+        let found = self.best.clone();
+        self.begin();
+        if self.best.faults.len() > 3 * walk::FEW {
+            self.thin(&found);
+        }
+        self.reduce();
+        let reduced = self.best.clone();
+        self.pin_faults();
+        let pinned = self.best.clone();
+        self.walk();
+        if self.best == pinned {
+            self.best = reduced;
+        } else {
+            self.reduce();
+        }
+    }
+
+    fn begin(&mut self) {
         self.pin_calls();
         self.pin_faults();
         self.drop_calls();
         self.place_fates();
+        self.drop_faults();
+    }
+
+    /// Leaves out and simplifies, until nothing changes.
+    fn reduce(&mut self) {
         loop {
+            self.begun.best((self.best.calls.len(), self.best.faults.len()));
             let before = self.best.clone();
             self.drop_faults();
             self.pin_calls();
@@ -124,6 +152,7 @@ impl Shrinker<'_> {
             self.simplify_values();
             if self.best == before {
                 self.drop_pairs();
+                self.join_calls();
             }
             if self.best == before || self.is_spent() {
                 return;
@@ -188,28 +217,52 @@ impl Shrinker<'_> {
         }
     }
 
+    /// Two operations that are lists, transactions say, become one.
+    fn join_calls(&mut self) {
+        let (scenario, calls) = (self.runner.scenario(), self.best.calls.clone());
+        for (first, second) in (0..calls.len()).flat_map(|b| (0..b).map(move |a| (a, b))) {
+            let (Ok(a), Ok(b)) = (calls[first].op.data(), calls[second].op.data()) else { return };
+            let Some(both) = joined(&a, &b) else { continue };
+            let drawn = self.within.get_or_init(|| Within::of(scenario)).strangers(&both) == 0;
+            let (true, Ok(mut op)) = (drawn, scenario.read_op(both)) else { continue };
+            scenario.fit(&mut op, &self.best.nodes);
+            let took = self.edit(|case| {
+                case.calls[second].op = op;
+                drop_call(case, first..first + 1);
+            });
+            if took {
+                return;
+            }
+        }
+    }
+
     fn is_spent(&self) -> bool {
         self.runs >= MOST_RUNS || self.steps >= MOST_STEPS || self.begun.is_over()
     }
 
     /// Takes a candidate if it still shows the signature.
     fn offer(&mut self, candidate: AnyCase) -> bool {
+        let same = candidate != self.best && self.fails(self.runner, &candidate).is_some();
+        if same {
+            self.best = candidate;
+        }
+        same
+    }
+
+    /// The steps of a candidate's run, if it shows the signature.
+    fn fails(&mut self, runner: Runner<'_>, candidate: &AnyCase) -> Option<u64> {
         if self.is_spent()
-            || candidate == self.best
             || candidate.calls.is_empty()
             || candidate.check().is_err()
-            || !self.runner.scenario().valid(&candidate)
+            || !runner.scenario().valid(candidate)
         {
-            return false;
+            return None;
         }
         self.runs += 1;
         self.begun.ran();
-        let best = std::mem::replace(&mut self.best, candidate);
-        let same = self.shows(self.runner);
-        if !same {
-            self.best = best;
-        }
-        same
+        let outcome = runner.judge(candidate);
+        self.steps += outcome.steps;
+        (outcome.verdict.anomaly()?.signature() == self.signature).then_some(outcome.steps)
     }
 
     /// Whether the best case shows the signature.
@@ -275,19 +328,9 @@ impl Shrinker<'_> {
 
     fn drop_nodes(&mut self) {
         for node in (0..self.best.nodes.len() as u16).rev().map(NodeId) {
-            let Some(nodes) = self.runner.scenario().without_node(&self.best.nodes, node) else {
-                continue;
-            };
-            let mut candidate = self.best.clone();
-            candidate.nodes = nodes;
-            candidate.faults.retain(|fault| !strikes(fault, node));
-            candidate.faults.iter_mut().for_each(|fault| leave_out(fault, node));
-            candidate.calls.retain(|call| call.to != node);
-            for call in &mut candidate.calls {
-                self.runner.scenario().fit(&mut call.op, &candidate.nodes);
+            if let Some(candidate) = without_node(self.runner.scenario(), &self.best, node) {
+                self.offer(candidate);
             }
-            renumber(&mut candidate, |n| if n > node { NodeId(n.0 - 1) } else { n });
-            self.offer(candidate);
         }
     }
 
@@ -413,6 +456,19 @@ impl Shrinker<'_> {
     }
 }
 
+/// A case without a node, and without the calls and faults that it had.
+fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) -> Option<AnyCase> {
+    let mut case = AnyCase { nodes: scenario.without_node(&case.nodes, node)?, ..case.clone() };
+    case.faults.retain(|fault| !strikes(fault, node));
+    case.faults.iter_mut().for_each(|fault| leave_out(fault, node));
+    case.calls.retain(|call| call.to != node);
+    for call in &mut case.calls {
+        scenario.fit(&mut call.op, &case.nodes);
+    }
+    renumber(&mut case, |n| if n > node { NodeId(n.0 - 1) } else { n });
+    Some(case)
+}
+
 /// Leaves calls out, with what struck them.
 pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
     let gone: Vec<u32> = case.calls.drain(range).map(|call| call.id).collect();
@@ -422,59 +478,6 @@ pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
         | Place::Effect { origin: Some(Origin::Call(call)), .. } => !gone.contains(&call),
         _ => true,
     });
-}
-
-/// Simpler values in the place of leaf number `wanted`, and of the list that begins there.
-fn vary(value: &toml::Value, leaf: &mut usize, wanted: usize, found: &mut Vec<toml::Value>) {
-    let mine = *leaf;
-    match value {
-        toml::Value::Integer(n) => {
-            *leaf += 1;
-            if mine == wanted && *n != 0 {
-                found.extend([0, 1, n / 2, n - n.signum()].map(toml::Value::Integer));
-                found.retain(|v| v.as_integer().is_some_and(|v| v.abs() < n.abs()));
-            }
-        }
-        toml::Value::Array(items) => {
-            *leaf += 1;
-            if mine == wanted {
-                for at in 0..items.len() {
-                    let mut fewer = items.clone();
-                    fewer.remove(at);
-                    found.push(toml::Value::Array(fewer));
-                }
-            }
-            for (at, item) in items.iter().enumerate() {
-                nested(item, leaf, wanted, found, |value| {
-                    let mut items = items.clone();
-                    items[at] = value;
-                    toml::Value::Array(items)
-                });
-            }
-        }
-        toml::Value::Table(table) => {
-            for (key, item) in table {
-                nested(item, leaf, wanted, found, |value| {
-                    let mut table = table.clone();
-                    table.insert(key.clone(), value);
-                    toml::Value::Table(table)
-                });
-            }
-        }
-        _ => {}
-    }
-}
-
-fn nested(
-    item: &toml::Value,
-    leaf: &mut usize,
-    wanted: usize,
-    found: &mut Vec<toml::Value>,
-    wrap: impl Fn(toml::Value) -> toml::Value,
-) {
-    let mut inner = Vec::new();
-    vary(item, leaf, wanted, &mut inner);
-    found.extend(inner.into_iter().map(wrap));
 }
 
 /// Whether a fault is about a machine alone and goes with it.

@@ -1,4 +1,4 @@
-//! Simpler times and faults in place of a case's own.
+//! Simpler times, faults and values in place of a case's own.
 
 use std::time::Duration;
 use world::Kind;
@@ -61,30 +61,101 @@ fn rounded(kind: &Kind) -> Vec<Kind> {
     let mut found = Vec::new();
     for unit in [1_000, 100, 10, 1] {
         let mut kind = kind.clone();
-        let changed = match &mut kind {
-            Kind::Duplicate { takes: time }
-            | Kind::Delay { by: time }
-            | Kind::Reorder { by: time }
-            | Kind::Cut { lasts: time, .. }
-            | Kind::SlowLink { lasts: time, .. }
-            | Kind::Crash { down: time, .. }
-            | Kind::Pause { lasts: time, .. }
-            | Kind::PowerLoss { down: time, .. }
-            | Kind::TornWrite { down: time, .. }
-            | Kind::Reboot { down: time, .. }
-            | Kind::Retry { after: time }
-            | Kind::DuplicateRequest { after: time }
-            | Kind::ClientCrash { after: time } => {
-                let round = Duration::from_millis(time.as_millis() as u64 / unit * unit);
-                let changed = !round.is_zero() && round != *time;
-                *time = round;
-                changed
-            }
-            _ => false,
-        };
-        if changed {
+        let Some(time) = time_mut(&mut kind) else { break };
+        let round = Duration::from_millis(time.as_millis() as u64 / unit * unit);
+        if !round.is_zero() && std::mem::replace(time, round) != round {
             found.push(kind);
         }
     }
     found
+}
+
+/// How long a fault lasts, or how late it makes something.
+pub(super) fn time_mut(kind: &mut Kind) -> Option<&mut Duration> {
+    match kind {
+        Kind::Duplicate { takes: time }
+        | Kind::Delay { by: time }
+        | Kind::Reorder { by: time }
+        | Kind::Cut { lasts: time, .. }
+        | Kind::SlowLink { lasts: time, .. }
+        | Kind::Crash { down: time, .. }
+        | Kind::Pause { lasts: time, .. }
+        | Kind::PowerLoss { down: time, .. }
+        | Kind::TornWrite { down: time, .. }
+        | Kind::Reboot { down: time, .. }
+        | Kind::Retry { after: time }
+        | Kind::DuplicateRequest { after: time }
+        | Kind::ClientCrash { after: time } => Some(time),
+        _ => None,
+    }
+}
+
+/// Two values that are each nothing but a list, as one with both lists.
+pub(super) fn joined(a: &toml::Value, b: &toml::Value) -> Option<toml::Value> {
+    match (a, b) {
+        (toml::Value::Array(a), toml::Value::Array(b)) => Some([&a[..], b].concat().into()),
+        (toml::Value::Table(a), toml::Value::Table(b)) if a.len() == 1 && b.len() == 1 => {
+            let (key, a) = a.iter().next()?;
+            Some(toml::Table::from_iter([(key.clone(), joined(a, b.get(key)?)?)]).into())
+        }
+        _ => None,
+    }
+}
+
+/// Simpler values in the place of leaf number `wanted`, and of the list that begins there.
+pub(super) fn vary(
+    value: &toml::Value,
+    leaf: &mut usize,
+    wanted: usize,
+    found: &mut Vec<toml::Value>,
+) {
+    let mine = *leaf;
+    match value {
+        toml::Value::Integer(n) => {
+            *leaf += 1;
+            if mine == wanted && *n != 0 {
+                found.extend([0, 1, n / 2, n - n.signum()].map(toml::Value::Integer));
+                found.retain(|v| v.as_integer().is_some_and(|v| v.abs() < n.abs()));
+            }
+        }
+        toml::Value::Array(items) => {
+            *leaf += 1;
+            if mine == wanted {
+                for at in 0..items.len() {
+                    let mut fewer = items.clone();
+                    fewer.remove(at);
+                    found.push(toml::Value::Array(fewer));
+                }
+            }
+            for (at, item) in items.iter().enumerate() {
+                nested(item, leaf, wanted, found, |value| {
+                    let mut items = items.clone();
+                    items[at] = value;
+                    toml::Value::Array(items)
+                });
+            }
+        }
+        toml::Value::Table(table) => {
+            for (key, item) in table {
+                nested(item, leaf, wanted, found, |value| {
+                    let mut table = table.clone();
+                    table.insert(key.clone(), value);
+                    toml::Value::Table(table)
+                });
+            }
+        }
+        _ => {}
+    }
+}
+
+fn nested(
+    item: &toml::Value,
+    leaf: &mut usize,
+    wanted: usize,
+    found: &mut Vec<toml::Value>,
+    wrap: impl Fn(toml::Value) -> toml::Value,
+) {
+    let mut inner = Vec::new();
+    vary(item, leaf, wanted, &mut inner);
+    found.extend(inner.into_iter().map(wrap));
 }

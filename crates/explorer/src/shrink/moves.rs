@@ -1,0 +1,277 @@
+//! Small changes to a case, for the walk. Each stays within what random cases of the scenario have.
+
+use super::simpler::{simpler, time_mut};
+use super::{drop_call, struck, without_node};
+use crate::engine::Runner;
+use crate::erased::AnyCase;
+use crate::generate::{LATEST, Narrow, in_time, of_seed};
+use crate::scenario::Shape;
+use crate::story::address;
+use node::{Dice, NodeId};
+use std::time::Duration;
+use world::parts::nanos;
+use world::{Direction, Fault, Happening, Kind, Network, Place, Profile, Seed, TraceEvent};
+
+pub(super) struct Moves<'a> {
+    runner: Runner<'a>,
+    shape: Shape,
+    dice: Dice,
+    /// Some random cases, for their links, disks and clusters.
+    drawn: Vec<AnyCase>,
+    /// The run of the case that is changed.
+    pub(super) events: Vec<TraceEvent>,
+}
+
+impl<'a> Moves<'a> {
+    pub(super) fn new(runner: Runner<'a>, seed: Seed, events: Vec<TraceEvent>) -> Self {
+        let mut shape = runner.scenario().shape();
+        if let Some(engine) = runner.engine() {
+            shape = engine.shape(shape);
+        }
+        let narrow = Narrow { engine: runner.engine(), max_calls: Some(1), ..Narrow::default() };
+        let cases = (0..48).map(|seed| of_seed(runner.scenario(), Seed(seed), &narrow));
+        let drawn = cases.map(|case| AnyCase { network: case.network.calm(), ..case }).collect();
+        Self { runner, shape, dice: Dice::new(seed.0), drawn, events }
+    }
+
+    /// A case with a few changes. Half of them lack a part as well.
+    pub(super) fn near(&mut self, case: &AnyCase) -> AnyCase {
+        let mut case = case.clone();
+        if (1..=2).contains(&case.faults.len()) && self.below(5) == 0 {
+            self.race(&mut case);
+            return case;
+        }
+        for _ in 0..[1, 1, 2, 4][self.below(4)] {
+            self.change(&mut case);
+        }
+        self.leave_out(&mut case);
+        case
+    }
+
+    fn below(&mut self, bound: usize) -> usize {
+        self.dice.below(bound.max(1) as u64) as usize
+    }
+
+    fn index<T>(&mut self, of: &[T]) -> Option<usize> {
+        (!of.is_empty()).then(|| self.below(of.len()))
+    }
+
+    /// Up to a second, short spans as likely as long ones.
+    fn span(&mut self) -> Duration {
+        let most = 1000 >> self.below(9);
+        Duration::from_millis(1 + self.below(most) as u64)
+    }
+
+    fn around(&mut self, time: Duration) -> Duration {
+        if self.below(2) == 0 { time + self.span() } else { time.saturating_sub(self.span()) }
+    }
+
+    /// `None` if the case has no such part.
+    fn leave_out(&mut self, case: &mut AnyCase) -> Option<()> {
+        match self.below(14) {
+            0..4 => drop(case.faults.remove(self.index(&case.faults)?)),
+            4 => self.index(&case.calls).map(|call| drop_call(case, call..call + 1))?,
+            5 => {
+                let node = NodeId(self.index(&case.nodes)? as u16);
+                *case = without_node(self.runner.scenario(), case, node)?;
+            }
+            // With less in stock, say, fewer calls may do.
+            6 | 7 => {
+                self.index(&case.calls).map(|call| drop_call(case, call..call + 1))?;
+                let from = self.below(self.drawn.len());
+                let mut others = self.drawn[from..].iter().map(|other| &other.nodes);
+                case.nodes = others.find(|nodes| nodes.len() == case.nodes.len())?.clone();
+                let scenario = self.runner.scenario();
+                case.calls
+                    .retain(|call| scenario.entries(&case.nodes, call.client).contains(&call.to));
+                case.calls.iter_mut().for_each(|call| scenario.fit(&mut call.op, &case.nodes));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// `None` if the change that was drawn does not fit the case.
+    fn change(&mut self, case: &mut AnyCase) -> Option<()> {
+        match self.below(16) {
+            0 => case.seed = Seed(self.dice.bits()),
+            1 => {
+                let other = self.below(self.drawn.len());
+                match self.below(3) {
+                    0 => case.sync = self.drawn[other].sync,
+                    _ => case.network = self.drawn[other].network.clone(),
+                }
+            }
+            2 | 3 => self.hasten(case),
+            4..8 => self.move_call(case)?,
+            8..11 => self.index(&case.faults).and_then(|fault| self.partition(case, fault))?,
+            _ => self.move_fault(case)?,
+        }
+        Some(())
+    }
+
+    /// No fault: all calls come close together, on links whose messages overtake each other.
+    fn race(&mut self, case: &mut AnyCase) -> Option<()> {
+        let spread = |links: &&Network| {
+            (links.profile == Profile::Datagram, nanos(links.slowest) / nanos(links.fastest).max(1))
+        };
+        case.network = self.drawn.iter().map(|other| &other.network).max_by_key(spread)?.clone();
+        (case.seed, case.faults) = (Seed(self.dice.bits()), Vec::new());
+        case.clients.count = case.clients.count.max(self.shape.clients);
+        let node = NodeId(self.below(2 * case.nodes.len()) as u16);
+        let mut at = Duration::ZERO;
+        for (call, client) in case.calls.iter_mut().zip((0..self.shape.clients).cycle()) {
+            let entries = self.runner.scenario().entries(&case.nodes, client);
+            if let Some(to) = [node, call.to].into_iter().find(|to| entries.contains(to)) {
+                (call.client, call.to) = (client, to);
+            }
+            call.at = at.min(case.heal_at);
+            at += case.network.slowest * [0, 1, 1, 4][self.below(4)] / 4;
+        }
+        Some(())
+    }
+
+    /// All that comes after some event comes earlier.
+    fn hasten(&mut self, case: &mut AnyCase) {
+        let event = self.below(self.events.len()) * self.below(2);
+        let from = Duration::from_nanos(self.events.get(event).map_or(0, |event| event.at));
+        // Timers have round periods, and so keep their place among the rest.
+        let by = self.span() * [1, 10, 40][self.below(3)];
+        let earlier = |at: Duration| at.saturating_sub(by).max(from).min(at);
+        case.calls.iter_mut().for_each(|call| call.at = earlier(call.at));
+        for fault in &mut case.faults {
+            let Some(began) = self.began(fault) else { continue };
+            if let Some(time) = time_mut(&mut fault.kind) {
+                *time = (earlier(began + *time) - earlier(began)).max(*time / 100);
+            }
+            if let Place::At(at) = &mut fault.place {
+                *at = earlier(*at);
+            }
+        }
+    }
+
+    /// A call goes to another node, at another time, or at once with another call.
+    fn move_call(&mut self, case: &mut AnyCase) -> Option<()> {
+        let index = self.index(&case.calls)?;
+        let (mut call, how) = (case.calls[index].clone(), self.below(4));
+        match how {
+            0 => {}
+            1 => call.at = self.around(call.at),
+            _ => {
+                let later = if how == 2 { Duration::ZERO } else { self.span() };
+                call.at = case.calls[self.index(&case.calls)?].at + later;
+                call.client = self.below(self.shape.clients.into()) as u16;
+            }
+        }
+        let entries = self.runner.scenario().entries(&case.nodes, call.client);
+        if how == 0 || !entries.contains(&call.to) {
+            call.to = entries[self.index(&entries)?];
+        }
+        call.at = in_time(case, nanos(call.at));
+        case.clients.count = case.clients.count.max(call.client + 1);
+        case.calls[index] = call;
+        Some(())
+    }
+
+    /// A fault strikes elsewhere, or for another time.
+    fn move_fault(&mut self, case: &mut AnyCase) -> Option<()> {
+        let machines = case.nodes.len() + usize::from(case.clients.count);
+        let index = self.index(&case.faults)?;
+        let fault = &mut case.faults[index];
+        let began = self.began(fault);
+        match (self.below(5), &mut fault.place, &mut fault.kind) {
+            (_, Place::Call(_), _) => return None,
+            (0, _, Kind::Cut { nodes, direction, .. }) => {
+                let machine = NodeId(self.below(machines) as u16);
+                match nodes.iter().position(|node| *node == machine) {
+                    Some(at) if nodes.len() > 1 => drop(nodes.remove(at)),
+                    Some(_) => *direction = self.direction(),
+                    None => nodes.push(machine),
+                }
+            }
+            (0, _, kind) => {
+                let mut kinds = simpler(kind);
+                if let Kind::FullDisk { node } | Kind::FailedSync { node, .. } = *kind {
+                    kinds.push(Kind::PowerLoss { nodes: vec![node], down: self.span() });
+                }
+                kinds.retain(|kind| self.allows(kind));
+                *kind = kinds.swap_remove(self.index(&kinds)?);
+            }
+            (1 | 2, place, kind) => {
+                let most = if matches!(place, Place::Message(_)) { LATEST } else { case.heal_at };
+                let time = time_mut(kind)?;
+                *time = self.around(*time).min(most).max(Duration::from_millis(1));
+            }
+            (3, Place::Message(at), _) => at.nth = (at.nth + self.below(7) as u32).max(4) - 3,
+            (_, Place::Message(at), _) => {
+                let event = self.below(self.events.len());
+                let arrives = |event: &&TraceEvent| event.what == Happening::Receive;
+                *at = address(self.events[event..].iter().find(arrives)?)?;
+            }
+            (3, Place::Effect { nth, .. }, _) => *nth = 1 + self.below(*nth as usize + 1) as u32,
+            (_, place, _) => *place = Place::At(self.around(began?).min(case.heal_at)),
+        }
+        Some(())
+    }
+
+    fn allows(&self, kind: &Kind) -> bool {
+        self.shape.kinds().only(self.runner.kinds()).has(kind.kind())
+    }
+
+    fn direction(&mut self) -> Direction {
+        [Direction::Both, Direction::Both, Direction::Into, Direction::OutOf][self.below(4)]
+    }
+
+    /// A partition or a slow link takes the place of a fault, around the machine that it struck.
+    pub(super) fn partition(&mut self, case: &mut AnyCase, index: usize) -> Option<()> {
+        let mut fault = case.faults[index].clone();
+        let at = self.began(&fault)?.saturating_sub(case.network.slowest * self.below(2) as u32);
+        let own = time_mut(&mut fault.kind).copied();
+        let other = &case.faults[self.index(&case.faults)?];
+        let lasts = match self.below(4) {
+            0 => own.unwrap_or(case.heal_at),
+            1 => self.began(other)?.checked_sub(at)? + self.span(),
+            2 => case.heal_at / (1 + self.below(8) as u32),
+            _ => self.span(),
+        };
+        let direction = self.direction();
+        let kind = match (&fault.place, own, self.below(3)) {
+            (Place::Message(on), Some(by), 0) => {
+                Kind::SlowLink { from: on.from, to: on.to, by, lasts }
+            }
+            (Place::Message(on), ..) => {
+                Kind::Cut { nodes: vec![[on.from, on.to][self.below(2)]], direction, lasts }
+            }
+            _ => {
+                let nodes = fault.kind.nodes_mut();
+                Kind::Cut { nodes: vec![*nodes[self.index(&nodes)?]], direction, lasts }
+            }
+        };
+        (self.allows(&kind) && at < case.heal_at)
+            .then(|| case.faults[index] = Fault { id: fault.id, place: Place::At(at), kind })
+    }
+
+    /// When a fault struck. For a message, that is about when it was sent.
+    fn began(&self, fault: &Fault) -> Option<Duration> {
+        let at = |event: &TraceEvent| Duration::from_nanos(event.at);
+        match &fault.place {
+            Place::At(at) => Some(*at),
+            Place::Message(on) => {
+                let arrival = self.events.iter().find(|event| {
+                    let ends = [Happening::Receive, Happening::Request, Happening::Drop];
+                    ends.contains(&event.what) && address(event) == Some(*on)
+                });
+                let sent = self.events.iter().find(|event| {
+                    (event.what, event.node, event.peer, event.origin, event.nth)
+                        == (Happening::Send, on.from, Some(on.to), Some(on.origin), on.nth)
+                });
+                let late = match fault.kind {
+                    Kind::Delay { by } | Kind::Reorder { by } => by,
+                    _ => Duration::ZERO,
+                };
+                sent.map(at).or(arrival.map(|event| at(event).saturating_sub(late)))
+            }
+            _ => struck(&self.events, fault).map(|event| at(&self.events[event])),
+        }
+    }
+}
