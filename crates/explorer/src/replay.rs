@@ -75,15 +75,20 @@ impl Replay {
 /// Runs a saved case again.
 pub(crate) fn replay(runner: Runner<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
     let scenario = runner.scenario();
-    let repro = repro::parse_any(scenario, path, text)?;
+    let (repro, new) = repro::parse_grown(scenario, path, text)?;
     let (outcome, record) = runner.record(&repro.case);
     let names = names(scenario, &repro.case);
+    let mut story =
+        story::tell_without(scenario.shape().noise, &record, &repro.case.faults, &names);
+    if !new.is_empty() {
+        story.push(format!("  note     not in the file, and taken as: {}", new.join(", ")));
+    }
     Ok(Replay {
         status: repro.status,
         replayed: compare(&repro, &outcome, &record),
         outcome,
         expected_digest: repro.digest,
-        story: story::tell_without(scenario.shape().noise, &record, &repro.case.faults, &names),
+        story,
         events: record.events,
         names,
     })

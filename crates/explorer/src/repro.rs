@@ -307,9 +307,18 @@ pub(crate) fn parse_any(
     path: &Path,
     text: &str,
 ) -> Result<Repro<AnyCase>, ReproError> {
+    parse_grown(scenario, path, text).map(|(repro, _)| repro)
+}
+
+/// As [`parse_any`], with the fields that the file lacks and the values that they were given.
+pub(crate) fn parse_grown(
+    scenario: &dyn Erased,
+    path: &Path,
+    text: &str,
+) -> Result<(Repro<AnyCase>, Vec<String>), ReproError> {
     header(path, text)?;
     let refuse = |reason: String| ReproError::Text { path: path.to_owned(), reason };
-    let repro = text::repro(scenario, text).map_err(|wrong| refuse(wrong.in_line(text)))?;
+    let (repro, new) = text::repro(scenario, text).map_err(|wrong| refuse(wrong.in_line(text)))?;
     let sound = repro.case.check();
     let sound = sound.and_then(|()| planted::known(scenario, repro.case.mutant.as_ref()));
     // A scenario may trip over a case that it never drew: that is a no.
@@ -318,7 +327,7 @@ pub(crate) fn parse_any(
         "its nodes or calls are none that the scenario speaks of: expected a case as it draws";
     let sound = sound.and_then(|()| if spoken_of() { Ok(()) } else { Err(never.to_owned()) });
     sound.map_err(|reason| refuse(format!("case: {reason}")))?;
-    Ok(repro)
+    Ok((repro, new))
 }
 
 /// Whether a case is the same after its way through a file.

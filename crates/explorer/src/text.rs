@@ -1,6 +1,8 @@
 //! Cases as TOML, and back: each operation and configuration is a value on the way, so that no
 //! scenario brings a parser of cases of its own.
 
+mod grown;
+
 use crate::erased::{AnyCase, Erased, with};
 use crate::repro::{Repro, differs};
 use crate::value::{self, Error, Step};
@@ -109,10 +111,35 @@ pub(crate) fn case(scenario: &dyn Erased, text: &str) -> Result<AnyCase, Wrong> 
     read_with(text, |value| case_of(scenario, value))
 }
 
-/// A text's repro.
-pub(crate) fn repro(scenario: &dyn Erased, text: &str) -> Result<Repro<AnyCase>, Wrong> {
-    let case = |case| case_of(scenario, case).map_err(|error| error.within("case"));
-    read_with(text, |value| value::read::<Repro<Value>>(value)?.map(case))
+/// A text's repro, and the fields that the scenario has got since it was saved, with their values.
+pub(crate) fn repro(
+    scenario: &dyn Erased,
+    text: &str,
+) -> Result<(Repro<AnyCase>, Vec<String>), Wrong> {
+    read_with(text, |value| {
+        let mut new = Vec::new();
+        let case = |case| saved(scenario, case, &mut new).map_err(|error| error.within("case"));
+        Ok((value::read::<Repro<Value>>(value)?.map(case)?, new))
+    })
+}
+
+fn saved(scenario: &dyn Erased, mut case: Value, new: &mut Vec<String>) -> Result<AnyCase, Error> {
+    // There was nothing to configure, and now there is.
+    if scenario.plain_nodes(0).is_none()
+        && let Some(nodes) = case.get_mut("nodes")
+        && let Ok(count) = value::read::<u8>(nodes.clone())
+    {
+        *nodes = Value::Array(vec![Value::Table(Table::new()); count.into()]);
+    }
+    loop {
+        let error = match case_of(scenario, case.clone()) {
+            Ok(case) => return Ok(case),
+            Err(error) => error,
+        };
+        let field = error.message.strip_prefix("missing field `").and_then(|f| f.strip_suffix('`'));
+        let fill = |field| Some(format!("{field} = {}", grown::fill(scenario, &mut case, field)?));
+        new.push(field.and_then(fill).ok_or(error)?);
+    }
 }
 
 fn case_of(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> {
