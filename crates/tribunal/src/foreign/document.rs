@@ -1,14 +1,17 @@
 //! A document of somebody else's on trial: replicas are edited alone and end up the same.
 
-use checkers::Verdict;
+use super::no_wall_clocks;
+use checkers::{Anomaly, Verdict};
 use explorer::serde::{self, Deserialize, Serialize};
 use explorer::{CaseFor, Run, Scenario, Shape};
-use node::{Cx, Data, Node, NodeId, RequestId};
+use node::{Cx, Data, Node, NodeId, RequestId, Set};
 use proptest::prelude::Strategy;
 use std::collections::BTreeMap;
+use std::fmt::{self, Debug};
+use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 use std::time::Duration;
-use world::{FaultKind, Faults};
+use world::Scene;
 
 /// A crate whose replicas are edited alone and converge, as one of them runs it.
 pub trait Document: Sized + 'static {
@@ -17,20 +20,42 @@ pub trait Document: Sized + 'static {
     /// What one replica tells the others of an edit.
     type Update: Data;
 
+    /// What the crate demands of the transport.
+    const DELIVERY: Delivery = Delivery::Any;
+
     /// The edits that are tried.
     fn edits() -> impl Strategy<Value = Self::Edit>;
 
     /// A replica before anything happened.
     fn new(me: NodeId) -> Self;
 
-    /// Does it, and says what others must be told.
+    /// Does it, and says what others must be told. After a crash a new replica is given all edits
+    /// and updates again, in their order: no crate has to merge its own updates.
     fn edit(&mut self, edit: Self::Edit) -> Self::Update;
 
-    /// Takes what another replica told, or what this one did in an earlier life.
+    /// Takes what another replica told.
     fn merge(&mut self, update: &Self::Update);
 
     /// All that must be the same on replicas that know the same.
     fn content(&self) -> String;
+
+    /// What is odd about this replica, in a few fixed words: "an update waits". If replicas differ,
+    /// it becomes part of the signature. So bugs with different symptoms are shrunk, saved and set
+    /// aside each by itself.
+    fn symptom(&self) -> Option<&'static str> {
+        None
+    }
+}
+
+/// How updates reach [`Document::merge`]. Each one arrives in the end.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Delivery {
+    /// In any order, and some more than once.
+    Any,
+    /// In any order, and each once.
+    Once,
+    /// Each once, and after all that its author had when it made the edit.
+    Causal,
 }
 
 /// What replicas say to each other.
@@ -41,12 +66,27 @@ pub enum Msg<Update> {
     Edit(u32, Update),
     /// I have yours.
     Got(u32),
+    /// My edit of this number, for when you have so many edits of each replica.
+    EditAfter(u32, Update, Vec<u32>),
 }
 
-/// An edit as it stands in a replica's log: whose, and which.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[serde(crate = "serde", bound = "Update: Data")]
-pub struct Known<Update>(NodeId, u32, Update);
+/// An update in a replica's log: whose, and which. Its own come with their request and edit.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(crate = "serde", bound = "Update: Data, Edit: Data")]
+pub struct Known<Update, Edit>(NodeId, u32, Update, Option<(RequestId, Edit)>);
+
+// Digests and stories have the request and the edit already.
+impl<Update: Hash, Edit> Hash for Known<Update, Edit> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.0, self.1, &self.2).hash(hasher);
+    }
+}
+
+impl<Update: Debug, Edit> Debug for Known<Update, Edit> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Known").field(&self.0).field(&self.1).field(&self.2).finish()
+    }
+}
 
 /// The node that a [`Document`] stands in: each edit goes to every other replica until that one has
 /// it.
@@ -54,20 +94,53 @@ pub struct Replica<D: Document> {
     me: NodeId,
     replicas: u16,
     document: D,
-    edits: u32,
+    /// The edits that it has, by author and number.
+    known: Set<(NodeId, u32)>,
+    /// A request that comes twice is one edit.
+    answered: Set<RequestId>,
     /// What others do not have yet, as far as this one knows.
-    open: BTreeMap<(NodeId, u32), D::Update>,
+    open: BTreeMap<(NodeId, u32), Msg<D::Update>>,
+    /// Updates that wait for those before them.
+    early: Vec<(NodeId, u32, D::Update, Vec<u32>)>,
 }
 
 /// What has no answer is sent again after this time.
 const AGAIN: Duration = Duration::from_millis(200);
 
 impl<D: Document> Replica<D> {
-    fn own(&mut self, nth: u32, update: &D::Update) {
-        self.edits = nth + 1;
-        for peer in (0..self.replicas).map(NodeId).filter(|peer| *peer != self.me) {
-            self.open.insert((peer, nth), update.clone());
+    /// How many edits of an author it has.
+    fn count(&self, author: NodeId) -> u32 {
+        self.known.iter().filter(|(from, _)| *from == author).count() as u32
+    }
+
+    /// Makes an edit, which all others then lack. Returns its number and its update.
+    fn own(&mut self, request: RequestId, edit: D::Edit) -> (u32, D::Update) {
+        let (nth, update) = (self.count(self.me), self.document.edit(edit));
+        let all = (0..self.replicas).map(NodeId);
+        let message = match D::DELIVERY {
+            Delivery::Any | Delivery::Once => Msg::Edit(nth, update.clone()),
+            Delivery::Causal => {
+                Msg::EditAfter(nth, update.clone(), all.clone().map(|id| self.count(id)).collect())
+            }
+        };
+        for peer in all.filter(|peer| *peer != self.me) {
+            self.open.insert((peer, nth), message.clone());
         }
+        self.known.insert((self.me, nth));
+        self.answered.insert(request);
+        (nth, update)
+    }
+
+    fn take(&mut self, from: NodeId, nth: u32, update: D::Update, cx: &mut Cx<Self>) {
+        if self.known.insert((from, nth)) || D::DELIVERY == Delivery::Any {
+            self.document.merge(&update);
+            cx.force(Known(from, nth, update, None));
+        }
+        cx.send(from, Msg::Got(nth));
+    }
+
+    fn has(&self, counts: &[u32]) -> bool {
+        (0..).zip(counts).all(|(id, count)| self.count(NodeId(id)) >= *count)
     }
 }
 
@@ -76,55 +149,91 @@ impl<D: Document> Node for Replica<D> {
     type Op = D::Edit;
     type Ret = ();
     type Msg = Msg<D::Update>;
-    type Record = Known<D::Update>;
+    type Record = Known<D::Update, D::Edit>;
     type Timer = ();
 
     fn new(me: NodeId, replicas: &u16) -> Self {
-        Self { me, replicas: *replicas, document: D::new(me), edits: 0, open: BTreeMap::new() }
+        Self {
+            me,
+            replicas: *replicas,
+            document: D::new(me),
+            early: Vec::new(),
+            known: Set::new(),
+            answered: Set::new(),
+            open: BTreeMap::new(),
+        }
     }
 
-    fn on_start(&mut self, log: &[Known<D::Update>], cx: &mut Cx<Self>) {
-        for Known(from, nth, update) in log {
-            self.document.merge(update);
-            if *from == self.me {
-                self.own(*nth, update);
+    fn on_start(&mut self, log: &[Self::Record], cx: &mut Cx<Self>) {
+        for Known(from, nth, update, own) in log {
+            if let Some((request, edit)) = own {
+                self.own(*request, edit.clone());
+            } else {
+                self.document.merge(update);
+                self.known.insert((*from, *nth));
             }
         }
         cx.set_background_timer(AGAIN, ());
     }
 
     fn on_request(&mut self, request: RequestId, edit: D::Edit, cx: &mut Cx<Self>) {
-        let update = self.document.edit(edit);
-        let nth = self.edits;
-        self.own(nth, &update);
-        cx.force(Known(self.me, nth, update.clone()));
-        for peer in (0..self.replicas).map(NodeId).filter(|peer| *peer != self.me) {
-            cx.send(peer, Msg::Edit(nth, update.clone()));
+        if !self.answered.contains(&request) {
+            let (nth, update) = self.own(request, edit.clone());
+            cx.force(Known(self.me, nth, update, Some((request, edit))));
+            for ((peer, _), message) in self.open.iter().filter(|((_, of), _)| *of == nth) {
+                cx.send(*peer, message.clone());
+            }
         }
         cx.reply(request, ());
     }
 
     fn on_message(&mut self, from: NodeId, msg: Msg<D::Update>, cx: &mut Cx<Self>) {
         match msg {
-            Msg::Edit(nth, update) => {
-                self.document.merge(&update);
-                cx.force(Known(from, nth, update));
-                cx.send(from, Msg::Got(nth));
+            Msg::Edit(nth, update) => self.take(from, nth, update, cx),
+            Msg::EditAfter(nth, update, after) => {
+                self.early.retain(|early| (early.0, early.1) != (from, nth));
+                self.early.push((from, nth, update, after));
+                while let Some(at) = self.early.iter().position(|(.., after)| self.has(after)) {
+                    let (from, nth, update, _) = self.early.remove(at);
+                    self.take(from, nth, update, cx);
+                }
             }
             Msg::Got(nth) => drop(self.open.remove(&(from, nth))),
         }
     }
 
     fn on_timer(&mut self, (): (), cx: &mut Cx<Self>) {
-        for ((peer, nth), update) in &self.open {
-            cx.send(*peer, Msg::Edit(*nth, update.clone()));
+        for ((peer, _), message) in &self.open {
+            cx.send(*peer, message.clone());
         }
         cx.set_background_timer(AGAIN, ());
     }
 }
 
-/// A document on trial. `replicas differ`: two that know of every edit have another
-/// [`content`](Document::content).
+/// Compares the running replicas that have the same edits; `None` if no two have.
+fn compare<D: Document>(scene: &dyn Scene<Replica<D>>) -> Option<Verdict> {
+    let replicas = scene.ids().filter_map(|id| scene.state(id));
+    let replicas: Vec<_> = replicas.map(|one| (one, one.document.content())).collect();
+    let mut verdict = None;
+    for (at, (b, second)) in replicas.iter().enumerate() {
+        let Some((a, first)) = replicas[..at].iter().rfind(|(a, _)| a.known == b.known) else {
+            continue;
+        };
+        if first != second {
+            let message = format!("{} has {first}, {} has {second}", a.me, b.me);
+            let symptom = a.document.symptom().max(b.document.symptom());
+            let anomaly = Anomaly::new("convergence", "replicas differ", message);
+            let place = symptom.unwrap_or_default().into();
+            return Some(Verdict::Violated(Anomaly { place, ..anomaly }));
+        }
+        verdict = Some(Verdict::Holds);
+    }
+    verdict
+}
+
+/// A document on trial. `replicas differ`: two that have the same edits differ in their
+/// [`content`](Document::content). They are compared at the end, and whenever all replicas have all
+/// edits: a later edit or a restart may cover a difference up.
 ///
 /// ```ignore
 /// DocumentScenario::<Notes>::new("notes")
@@ -132,7 +241,7 @@ impl<D: Document> Node for Replica<D> {
 pub struct DocumentScenario<D> {
     /// Its name.
     pub name: String,
-    /// Sizes, faults, promises.
+    /// Sizes, faults, promises. A case has from two to `nodes` replicas.
     pub shape: Shape,
     /// The crate.
     pub document: PhantomData<fn() -> D>,
@@ -141,9 +250,10 @@ pub struct DocumentScenario<D> {
 impl<D: Document> DocumentScenario<D> {
     /// Convergence under every kind of fault but those of wall clocks.
     pub fn new(name: impl Into<String>) -> Self {
-        let wall = [FaultKind::WallOffset, FaultKind::WallDrift, FaultKind::WallJump];
         let shape = Shape {
-            faults: Faults::ALL.without(Faults::of(&wall)),
+            nodes: 4,
+            faults: no_wall_clocks(),
+            noise: &["Got"],
             deadline: Duration::from_secs(4),
             ..Shape::default()
         };
@@ -170,8 +280,8 @@ impl<D: Document> Scenario for DocumentScenario<D> {
         D::edits()
     }
 
-    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<u16>> {
-        (2..=4u16).prop_map(|replicas| vec![replicas; replicas.into()])
+    fn cluster(&self, shape: &Shape) -> impl Strategy<Value = Vec<u16>> {
+        (2..=shape.nodes.max(2)).prop_map(|replicas| vec![replicas; replicas.into()])
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {
@@ -188,22 +298,24 @@ impl<D: Document> Scenario for DocumentScenario<D> {
         Some(replica.document.content())
     }
 
-    fn check(&self, run: &Run<Replica<D>>) -> Verdict {
-        let replicas = run.ids().filter_map(|id| Some((id, run.state(id)?)));
-        let replicas: Vec<(NodeId, &Replica<D>)> = replicas.collect();
-        // Something may still be under way.
-        if replicas.iter().any(|(_, replica)| !replica.open.is_empty()) {
-            return Verdict::Holds;
-        }
-        let contents = replicas.iter().map(|(id, replica)| (id, replica.document.content()));
-        let contents: Vec<(&NodeId, String)> = contents.collect();
-        for pair in contents.windows(2) {
-            if pair[0].1 != pair[1].1 {
-                let [(a, one), (b, other)] = [&pair[0], &pair[1]];
-                let message = format!("{a} has {one}, {b} has {other}");
-                return Verdict::violated("convergence", "replicas differ", message);
+    fn invariant(&self) -> impl FnMut(&dyn Scene<Replica<D>>) -> Verdict {
+        let mut compared = 0;
+        move |scene: &dyn Scene<Replica<D>>| {
+            let known = |id| scene.state(id).map(|replica| &replica.known);
+            let Some(first) = known(NodeId(0)) else { return Verdict::Holds };
+            if first.len() == compared || scene.ids().any(|id| known(id) != Some(first)) {
+                return Verdict::Holds;
             }
+            compared = first.len();
+            compare(scene).unwrap_or(Verdict::Holds)
         }
-        Verdict::Holds
+    }
+
+    fn check(&self, run: &Run<Replica<D>>) -> Verdict {
+        compare(run.scene).unwrap_or_else(|| match run.case.lost().next() {
+            // Only its author sends an edit.
+            Some(_) => Verdict::Holds,
+            None => Verdict::Unknown("edits are still under way: the deadline is too short".into()),
+        })
     }
 }

@@ -3,9 +3,12 @@
 
 mod scenario;
 mod server;
+mod short;
 
-pub use scenario::{LogScenario, scenarios, settled_at};
+pub use super::progress::settled_at;
+pub use scenario::{LogScenario, scenarios};
 pub use server::Server;
+pub use short::Short;
 
 use super::Journal;
 use explorer::serde::{self, Deserialize, Serialize};
@@ -26,6 +29,10 @@ pub trait ReplicatedLog: Sized + 'static {
     const CHANGES: bool = false;
     /// The first words of messages that say little, such as heartbeats.
     const NOISE: &'static [&'static str] = &[];
+    /// Replacements that make the texts of messages and storage calls fit a story's line. They are
+    /// made in this order, behind the first word. One `*` stands for any text:
+    /// `("seq: *,", "")` leaves a field out.
+    const SHORT: &'static [(&'static str, &'static str)] = &[];
 
     /// A server starts, for the first time or after a crash.
     fn start(boot: Boot<'_, Self::Call>) -> Self;
@@ -50,11 +57,17 @@ pub trait ReplicatedLog: Sized + 'static {
         Err(Refused::Never("this crate's members stay"))
     }
 
-    /// The messages since the last time. Those to a server that there is not are lost.
+    /// The messages since the last time. One to a server that does not exist is a finding.
     fn messages(&mut self) -> Vec<(NodeId, Self::Msg)>;
 
     /// All that is decided, from the first entry on.
     fn decided(&self) -> Vec<Entry>;
+
+    /// Whom this server takes for the leader. With it stories tell who leads, and a leader in
+    /// office must [get on](super::progress::leader_gets_on).
+    fn leader(&self) -> Option<NodeId> {
+        None
+    }
 }
 
 /// What a starting server is told.
@@ -145,13 +158,22 @@ impl Command {
 }
 
 /// What stands in the log.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum Entry {
     /// A client's.
     Command(Command),
     /// The crate's own: a change of members, a leader's first entry. Two are the same if their
     /// texts are.
     Own(String),
+}
+
+impl fmt::Debug for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Command(command) => command.fmt(f),
+            Self::Own(text) => text.fmt(f),
+        }
+    }
 }
 
 /// Why a server does not take a command.

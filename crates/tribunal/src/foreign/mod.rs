@@ -1,14 +1,17 @@
-//! Published crates on trial: somebody else's replicated log or document as a [`Node`](node::Node),
-//! with scenarios that are ready.
+//! Published crates on trial: somebody else's code as a [`Node`], with scenarios that are ready.
 //!
 //! - [`log`]: a crate that keeps one log on many servers (Paxos, Raft). Implement
 //!   [`ReplicatedLog`](log::ReplicatedLog), and put it on trial with a
 //!   [`LogScenario`](log::LogScenario).
 //! - [`document`]: a crate whose replicas are edited alone and converge (CRDTs). Implement
 //!   [`Document`](document::Document), and take a [`DocumentScenario`](document::DocumentScenario).
+//! - [`membership`]: a crate that knows who is alive (gossip, SWIM). Implement
+//!   [`Membership`](membership::Membership), and take a
+//!   [`MembershipScenario`](membership::MembershipScenario).
 //!
-//! Both stand on two parts, which also serve a `Node` of your own: [`Foreign`] makes data of a type
-//! that you did not write, and a [`Journal`] makes effects of synchronous storage calls.
+//! Their parts also serve a `Node` of your own. [`Foreign`] makes data of a type that you did not
+//! write, a [`Journal`] makes effects of synchronous storage calls, and [`progress`] says how long
+//! a check must wait.
 //!
 //! `examples/crates` has adapters for published crates, and `docs/your-crate.md` shows how one is
 //! made.
@@ -16,8 +19,10 @@
 pub mod document;
 mod journal;
 pub mod log;
+pub mod membership;
+pub mod progress;
 
-pub use journal::{Journal, Wrote};
+pub use journal::{Journal, Records, Stored, Wrote};
 
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -25,7 +30,39 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 
+use checkers::Verdict;
 use explorer::serde;
+use node::{Cx, Node, NodeId};
+use world::{FaultKind, Faults};
+
+/// The kit gives a crate no wall clock, so a wrong one could change nothing.
+fn no_wall_clocks() -> Faults {
+    let wall = [FaultKind::WallOffset, FaultKind::WallDrift, FaultKind::WallJump];
+    Faults::ALL.without(Faults::of(&wall))
+}
+
+/// A node's first message to a node that does not exist. The engine would end the run there. The
+/// kit reports it after all other checks, so that it hides nothing when it is set aside.
+#[derive(Default)]
+struct Stray(Option<String>);
+
+impl Stray {
+    fn send<N: Node>(&mut self, cx: &mut Cx<N>, nodes: u16, to: NodeId, message: N::Msg) {
+        if to.0 < nodes {
+            return cx.send(to, message);
+        }
+        cx.mark("a message to a node that does not exist");
+        self.0.get_or_insert_with(|| {
+            let (me, last) = (cx.me(), NodeId(nodes - 1));
+            format!("{me} sends {message:?} to {to}, but the nodes are n0 to {last}")
+        });
+    }
+
+    fn verdict<'a>(mut all: impl Iterator<Item = &'a Self>) -> Verdict {
+        let first = all.find_map(|stray| stray.0.clone());
+        first.map_or(Verdict::Holds, |what| Verdict::violated("transport", "no such node", what))
+    }
+}
 
 /// How a foreign type becomes bytes and text.
 pub trait Codec<M: Debug>: 'static {
@@ -36,8 +73,13 @@ pub trait Codec<M: Debug>: 'static {
     /// What stories say. Faults are placed by its first word: "Send(Prepare)". By itself the
     /// `Debug` text, without an envelope whose last field is `msg`.
     fn text(value: &M) -> String {
-        inside(&format!("{value:?}")).to_owned()
+        text(value)
     }
+}
+
+/// What [`Codec::text`] says by itself.
+pub fn text(value: &impl Debug) -> String {
+    inside(&format!("{value:?}")).to_owned()
 }
 
 /// `Paxos(Letter { from: 1, msg: Vote(Vote { n: 3 }) })` without what is around `Vote { n: 3 }`.

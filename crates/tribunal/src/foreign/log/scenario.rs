@@ -1,6 +1,8 @@
 //! What must hold of every replicated log.
 
 use super::{Change, Entry, Op, ReplicatedLog, Ret, Server, Setup};
+use crate::foreign::progress::{leader_gets_on, patience, settled_at};
+use crate::foreign::{Stray, no_wall_clocks};
 use checkers::models::{Register, RegisterOp, RegisterRet};
 use checkers::{Verdict, linearizable};
 use explorer::{AnyScenario, CaseFor, Run, Scenario, Shape};
@@ -9,13 +11,16 @@ use node::{Incarnation, NodeId};
 use proptest::prelude::{Just, Strategy, prop_oneof};
 use std::marker::PhantomData;
 use std::time::Duration;
-use world::{Case, FaultKind, Faults, Kind, Scene};
+use world::{Case, Scene};
 
 /// A replicated log on trial. What must hold:
 ///
 /// - `agreement`: what is decided at an index is the same on every server
 /// - `decided entry changed`, `decided entries lost`: and stays, as long as the server runs
 /// - a register over the log is linearizable
+/// - `leader does not get on`: a leader in office decides what waits (only if the adapter names the
+///   [`leader`](ReplicatedLog::leader), and in cases that change no members)
+/// - `no such node`: every message goes to a server that exists
 /// - `request never ends`: after heal every server that runs answers whom it has let wait (only if
 ///   `progress` is set: such runs are longer)
 ///
@@ -36,11 +41,10 @@ pub struct LogScenario<L> {
 impl<L: ReplicatedLog> LogScenario<L> {
     /// Agreement under every kind of fault but those of wall clocks.
     pub fn new(name: impl Into<String>) -> Self {
-        let wall = [FaultKind::WallOffset, FaultKind::WallDrift, FaultKind::WallJump];
         let shape = Shape {
             clients: 3,
             calls: 12,
-            faults: Faults::ALL.without(Faults::of(&wall)),
+            faults: no_wall_clocks(),
             may_lose: 1,
             deadline: Duration::from_secs(2),
             noise: L::NOISE,
@@ -62,28 +66,35 @@ pub fn scenarios<L: ReplicatedLog>(name: &str) -> Vec<Box<dyn AnyScenario>> {
     vec![Box::new(ordered), Box::new(datagrams), Box::new(progress)]
 }
 
-/// How long a request may wait when nothing goes wrong any more: for an election that fails a few
-/// times and for what is sent again, in ticks; and for the messages and syncs of all that.
-fn patience(case: &Case<Op, Setup>) -> Duration {
-    let tick = case.nodes.first().map_or(0, |setup| setup.tick_ms);
-    Duration::from_millis(tick.into()) * 80 + (case.network.slowest + case.sync) * 40
+/// The time of so many ticks.
+fn ticks(case: &Case<Op, Setup>, ticks: u32) -> Duration {
+    Duration::from_millis(case.nodes.first().map_or(0, |setup| setup.tick_ms).into()) * ticks
 }
 
-/// When the last message of before heal has arrived, at the latest: delayed ones come after it.
-pub fn settled_at<Op, Config>(case: &Case<Op, Config>) -> Duration {
-    let network = &case.network;
-    let late = network.delay + network.reorder + network.duplicate > 0;
-    let mut latest = if late { network.tail } else { Duration::ZERO };
-    let mut slower = Duration::ZERO;
-    for fault in &case.faults {
-        match fault.kind {
-            Kind::Delay { by } | Kind::Reorder { by } => latest = latest.max(by),
-            Kind::Duplicate { takes } => latest = latest.max(takes),
-            Kind::SlowLink { by, .. } => slower += by,
-            _ => {}
+/// Ticks for what a crate sends again, a few times.
+const RESENDS: u32 = 40;
+/// Ticks for an election that fails a few times.
+const ELECTION: u32 = 40;
+
+fn requests_end<L: ReplicatedLog>(run: &Run<Server<L>>) -> Verdict {
+    let settled = settled_at(run.case);
+    let patience = patience(run.case, ticks(run.case, ELECTION + RESENDS));
+    let asked = |call: u32| {
+        let events = &run.history().events;
+        let asked = events.iter().find(|e| e.call == call && matches!(e.what, What::Invoke(_)));
+        asked.map_or(Duration::ZERO, |event| Duration::from_nanos(event.at))
+    };
+    for id in run.ids() {
+        let Some(server) = run.state(id) else { continue };
+        for request in server.open.keys() {
+            let since = asked(request.call).max(settled);
+            if since + patience < run.case.end_at {
+                let message = format!("{id} still lets {request:?} wait at the end");
+                return Verdict::violated("progress", "request never ends", message);
+            }
         }
     }
-    case.heal_at + latest + slower + network.slowest
+    Verdict::Holds
 }
 
 impl<L: ReplicatedLog> Scenario for LogScenario<L> {
@@ -178,26 +189,17 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
     }
 
     fn progress(&self, run: &Run<Server<L>>) -> Verdict {
-        if !self.progress {
-            return Verdict::Holds;
-        }
-        let (settled, patience) = (settled_at(run.case), patience(run.case));
-        let asked = |call: u32| {
-            let events = &run.history().events;
-            let asked = events.iter().find(|e| e.call == call && matches!(e.what, What::Invoke(_)));
-            asked.map_or(Duration::ZERO, |event| Duration::from_nanos(event.at))
-        };
-        for id in run.ids() {
-            let Some(server) = run.state(id) else { continue };
-            for request in server.open.keys() {
-                let since = asked(request.call).max(settled);
-                if since + patience < run.case.end_at {
-                    let message = format!("{id} still lets {request:?} wait at the end");
-                    return Verdict::violated("progress", "request never ends", message);
-                }
-            }
-        }
-        Verdict::Holds
+        let running = || run.ids().filter_map(|id| Some((id, run.state(id)?)));
+        // After a change of members, the kit does not know what a majority is.
+        let fixed = !run.case.calls.iter().any(|call| matches!(call.op, Op::Change(_)));
+        let servers = running().filter(|_| fixed).map(|(id, server)| server.standing(id));
+        leader_gets_on(run.case, &servers.collect::<Vec<_>>(), ticks(run.case, RESENDS))
+            .and_then(|| if self.progress { requests_end(run) } else { Verdict::Holds })
+            .and_then(|| Stray::verdict(running().map(|(_, server)| &server.stray)))
+    }
+
+    fn shown(&self, server: &Server<L>) -> Option<String> {
+        Some(format!("decided: {:?}", server.decided))
     }
 
     fn check(&self, run: &Run<Server<L>>) -> Verdict {
@@ -211,6 +213,11 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
             (Op::Write(_), Ret::Value(_)) => Some(RegisterRet::Done),
             _ => None,
         };
-        linearizable(&Register(0u32), &run.history().project(asked, told))
+        let mut history = run.history().project(asked, told);
+        // A command that is refused when it is proposed again may be in the log from before.
+        for event in history.events.iter_mut().filter(|event| matches!(event.what, What::Fail(_))) {
+            event.what = What::Info;
+        }
+        linearizable(&Register(0u32), &history)
     }
 }

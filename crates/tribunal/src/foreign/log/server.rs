@@ -1,7 +1,8 @@
 //! The node that a [`ReplicatedLog`] stands in: a register whose commands go through the log.
 
-use super::{Boot, Command, Entry, Op, Refused, ReplicatedLog, Ret, Setup};
-use crate::foreign::Journal;
+use super::{Boot, Command, Entry, Op, Refused, ReplicatedLog, Ret, Setup, Short};
+use crate::foreign::progress::Standing;
+use crate::foreign::{Journal, Stored, Stray};
 use checkers::Verdict;
 use node::{Cx, Incarnation, Node, NodeId, RequestId};
 use std::collections::BTreeMap;
@@ -13,6 +14,11 @@ pub struct Server<L: ReplicatedLog> {
     log: Option<L>,
     calls: Journal<L::Call>,
     ticks: u32,
+    /// Whom it takes for the leader, and since which tick.
+    leader: (Option<NodeId>, u32),
+    /// The last tick at which nothing waited, or something was decided.
+    got_on: u32,
+    pub(super) stray: Stray,
     value: u32,
     answers: BTreeMap<RequestId, u32>,
     /// Which life this is.
@@ -22,7 +28,9 @@ pub struct Server<L: ReplicatedLog> {
     /// How much of that was decided by earlier handlers. Their storage calls have returned by now;
     /// those of the last one may not, and a crash takes what it has decided with them.
     pub(super) settled: usize,
-    /// What the crate has done to that.
+    /// What the last handler has done to that.
+    breaking: Option<Verdict>,
+    /// The same of earlier handlers, so that a story ends with the storage calls that did it.
     pub(super) broken: Option<Verdict>,
     /// Who still waits.
     pub(super) open: BTreeMap<RequestId, Option<u32>>,
@@ -37,9 +45,17 @@ impl<L: ReplicatedLog> Server<L> {
         self.log.as_ref()
     }
 
+    pub(super) fn standing(&self, id: NodeId) -> Standing {
+        let tick = Duration::from_millis(self.setup.tick_ms.into());
+        let since = |then: u32| tick * (self.ticks - then);
+        let (leader, elected) = self.leader;
+        Standing { id, leader, follows_for: since(elected), stuck_for: since(self.got_on) }
+    }
+
     /// The crate, as a handler finds it.
     fn begin(&mut self) -> &mut L {
         self.settled = self.decided.len();
+        self.broken.clone_from(&self.breaking);
         self.crate_of()
     }
 
@@ -49,13 +65,23 @@ impl<L: ReplicatedLog> Server<L> {
 
     /// What the crate has done since: storage calls, messages, decided entries.
     fn after(&mut self, cx: &mut Cx<Self>) {
-        self.calls.clone().apply(cx);
-        for (to, message) in self.crate_of().messages() {
-            if to.0 < self.setup.servers {
-                cx.send(to, message);
+        // A crate may call its storage while it hands out its messages.
+        let messages = self.crate_of().messages();
+        self.calls.apply(cx);
+        let leader = self.crate_of().leader();
+        if leader != self.leader.0 {
+            self.leader = (leader, self.ticks);
+            if leader == Some(cx.me()) {
+                cx.mark("leads");
             }
         }
+        for (to, message) in messages {
+            self.stray.send(cx, self.setup.servers, to, Short::new(message));
+        }
         let decided = self.crate_of().decided();
+        if self.open.is_empty() || decided.len() > self.decided.len() {
+            self.got_on = self.ticks;
+        }
         self.hold(&decided, cx.me());
         for entry in decided.into_iter().skip(self.decided.len()) {
             if let Entry::Command(command) = &entry {
@@ -80,7 +106,7 @@ impl<L: ReplicatedLog> Server<L> {
         } else {
             return;
         };
-        self.broken.get_or_insert_with(|| Verdict::violated("log", class, message));
+        self.breaking.get_or_insert_with(|| Verdict::violated("log", class, message));
     }
 
     fn apply(&mut self, command: &Command, cx: &mut Cx<Self>) {
@@ -119,8 +145,8 @@ impl<L: ReplicatedLog> Node for Server<L> {
     type Config = Setup;
     type Op = Op;
     type Ret = Ret;
-    type Msg = L::Msg;
-    type Record = L::Call;
+    type Msg = Short<L::Msg, L>;
+    type Record = Short<Stored<L::Call>, L>;
     type Timer = ();
 
     fn new(_: NodeId, setup: &Setup) -> Self {
@@ -129,20 +155,25 @@ impl<L: ReplicatedLog> Node for Server<L> {
             log: None,
             calls: Journal::default(),
             ticks: 0,
+            leader: (None, 0),
+            got_on: 0,
+            stray: Stray::default(),
             value: 0,
             answers: BTreeMap::new(),
             life: 0,
             decided: Vec::new(),
             settled: 0,
+            breaking: None,
             broken: None,
             open: BTreeMap::new(),
         }
     }
 
-    fn on_start(&mut self, calls: &[L::Call], cx: &mut Cx<Self>) {
+    fn on_start(&mut self, records: &[Self::Record], cx: &mut Cx<Self>) {
         self.life = cx.incarnation();
         let (me, seed) = (cx.me(), cx.dice().bits());
-        let journal = self.calls.clone();
+        let records: Vec<_> = records.iter().map(|record| record.0.clone()).collect();
+        let (calls, journal) = (&Stored::calls(&records), self.calls.clone());
         self.log = Some(L::start(Boot { me, setup: self.setup, seed, calls, journal }));
         self.after(cx);
         cx.set_background_timer(Duration::from_millis(self.setup.tick_ms.into()), ());
@@ -170,8 +201,8 @@ impl<L: ReplicatedLog> Node for Server<L> {
         }
     }
 
-    fn on_message(&mut self, from: NodeId, message: L::Msg, cx: &mut Cx<Self>) {
-        self.begin().receive(from, message);
+    fn on_message(&mut self, from: NodeId, message: Self::Msg, cx: &mut Cx<Self>) {
+        self.begin().receive(from, message.0);
         self.after(cx);
     }
 

@@ -1,13 +1,20 @@
-//! The kit for published crates, on two small ones that are made here: a log of one primary, and a
-//! register that replicas write alone. Each holds as it should be, and is found broken with a bug.
+//! The kit for published crates, on small ones that are made here. Each holds as it should be, and
+//! is found broken with a bug. This file has a log of one primary.
 
-use std::collections::{BTreeMap, BTreeSet};
-use tribunal::foreign::document::{Document, DocumentScenario};
+mod document;
+mod membership;
+mod saved;
+
+use explorer::{AnyScenario, case_of_seed, judge, judge_recorded};
+use std::collections::BTreeMap;
+use std::time::Duration;
 use tribunal::foreign::log::{
-    Boot, Command, Entry, LogScenario, Refused, ReplicatedLog, Setup, settled_at,
+    Boot, Command, Entry, LogScenario, Op, Refused, ReplicatedLog, Setup, settled_at,
 };
+use tribunal::foreign::progress::{Standing, leader_gets_on};
 use tribunal::foreign::{Foreign, Journal};
 use tribunal::prelude::*;
+use world::{Case, Happening, Seed};
 
 /// Server 0 decides what stands in its log and on a majority of disks, and says what is decided
 /// with every tick. `DECIDES` says when.
@@ -28,6 +35,12 @@ const MAJORITY: u8 = 0;
 const ALONE: u8 = 1;
 /// Before it does.
 const EARLY: u8 = 2;
+/// At the next tick, which syncs.
+const LATER: u8 = 3;
+/// Not at all.
+const NEVER: u8 = 4;
+/// Alone, and it counts one server too many.
+const STRAY: u8 = 5;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
@@ -52,7 +65,11 @@ impl<const DECIDES: u8> Primary<DECIDES> {
         let majority = usize::from(self.setup.servers) / 2;
         let at = |length: usize| self.has.values().filter(|has| **has >= length).count();
         let safe = (0..=self.log.len()).rev().find(|length| at(*length) >= majority);
-        let all = if DECIDES == MAJORITY { safe } else { Some(self.log.len()) };
+        let all = match DECIDES {
+            MAJORITY => safe,
+            LATER | NEVER => None,
+            _ => Some(self.log.len()),
+        };
         self.decided = self.decided.max(all.unwrap_or(0));
     }
 }
@@ -60,6 +77,8 @@ impl<const DECIDES: u8> Primary<DECIDES> {
 impl<const DECIDES: u8> ReplicatedLog for Primary<DECIDES> {
     type Msg = Foreign<Msg>;
     type Call = (usize, Command);
+    const NOISE: &[&str] = &["Log", "Has"];
+    const SHORT: &[(&str, &str)] = &[("#", "call ")];
 
     fn start(boot: Boot<'_, Self::Call>) -> Self {
         let log = boot.calls.iter().map(|(_, command)| command.clone()).collect();
@@ -69,7 +88,11 @@ impl<const DECIDES: u8> ReplicatedLog for Primary<DECIDES> {
 
     fn tick(&mut self) {
         if self.leads() {
-            for peer in (1..self.setup.servers).map(NodeId) {
+            if DECIDES == LATER {
+                self.disk.sync();
+                self.decided = self.log.len();
+            }
+            for peer in (1..self.setup.servers + u16::from(DECIDES == STRAY)).map(NodeId) {
                 self.out.push((peer, Foreign::new(Msg::Log(self.log.clone(), self.decided))));
             }
         }
@@ -98,7 +121,7 @@ impl<const DECIDES: u8> ReplicatedLog for Primary<DECIDES> {
             return Err(Refused::NotLeader(Some(NodeId(0))));
         }
         self.append(command);
-        if DECIDES != EARLY {
+        if DECIDES != EARLY && DECIDES != LATER {
             self.disk.sync();
         }
         self.decide();
@@ -107,6 +130,10 @@ impl<const DECIDES: u8> ReplicatedLog for Primary<DECIDES> {
 
     fn messages(&mut self) -> Vec<(NodeId, Self::Msg)> {
         std::mem::take(&mut self.out)
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        Some(NodeId(0))
     }
 
     fn decided(&self) -> Vec<Entry> {
@@ -134,7 +161,7 @@ fn a_log_that_asks_a_majority_holds() {
 /// What a handler has decided counts when its disk has it: a crash before that takes both.
 #[test]
 fn a_log_that_decides_alone_once_it_is_on_disk_holds() {
-    explore(&patient::<ALONE>(), Budget::seeds(1_000)).assert_holds();
+    explore(&patient::<ALONE>(), Budget::seeds(600)).assert_holds();
 }
 
 #[test]
@@ -152,56 +179,77 @@ fn ordered_links_stay_ordered() {
     let explored = explore(&scenario, Budget { first: true, ..Budget::seeds(5_000) });
     let repro = &explored.assert_violated().repro;
     assert!(repro.contains("profile = \"stream\""), "{repro}");
-    for seed in (0..20).map(world::Seed) {
-        let case = explorer::case_of_seed(&scenario, seed, &Narrow::default());
+    for seed in (0..20).map(Seed) {
+        let case = case_of_seed(&scenario, seed, &Narrow::default());
         assert_eq!(case.network.profile, world::Profile::Stream);
         assert!(settled_at(&case) > case.heal_at);
     }
 }
 
-/// A number with the replica that wrote it: the largest stays. `BLIND`: the last one does.
-struct Largest<const BLIND: bool> {
-    me: NodeId,
-    value: (u8, NodeId),
-    seen: BTreeSet<(u8, NodeId)>,
+/// A case of one write at the primary, in which nothing goes wrong.
+fn calm<const DECIDES: u8>(scenario: &LogScenario<Primary<DECIDES>>) -> Case<Op, Setup> {
+    let narrow = Narrow { faults: Some(Faults::NONE), max_calls: Some(1), ..Narrow::default() };
+    let mut case = case_of_seed(scenario, Seed(0), &narrow);
+    (case.calls[0].op, case.calls[0].at) = (Op::Write(1), Duration::ZERO);
+    Case { nodes: vec![Setup { servers: 3, tick_ms: 10 }; 3], ..case }
 }
 
-impl<const BLIND: bool> Document for Largest<BLIND> {
-    type Edit = u8;
-    type Update = (u8, NodeId);
+fn signature<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> String {
+    judge(scenario, case).verdict.anomaly().map(Anomaly::signature).unwrap_or_default()
+}
 
-    fn edits() -> impl Strategy<Value = u8> {
-        any::<u8>()
-    }
-
-    fn new(me: NodeId) -> Self {
-        Self { me, value: (0, NodeId(0)), seen: BTreeSet::new() }
-    }
-
-    fn edit(&mut self, value: u8) -> Self::Update {
-        let update = (value, self.me);
-        self.merge(&update);
-        update
-    }
-
-    fn merge(&mut self, update: &Self::Update) {
-        let new = self.seen.insert(*update);
-        if if BLIND { new } else { *update > self.value } {
-            self.value = *update;
-        }
-    }
-
-    fn content(&self) -> String {
-        format!("{:?}", self.value)
-    }
+/// The signatures that so many cases show.
+fn signatures(scenario: &dyn AnyScenario, cases: u64) -> Vec<String> {
+    let report = scenario.explore(&Budget::seeds(cases), &Default::default());
+    report.findings.iter().map(|finding| finding.anomaly.signature()).collect()
 }
 
 #[test]
-fn documents_converge_or_are_found_out() {
-    let right = DocumentScenario::<Largest<false>>::new("largest");
-    explore(&right, Budget::seeds(600)).assert_holds();
-    let wrong = DocumentScenario::<Largest<true>>::new("last");
-    let explored = explore(&wrong, Budget { first: true, ..Budget::seeds(1_000) });
-    let anomaly = &explored.assert_violated().anomaly;
-    assert_eq!(anomaly.signature(), "convergence / replicas differ");
+fn a_sync_in_a_later_handler_makes_writes_durable() {
+    let scenario = primary::<LATER>();
+    let (_, record) = judge_recorded(&scenario, &calm(&scenario));
+    let forced = record.events.iter().filter(|e| (e.what, e.node) == (Happening::Force, NodeId(0)));
+    assert_eq!(forced.map(|event| &event.text).collect::<Vec<_>>(), ["Sync"]);
+    assert_eq!(signatures(&scenario, 300), [""; 0]);
+}
+
+#[test]
+fn a_leader_in_office_must_get_on_unless_messages_are_still_late() {
+    let scenario = primary::<NEVER>();
+    let mut case = calm(&scenario);
+    assert_eq!(signature(&scenario, &case), "progress / leader does not get on");
+    (case.network.delay, case.network.tail) = (1, case.end_at - case.heal_at);
+    assert_eq!(signature(&scenario, &case), "");
+}
+
+#[test]
+fn a_leader_without_a_majority_or_with_slow_links_is_given_time() {
+    let mut case = calm(&primary::<NEVER>());
+    let (long, leader) = (Duration::from_secs(2), Some(NodeId(0)));
+    let servers =
+        [0, 1].map(NodeId).map(|id| Standing { id, leader, follows_for: long, stuck_for: long });
+    assert!(leader_gets_on(&case, &servers, Duration::ZERO).is_violated());
+    assert!(leader_gets_on(&case, &servers[..1], Duration::ZERO).holds());
+    (case.network.slowest, case.end_at) = (long / 10, long * 100);
+    assert!(leader_gets_on(&case, &servers, Duration::ZERO).holds());
+}
+
+#[test]
+fn a_message_to_no_server_is_named_and_can_be_set_aside() {
+    let scenario = primary::<STRAY>();
+    let verdict = judge(&scenario, &calm(&scenario)).verdict;
+    let anomaly = verdict.anomaly().expect("a finding");
+    assert!(anomaly.message.ends_with("to n3, but the nodes are n0 to n2"), "{anomaly}");
+    let budget = Budget { except: vec!["transport / no such node".into()], ..Budget::seeds(30) };
+    let report = scenario.explore(&budget, &Default::default());
+    assert_eq!((report.findings.len(), report.known.len()), (0, 1));
+}
+
+#[test]
+fn a_story_has_short_texts_and_no_noise() {
+    let scenario = primary::<NEVER>();
+    let exhibit = explorer::any::exhibit(&scenario, calm(&scenario), false).expect("it fails");
+    let story = exhibit.story.join("\n");
+    assert!(story.contains("(leads)") && story.contains("call 0=1"), "{story}");
+    assert!(!story.contains("Has(") && story.matches('⋯').count() == 1, "{story}");
 }

@@ -1,0 +1,81 @@
+//! Shorter texts for a crate's messages and storage calls.
+
+use super::ReplicatedLog;
+use crate::foreign::{Records, Stored};
+use explorer::serde::{self, Deserialize, Serialize};
+use std::fmt::{self, Debug};
+use std::hash::{Hash, Hasher};
+use std::marker::PhantomData;
+
+/// A value whose text has the replacements of [`ReplicatedLog::SHORT`].
+#[derive(Serialize, Deserialize)]
+#[serde(crate = "serde", transparent)]
+pub struct Short<T, L>(pub T, #[serde(skip)] PhantomData<fn() -> L>);
+
+impl<T, L> Short<T, L> {
+    /// The value with a short text.
+    pub fn new(value: T) -> Self {
+        Self(value, PhantomData)
+    }
+}
+
+// Derived, these would ask the same of `L`.
+impl<T: Clone, L> Clone for Short<T, L> {
+    fn clone(&self) -> Self {
+        Self::new(self.0.clone())
+    }
+}
+
+impl<T: PartialEq, L> PartialEq for Short<T, L> {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl<T: Eq, L> Eq for Short<T, L> {}
+
+impl<T: Hash, L> Hash for Short<T, L> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.0.hash(hasher);
+    }
+}
+
+impl<Call, L> Records<Call> for Short<Stored<Call>, L> {
+    fn of(stored: Stored<Call>) -> Option<Self> {
+        Some(Self::new(stored))
+    }
+}
+
+impl<T: Debug, L: ReplicatedLog> Debug for Short<T, L> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if L::SHORT.is_empty() {
+            return self.0.fmt(f);
+        }
+        let text = format!("{:?}", self.0);
+        // Faults are placed by the first word, so it stays. The engine stops reading after it.
+        let word = text.split_inclusive(|c: char| !c.is_alphanumeric() && c != '_').next();
+        let (word, rest) = text.split_at(word.map_or(0, str::len));
+        f.write_str(word)?;
+        f.write_str(&L::SHORT.iter().fold(rest.to_owned(), |text, rule| replace(&text, *rule)))
+    }
+}
+
+fn replace(mut text: &str, (long, short): (&str, &str)) -> String {
+    let (begin, end) = long.split_once('*').unwrap_or((long, ""));
+    let mut new = String::new();
+    while let Some((before, rest)) = text.split_once(begin)
+        && let Some((_, after)) = rest.split_once(end)
+        && after.len() < text.len()
+    {
+        new.extend([before, short]);
+        text = after;
+    }
+    new + text
+}
+
+#[test]
+fn a_star_stands_for_the_shortest_text() {
+    assert_eq!(replace("a: 1, b: 2, a: 33, a: 4", ("a: *, ", "")), "b: 2, a: 4");
+    assert_eq!(replace("Item(Item)", ("Item", "I")), "I(I)");
+    assert_eq!(replace("text", ("*", "!")), "text");
+}

@@ -1,0 +1,261 @@
+//! Somebody else's list of a cluster's members on trial: gossip and failure detectors.
+
+use super::progress::{patience, settled_at};
+use super::{Stray, no_wall_clocks};
+use checkers::Verdict;
+use explorer::serde::{self, Deserialize, Serialize};
+use explorer::{CaseFor, Run, Scenario, Shape};
+use node::{Cx, Data, Incarnation, Node, NodeId, RequestId};
+use proptest::prelude::{Just, Strategy};
+use std::marker::PhantomData;
+use std::time::Duration;
+
+/// A crate that knows which members of a cluster are alive, as one member runs it.
+pub trait Membership: Sized + 'static {
+    /// What members say to each other.
+    type Msg: Data;
+    /// The crate's own timers; `()` if ticks are enough.
+    type Timer: Data;
+
+    /// The time between two ticks.
+    const TICK: Duration;
+    /// How long the crate's timeouts may take to get every list right, once all faults are over.
+    const PATIENCE: Duration;
+    /// Whether members publish keys and values: [`publish`](Self::publish) is only called then.
+    const PUBLISHES: bool = false;
+    /// The first words of messages that say little, such as pings.
+    const NOISE: &'static [&'static str] = &[];
+
+    /// A member starts, for the first time or after a crash. It remembers nothing.
+    fn start(boot: Boot) -> Self;
+
+    /// Called right after the start, and then once in every [`TICK`](Self::TICK).
+    fn tick(&mut self, out: &mut Out<'_, Self>);
+
+    /// A message arrives.
+    fn receive(&mut self, from: NodeId, message: Self::Msg, out: &mut Out<'_, Self>);
+
+    /// A timer of [`Out::after`] runs out.
+    fn timer(&mut self, _timer: Self::Timer, _out: &mut Out<'_, Self>) {}
+
+    /// The member sets one of its keys, or deletes it. False sends the client to another member.
+    fn publish(&mut self, _key: u8, _value: Option<u8>) -> bool {
+        false
+    }
+
+    /// The members that this one takes for alive. It need not name itself.
+    fn alive(&self) -> Vec<NodeId>;
+}
+
+/// What a starting member is told.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Boot {
+    /// Who it is.
+    pub me: NodeId,
+    /// All other members.
+    pub others: Vec<NodeId>,
+    /// Which start this is, from 1.
+    pub life: Incarnation,
+    /// For whatever the crate draws at random.
+    pub seed: u64,
+}
+
+/// Where a member's messages and timers go.
+pub struct Out<'a, M: Membership> {
+    cx: &'a mut Cx<Member<M>>,
+    members: u16,
+    stray: &'a mut Stray,
+}
+
+impl<M: Membership> Out<'_, M> {
+    /// Sends a message. One to a member that does not exist is a finding.
+    pub fn send(&mut self, to: NodeId, message: M::Msg) {
+        self.stray.send(self.cx, self.members, to, message);
+    }
+
+    /// Sets a timer. It replaces an equal one that still runs.
+    pub fn after(&mut self, time: Duration, timer: M::Timer) {
+        self.cx.set_background_timer(time, Timer::Own(timer));
+    }
+}
+
+/// What clients ask. The answer is the number of other members that are alive.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(crate = "serde")]
+pub enum Op {
+    /// Only that.
+    Members,
+    /// Publish this key with this value.
+    Set(u8, u8),
+    /// Delete this key.
+    Delete(u8),
+}
+
+/// The timers of a [`Member`].
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(crate = "serde", bound = "Own: Data")]
+pub enum Timer<Own> {
+    /// One of the crate's.
+    Own(Own),
+    /// The next tick.
+    Tick,
+}
+
+/// The node that runs a [`Membership`].
+pub struct Member<M> {
+    members: u16,
+    list: Option<M>,
+    stray: Stray,
+}
+
+impl<M: Membership> Member<M> {
+    fn with<T>(&mut self, cx: &mut Cx<Self>, work: impl FnOnce(&mut M, &mut Out<'_, M>) -> T) -> T {
+        let list = self.list.as_mut().expect("an engine starts a node before anything else");
+        work(list, &mut Out { cx, members: self.members, stray: &mut self.stray })
+    }
+
+    fn alive(&self) -> Vec<NodeId> {
+        let mut alive = self.list.as_ref().map(M::alive).unwrap_or_default();
+        alive.sort_unstable();
+        alive.dedup();
+        alive
+    }
+}
+
+impl<M: Membership> Node for Member<M> {
+    type Config = u16;
+    type Op = Op;
+    type Ret = u16;
+    type Msg = M::Msg;
+    type Record = ();
+    type Timer = Timer<M::Timer>;
+
+    fn new(_: NodeId, members: &u16) -> Self {
+        Self { members: *members, list: None, stray: Stray::default() }
+    }
+
+    fn on_start(&mut self, _: &[()], cx: &mut Cx<Self>) {
+        let (me, life, seed) = (cx.me(), cx.incarnation(), cx.dice().bits());
+        let others = (0..self.members).map(NodeId).filter(|other| *other != me).collect();
+        self.list = Some(M::start(Boot { me, others, life, seed }));
+        self.on_timer(Timer::Tick, cx);
+    }
+
+    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
+        let taken = self.with(cx, |list, _| match op {
+            Op::Members => true,
+            Op::Set(key, value) => list.publish(key, Some(value)),
+            Op::Delete(key) => list.publish(key, None),
+        });
+        if !taken {
+            return cx.retry(request, None);
+        }
+        let others = self.alive().into_iter().filter(|other| *other != cx.me()).count();
+        cx.reply(request, others as u16);
+    }
+
+    fn on_message(&mut self, from: NodeId, message: M::Msg, cx: &mut Cx<Self>) {
+        self.with(cx, |list, out| list.receive(from, message, out));
+    }
+
+    fn on_timer(&mut self, timer: Self::Timer, cx: &mut Cx<Self>) {
+        match timer {
+            Timer::Own(timer) => self.with(cx, |list, out| list.timer(timer, out)),
+            Timer::Tick => {
+                self.with(cx, M::tick);
+                cx.set_background_timer(M::TICK, Timer::Tick);
+            }
+        }
+    }
+}
+
+/// A list of members on trial. These are its findings, some time after all faults are over:
+///
+/// - `members stay apart`: a running member takes another running one for down
+/// - `lost member stays`: a running member takes one for alive that is lost for good
+pub struct MembershipScenario<M> {
+    /// Its name.
+    pub name: String,
+    /// Sizes, faults, promises.
+    pub shape: Shape,
+    /// The crate.
+    pub membership: PhantomData<fn() -> M>,
+}
+
+impl<M: Membership> MembershipScenario<M> {
+    /// Three members, of which one may be lost, under every fault but those of wall clocks.
+    pub fn new(name: impl Into<String>) -> Self {
+        let shape = Shape {
+            calls: if M::PUBLISHES { 12 } else { 4 },
+            plan: 4,
+            faults: no_wall_clocks(),
+            may_lose: 1,
+            deadline: M::PATIENCE,
+            noise: M::NOISE,
+            ..Shape::default()
+        };
+        Self { name: name.into(), shape, membership: PhantomData }
+    }
+}
+
+impl<M: Membership> Scenario for MembershipScenario<M> {
+    type Node = Member<M>;
+
+    fn name(&self) -> String {
+        self.name.clone()
+    }
+
+    fn about(&self) -> String {
+        "members of a cluster that watch each other".into()
+    }
+
+    fn shape(&self) -> Shape {
+        // With less time no list would ever be checked. Late messages, and patience with slow
+        // links, take a second each.
+        let least = M::PATIENCE + Duration::from_millis(2500);
+        Shape { deadline: self.shape.deadline.max(least), ..self.shape.clone() }
+    }
+
+    fn op(&self) -> impl Strategy<Value = Op> {
+        (0..2u8, 0..16u8).prop_map(|(key, value)| match value {
+            _ if !M::PUBLISHES => Op::Members,
+            ..8 => Op::Set(key, value),
+            _ => Op::Delete(key),
+        })
+    }
+
+    fn cluster(&self, shape: &Shape) -> impl Strategy<Value = Vec<u16>> {
+        Just(vec![shape.nodes; shape.nodes.into()])
+    }
+
+    fn valid(&self, case: &CaseFor<Self>) -> bool {
+        case.nodes.iter().all(|members| usize::from(*members) == case.nodes.len())
+    }
+
+    fn without_node(&self, nodes: &[u16], _: NodeId) -> Option<Vec<u16>> {
+        let left = nodes.len() as u16 - 1;
+        (left > 1).then(|| vec![left; left.into()])
+    }
+
+    fn shown(&self, member: &Member<M>) -> Option<String> {
+        Some(format!("alive: {:?}", member.alive()))
+    }
+
+    fn check(&self, run: &Run<Member<M>>) -> Verdict {
+        let running = || run.ids().filter_map(|id| Some((id, run.state(id)?)));
+        let had_time = settled_at(run.case) + patience(run.case, M::PATIENCE) < run.case.end_at;
+        for (id, member) in running().filter(|_| had_time) {
+            let alive = member.alive();
+            for other in run.ids().filter(|other| *other != id) {
+                let (class, belief) = match (run.state(other), alive.contains(&other)) {
+                    (Some(_), false) => ("members stay apart", "down"),
+                    (None, true) => ("lost member stays", "alive"),
+                    _ => continue,
+                };
+                let message = format!("{id} still takes {other} for {belief} at the end");
+                return Verdict::violated("membership", class, message);
+            }
+        }
+        Stray::verdict(running().map(|(_, member)| &member.stray))
+    }
+}
