@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# Published crates on trial: builds the gallery of examples/crates, checks that each known bug is found
-# and that each good version holds, and writes the table of docs/found.md.
+# Published crates on trial: builds the gallery of examples/crates and runs the campaigns of its
+# gallery.tsv. Each bug must be found and shrunk, and each good version must hold. Then it writes the
+# table of docs/found.md. The smallest case of each bug is kept in its package.
 #
-#   ci/crates.sh [PATTERN]
+#   ci/crates.sh [--replay] [PATTERN]
 #
-#   PATTERN   only packages whose name has this in it; the table is then left as it is
+#   --replay  no campaigns: only build, replay the kept cases, and repeat new bugs without Tribunal
+#   PATTERN   only packages whose name has this in it
 #
+# With either, the table is left as it is.
 # Ends 0 when each verdict is the expected one · 1 when one is not · 70 when a tool broke.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -13,79 +16,162 @@ export CI="${CI:-true}"
 export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 command -v jq >/dev/null || { echo 'crates: needs jq to read the results' >&2 && exit 70; }
 
+campaigns=true
+[ "${1:-}" = --replay ] && campaigns=false && shift
 pattern=${1:-}
 gallery=$PWD/examples/crates
 results=$PWD/target/gallery/results
 page=docs/found.md
+list=$(grep -v '^#' "$gallery/gallery.tsv")
 mkdir -p "$results"
 
-# Tests without the harness: a finding that does not show there is a false alarm.
-by_hand() {
-  (cd "$gallery/$1" && cargo test --quiet --test by_hand) || return 1
+wrong=0
+complain() {
+  echo "  WRONG: $*"
+  wrong=1
 }
 
-# The command line over the scenarios of a program, or over the service of a test.
-tribunal() {
-  if [ "$1" = program ]; then
-    cargo run --quiet -- "${@:2}"
-  else
-    local call='{words: ["tribunal", $ARGS.positional[], "--engine", "service"], here: "."}'
-    # It answers where its input comes from.
-    TRIBUNAL_ROLE=command TRIBUNAL_ARGUMENTS=$(jq -cn "$call" --args -- "${@:2}") \
-      cargo test --quiet -- --nocapture 0>&1
-  fi
+is_program() { grep -q '^\[\[bin\]\]' "$gallery/$1/Cargo.toml"; }
+
+# The same versions of what tribunal needs, so that it is built once for all packages.
+lock() { [ -f "$gallery/$1/Cargo.lock" ] || cp Cargo.lock "$gallery/$1/Cargo.lock"; }
+
+# CRATE-VERSION-patched gets a copy of the published sources, with the changes of its fix.sed.
+patch_sources() {
+  local plain=${1%-patched} copy=$gallery/$1/target/source manifest
+  [ "$copy/patched" -nt "$gallery/$1/fix.sed" ] && return
+  lock "$plain"
+  manifest=$(cd "$gallery/$plain" && cargo metadata --quiet --format-version 1 |
+    jq -er --arg it "$plain" '.packages[] | select("\(.name)-\(.version)" == $it).manifest_path') &&
+    rm -rf "$copy" && mkdir -p "$copy" && cp -r "$(dirname "$manifest")/." "$copy" &&
+    find "$copy/src" -name '*.rs' -exec sed -i -f "$gallery/$1/fix.sed" {} + && touch "$copy/patched"
 }
 
-# One campaign; its results are JSON lines.
+build() {
+  local verb=(test --no-run)
+  is_program "$1" && verb=(build)
+  [[ $1 != *-patched ]] || patch_sources "$1" || exit 70
+  lock "$1"
+  (cd "$gallery/$1" && cargo "${verb[@]}" --quiet) || exit 70
+}
+
+# The command line of a package: over the scenarios of its program, or the service of its test.
+tribunal() (
+  cd "$gallery/$1"
+  is_program "$1" && exec cargo run --quiet -- "${@:2}"
+  [ "$2" = explore ] && set -- "$@" --engine service
+  # shellcheck disable=SC2016 # a variable of jq
+  call='{words: ["tribunal", $ARGS.positional[]], here: "."}'
+  # It answers where its input comes from.
+  TRIBUNAL_ROLE=command TRIBUNAL_ARGUMENTS=$(jq -cn "$call" --args -- "${@:2}") \
+    cargo test --quiet -- --nocapture 0>&1
+)
+
+# The campaign of this row. Its results are JSON lines in $out.jsonl.
 explore() {
-  local package=$1 scenario=$2 cases=$3 out=$4 code=0 kind=test build=(cargo test --no-run)
-  grep -q '^\[\[bin\]\]' "$gallery/$package/Cargo.toml" && kind=program build=(cargo build)
-  # The same versions of what tribunal needs, so that it is built once for all packages.
-  [ -f "$gallery/$package/Cargo.lock" ] || cp Cargo.lock "$gallery/$package/Cargo.lock"
-  (cd "$gallery/$package" && "${build[@]}" --quiet) || exit 70
-  (cd "$gallery/$package" &&
-    tribunal $kind explore "$scenario" --seeds "$cases" --no-shrink --json --out "$out" \
-      >/dev/null 2>&1) || code=$?
-  [ $code -le 2 ] || exit 70
+  local code=0
+  rm -rf "$out" "$out.jsonl"
+  tribunal "$package" explore "$scenario" --seeds "$cases" --out "$out.jsonl" --repros "$out" "$@" \
+    >"$out.txt" 2>&1 || code=$?
+  [ $code -le 2 ] || { cat "$out.txt" >&2 && exit 70; }
 }
 
-wrong=0 rows=()
-while IFS=$'\t' read -r package scenario cases expected what holds; do
-  [[ -z $package || $package == \#* || $package != *"$pattern"* ]] && continue
-  out=$results/$package-$scenario.jsonl
-  printf '%-28s %-26s ' "$package" "$scenario"
-  explore "$package" "$scenario" "$cases" "$out"
-  # How many cases show it.
-  found=$(jq -r --arg signature "$expected" 'select(.kind == "report")
-    | .findings[] | select(.signature == $signature) | .cases' "$out")
-  verdict=$(jq -r 'select(.kind == "report") | .verdict' "$out")
-  if [ "$expected" = holds ]; then
-    echo "$verdict, $cases cases"
-    [ "$verdict" = holds ] || wrong=1
-    continue
-  fi
-  if [ -z "$found" ]; then
-    echo "NOT FOUND in $cases cases: $expected"
-    wrong=1
-    continue
-  fi
-  echo "found in 1 of $((cases / found)) cases"
-  if [ "$holds" = - ]; then
-    by_hand "$package" || wrong=1
-    holds='not yet known; new, and not yet confirmed by the authors'
-  fi
-  crate=${package%%-[0-9]*}
-  version=${package#"$crate"-}
-  rows+=("| [$crate](https://crates.io/crates/$crate) | $version | $what | 1 of $((cases / found)) | $holds |")
-done < <(cat "$gallery/gallery.tsv") # read at once: it may be edited meanwhile
+fails_as_saved() {
+  tribunal "$1" replay "$2" >"$out.replay.txt" 2>&1
+  [ $? = 1 ]
+}
 
-if [ -z "$pattern" ] && [ $wrong -eq 0 ]; then
-  # What stands above the table's head stays.
+# Whether a case holds on this row's good version. Its faults need not all find their events there.
+holds_later() {
+  [ "$good" = new ] && return
+  build "$crate-$good"
+  tribunal "$crate-$good" replay "$1" >"$out.later.txt" 2>&1
+  grep -q '^  verdict  HOLDS' "$out.later.txt"
+}
+
+count() { grep -c "^\[\[case\.$1\]\]" "$2" || true; }
+weight() { echo $(($(count faults "$1") * 1000 + $(count calls "$1"))); }
+size() {
+  echo "$(count calls "$1") operations, $(count faults "$1") faults" | sed -E 's/\b(1 [a-z]+)s/\1/g'
+}
+
+must_hold() {
+  local except=() verdict
+  [ "$expected" = holds ] || except=(--except "${expected#holds except }")
+  explore "${except[@]}"
+  verdict=$(jq -r 'select(.kind == "report").verdict' "$out.jsonl")
+  echo "  $verdict, $cases cases"
+  [ "$verdict" = holds ] || complain "see $out.txt"
+}
+
+# Sets $found to the number of cases that show the bug.
+must_be_found() {
+  local small
+  explore
+  found=$(jq -r --arg it "$expected" \
+    'select(.kind == "report").findings[] | select(.signature == $it).cases' "$out.jsonl")
+  small=$(jq -r --arg it "$expected" 'select(.kind == "repro" and .signature == $it).saved' "$out.jsonl")
+  [ -f "$small" ] || { complain "not found in $cases cases: $expected" && return; }
+  echo "  found in $found of $cases cases, shrunk to $(size "$small")"
+  if [ "$enough" != - ] && [ "$(count faults "$small")" -gt $((2 * enough)) ]; then
+    complain "$enough faults are enough"
+  fi
+  # A case that fails on the good version too has another bug of this signature.
+  if [ ! -f "$kept" ] || [ "$(weight "$small")" -lt "$(weight "$kept")" ]; then
+    if holds_later "$small"; then cp "$small" "$kept"; fi
+  fi
+}
+
+must_replay() {
+  fails_as_saved "$package" "$kept" || complain "$kept does not fail as it was saved"
+  holds_later "$kept" || complain "$kept does not hold on $good"
+  # A new finding that does not show without the harness is a false alarm.
+  if [ "$good" = new ]; then
+    lock "${package%-assertions}"
+    (cd "$gallery/${package%-assertions}" && cargo test --quiet --test by_hand >"$out.by_hand.txt") ||
+      complain "see $out.by_hand.txt"
+  fi
+}
+
+# What is known of the good version.
+evidence() {
+  [ "$good" = new ] && echo 'new, and not yet confirmed by the authors' && return
+  awk -F '\t' -v package="$crate-$good" -v scenario="$scenario" -v good="$good" '
+    $1 == package && $2 == scenario && $4 == "holds" { known = $3 " cases" }
+    END { print good ": " (known ? known : "the smallest case only") }' <<<"$list"
+}
+
+for adapter in "$gallery"/*.rs; do
+  [ "$(wc -l <"$adapter")" -lt 150 ] || complain "$adapter has 150 lines or more"
+done
+
+rows=() ran=0
+while IFS=$'\t' read -r -u 3 package scenario cases expected enough good what; do
+  [[ $package == *"$pattern"* ]] || continue
+  crate=${package%%-[0-9]*} out=$results/$package-${scenario%%::*} found='' ran=1
+  kept=$gallery/$package/${scenario%%::*}.toml
+  echo "$package: $scenario (at $SECONDS s)"
+  build "$package"
+  if [[ $expected == holds* ]]; then
+    if $campaigns; then must_hold; fi
+    continue
+  fi
+  if $campaigns; then must_be_found; fi
+  must_replay
+  [[ -n $found && -f $kept ]] || continue
+  row="| [$crate](https://crates.io/crates/$crate) | ${package#"$crate"-} | $what"
+  rows+=("$row | 1 of $((cases / found)) | [$(size "$kept")](..${kept#"$PWD"}) | $(evidence) |")
+done 3<<<"$list"
+[ $ran = 1 ] || complain "no package has '$pattern' in its name"
+
+if $campaigns && [ -z "$pattern" ] && [ $wrong -eq 0 ]; then
+  # The text around the table stays.
   {
-    sed '/^| crate |/,$d' "$page"
-    echo '| crate | version | what breaks | found in | holds in |'
-    echo '|---|---|---|---|---|'
+    sed '/^| crate | version |/,$d' "$page"
+    echo '| crate | version | what breaks | found in | the smallest case | holds in |'
+    echo '|---|---|---|---|---|---|'
     printf '%s\n' "${rows[@]}"
+    sed '1,/^| crate | version |/d' "$page" | sed -n '/^$/,$p'
   } >"$page.new"
   mv "$page.new" "$page"
 fi

@@ -6,6 +6,7 @@ use chitchat::{Deserializable, FailureDetectorConfig, Serializable};
 use std::fmt::{self, Debug, Formatter};
 use std::{net::SocketAddr, panic::resume_unwind, time::Duration};
 use tokio::{runtime, select, task::yield_now, time::advance};
+use tribunal::foreign::membership::{Boot, Membership, MembershipScenario, Out};
 use tribunal::prelude::*;
 
 /// A message in the crate's own bytes.
@@ -21,6 +22,7 @@ impl Debug for Packet {
 
 /// The crate runs on tokio. Here its clock and its network are moved by hand.
 struct Server {
+    boot: Boot,
     tokio: runtime::Runtime,
     chitchat: ChitchatHandle,
     /// Where the other members would listen.
@@ -53,21 +55,15 @@ fn work(server: &mut Server) -> Vec<(NodeId, Packet)> {
     sent
 }
 
-struct Member(u16, Option<Server>);
-
-impl Node for Member {
-    type Config = u16;
-    type Op = (u8, u8);
-    type Ret = ();
+impl Membership for Server {
     type Msg = Packet;
-    type Record = ();
     type Timer = ();
+    const TICK: Duration = GOSSIP;
+    const PATIENCE: Duration = Duration::from_millis(500);
+    const PUBLISHES: bool = true;
 
-    fn new(_: NodeId, members: &u16) -> Self {
-        Self(*members, None)
-    }
-    fn on_start(&mut self, _: &[()], cx: &mut Cx<Self>) {
-        let (me, life) = (cx.me(), cx.incarnation().into());
+    fn start(boot: Boot) -> Self {
+        let (me, life) = (boot.me, boot.life.into());
         let config = ChitchatConfig {
             chitchat_id: ChitchatId::new(me.to_string(), life, address(me)),
             cluster_id: "trial".into(),
@@ -84,67 +80,51 @@ impl Node for Member {
         let (chitchat, others) = tokio.block_on(async {
             let (net, mut others) = (ChannelTransport::default(), Vec::new());
             net.remove_link(address(me), address(me)).await; // its earlier lives are no others
-            for other in (0..self.0).map(NodeId).filter(|other| *other != me) {
+            for &other in &boot.others {
                 others.push((other, net.open(address(other)).await.expect("it is free")));
             }
             (spawn_chitchat(config, Vec::new(), &net).await.expect("it is free"), others)
         });
-        self.1 = Some(Server { tokio, chitchat, others });
-        self.on_timer((), cx);
+        Self { boot, tokio, chitchat, others }
     }
-    fn on_request(&mut self, request: RequestId, (key, value): (u8, u8), cx: &mut Cx<Self>) {
+    fn publish(&mut self, key: u8, value: Option<u8>) -> bool {
         // What is told of two members comes in an order that the crate draws, and a case must run
         // the same twice. So only the first one says something, and nothing of its later names.
-        if cx.me() != NodeId(0) || cx.incarnation() > 1 {
-            return cx.retry(request, Some(NodeId(0)));
+        if self.boot.me != NodeId(0) || self.boot.life > 1 {
+            return false;
         }
-        let server = self.1.as_mut().expect("it has started");
-        server.tokio.block_on(server.chitchat.with_chitchat(|chitchat| match value {
-            0 => chitchat.self_node_state().delete(&key.to_string()),
-            _ => chitchat.self_node_state().set(key, value),
+        self.tokio.block_on(self.chitchat.with_chitchat(|chitchat| match value {
+            None => chitchat.self_node_state().delete(&key.to_string()),
+            Some(value) => chitchat.self_node_state().set(key, value),
         }));
-        cx.reply(request, ());
+        true
     }
-    fn on_message(&mut self, from: NodeId, Packet(bytes): Packet, cx: &mut Cx<Self>) {
-        let server = self.1.as_mut().expect("it has started");
+    fn receive(&mut self, from: NodeId, Packet(bytes): Packet, out: &mut Out<'_, Self>) {
         let message = ChitchatMessage::deserialize(&mut &bytes[..]).expect("it was sent so");
-        if let Some((_, socket)) = server.others.iter_mut().find(|(other, _)| *other == from) {
-            server.tokio.block_on(socket.send(address(cx.me()), message)).expect("it arrives");
+        if let Some((_, socket)) = self.others.iter_mut().find(|(other, _)| *other == from) {
+            self.tokio.block_on(socket.send(address(self.boot.me), message)).expect("it arrives");
         }
-        work(server).into_iter().for_each(|(to, packet)| cx.send(to, packet));
+        work(self).into_iter().for_each(|(to, packet)| out.send(to, packet));
     }
-    fn on_timer(&mut self, (): (), cx: &mut Cx<Self>) {
-        let server = self.1.as_mut().expect("it has started");
-        server.tokio.block_on(advance(GOSSIP));
-        work(server); // it gossips with some that it draws, and is told to do so with all instead
-        for (other, _) in &server.others {
-            if server.chitchat.gossip(address(*other)).is_err() {
+    fn tick(&mut self, out: &mut Out<'_, Self>) {
+        self.tokio.block_on(advance(GOSSIP));
+        work(self); // it gossips with some that it draws, and is told to do so with all instead
+        for (other, _) in &self.others {
+            if self.chitchat.gossip(address(*other)).is_err() {
                 resume_unwind(Box::new("its task has panicked"));
             }
         }
-        work(server).into_iter().for_each(|(to, packet)| cx.send(to, packet));
-        cx.set_background_timer(GOSSIP, ());
+        work(self).into_iter().for_each(|(to, packet)| out.send(to, packet));
     }
-}
-
-struct Gossip;
-
-#[rustfmt::skip] // an answer, a line
-impl Scenario for Gossip {
-    type Node = Member;
-
-    fn name(&self) -> String { "chitchat".into() }
-    fn shape(&self) -> Shape {
-        Shape { calls: 12, deadline: Duration::from_millis(500), ..Shape::default() }
+    fn alive(&self) -> Vec<NodeId> {
+        let member = |id: &ChitchatId| NodeId(id.gossip_advertise_addr.port() - 7000);
+        let alive = self.chitchat.with_chitchat(|all| all.live_nodes().map(member).collect());
+        self.tokio.block_on(alive)
     }
-    /// A key and its new value; 0 deletes it.
-    fn op(&self) -> impl Strategy<Value = (u8, u8)> { (0..2u8, prop_oneof![Just(0), 1..9u8]) }
-    fn cluster(&self, shape: &Shape) -> impl Strategy<Value = Vec<u16>> {
-        Just(vec![shape.nodes; shape.nodes.into()])
-    }
-    fn check(&self, _: &Run<Member>) -> Verdict { Verdict::Holds } // or it panics
 }
 
 fn main() -> std::process::ExitCode {
-    tribunal::main(vec![Box::new(Gossip)])
+    let mut scenario = MembershipScenario::<Server>::new("chitchat");
+    scenario.shape.may_lose = 0; // its failure detector takes longer than these runs
+    tribunal::main(vec![Box::new(scenario)])
 }

@@ -4,7 +4,8 @@ use foca::{Config, Foca, Header, Identity, Notification, PostcardCodec, Runtime}
 use rand::{SeedableRng, rngs::SmallRng};
 use std::fmt::{self, Debug, Formatter};
 use std::time::Duration;
-use tribunal::foreign::{Foreign, log::settled_at};
+use tribunal::foreign::Foreign;
+use tribunal::foreign::membership::{Boot, Membership, MembershipScenario, Out};
 use tribunal::prelude::*;
 
 /// A member and which of its names this is: who was declared down comes back with a new one.
@@ -36,58 +37,31 @@ impl Debug for Packet {
     }
 }
 
-/// What clients ask for.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[serde(crate = "tribunal::serde")]
-enum Ask {
-    Members,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[serde(crate = "tribunal::serde")]
-enum Timer {
-    /// The crate's own.
-    Foca(Foreign<foca::Timer<Name>>),
-    /// A member tells the others that it is there, as one does with the addresses that it was
-    /// given.
-    Announce,
-}
-
 struct Member {
-    members: u16,
-    foca: Option<Foca<Name, PostcardCodec, SmallRng, foca::NoCustomBroadcast>>,
+    foca: Foca<Name, PostcardCodec, SmallRng, foca::NoCustomBroadcast>,
+    others: Vec<NodeId>,
 }
 
-struct Out<'a>(&'a mut Cx<Member>);
+struct Host<'a, 'b>(&'a mut Out<'b, Member>);
 
-impl Runtime<Name> for Out<'_> {
+impl Runtime<Name> for Host<'_, '_> {
     fn notify(&mut self, _: Notification<Name>) {}
     fn send_to(&mut self, to: Name, data: &[u8]) {
         self.0.send(NodeId(to.0), Packet(data.to_vec()));
     }
     fn submit_after(&mut self, event: foca::Timer<Name>, after: Duration) {
-        self.0.set_background_timer(after, Timer::Foca(Foreign::new(event)));
+        self.0.after(after, Foreign::new(event));
     }
 }
 
-impl Member {
-    fn foca(&mut self) -> &mut Foca<Name, PostcardCodec, SmallRng, foca::NoCustomBroadcast> {
-        self.foca.as_mut().expect("it has started")
-    }
-}
-
-impl Node for Member {
-    type Config = u16;
-    type Op = Ask;
-    type Ret = u16;
+impl Membership for Member {
     type Msg = Packet;
-    type Record = ();
-    type Timer = Timer;
+    type Timer = Foreign<foca::Timer<Name>>;
+    const TICK: Duration = Duration::from_secs(1);
+    const PATIENCE: Duration = Duration::from_secs(8);
+    const NOISE: &[&str] = &["Ping", "Ack"];
 
-    fn new(_: NodeId, members: &u16) -> Self {
-        Self { members: *members, foca: None }
-    }
-    fn on_start(&mut self, _: &[()], cx: &mut Cx<Self>) {
+    fn start(boot: Boot) -> Self {
         let config = Config {
             probe_period: Duration::from_millis(300),
             probe_rtt: Duration::from_millis(100),
@@ -95,65 +69,27 @@ impl Node for Member {
             notify_down_members: true,
             ..Config::simple()
         };
-        let name = Name(cx.me().0, u32::from(cx.incarnation()) * 1000);
-        let dice = SmallRng::seed_from_u64(cx.dice().bits());
-        self.foca = Some(Foca::new(name, config, dice, PostcardCodec));
-        self.on_timer(Timer::Announce, cx);
+        let name = Name(boot.me.0, u32::from(boot.life) * 1000);
+        let dice = SmallRng::seed_from_u64(boot.seed);
+        Self { foca: Foca::new(name, config, dice, PostcardCodec), others: boot.others }
     }
-    fn on_request(&mut self, request: RequestId, Ask::Members: Ask, cx: &mut Cx<Self>) {
-        cx.reply(request, self.foca().num_members() as u16);
-    }
-    fn on_message(&mut self, _: NodeId, Packet(data): Packet, cx: &mut Cx<Self>) {
-        drop(self.foca().handle_data(&data, Out(cx))); // what it refuses, it refuses
-    }
-    fn on_timer(&mut self, timer: Timer, cx: &mut Cx<Self>) {
-        match timer {
-            Timer::Foca(event) => drop(self.foca().handle_timer(event.0, Out(cx))),
-            Timer::Announce => {
-                let me = cx.me().0;
-                for other in (0..self.members).filter(|other| *other != me) {
-                    self.foca().announce(Name(other, 0), Out(cx)).expect("it can be sent");
-                }
-                cx.set_background_timer(Duration::from_secs(1), Timer::Announce);
-            }
+    /// A member announces itself to the addresses that it was given.
+    fn tick(&mut self, out: &mut Out<'_, Self>) {
+        for other in &self.others {
+            self.foca.announce(Name(other.0, 0), Host(out)).expect("it can be sent");
         }
     }
-}
-
-struct Membership;
-
-impl Scenario for Membership {
-    type Node = Member;
-
-    fn name(&self) -> String {
-        "foca".into()
+    fn receive(&mut self, _: NodeId, Packet(data): Packet, out: &mut Out<'_, Self>) {
+        let _refused = self.foca.handle_data(&data, Host(out));
     }
-    fn shape(&self) -> Shape {
-        Shape { calls: 4, plan: 4, deadline: Duration::from_secs(12), ..Shape::default() }
+    fn timer(&mut self, event: Self::Timer, out: &mut Out<'_, Self>) {
+        let _refused = self.foca.handle_timer(event.0, Host(out));
     }
-    fn op(&self) -> impl Strategy<Value = Ask> {
-        Just(Ask::Members)
-    }
-    fn cluster(&self, shape: &Shape) -> impl Strategy<Value = Vec<u16>> {
-        Just(vec![shape.nodes; shape.nodes.into()])
-    }
-    fn check(&self, run: &Run<Member>) -> Verdict {
-        let patience = Duration::from_secs(8);
-        let up = run.ids().filter_map(|id| Some((id, run.state(id)?.foca.as_ref()?)));
-        let up: Vec<_> = up.collect();
-        let had_time = settled_at(run.case) + patience < run.case.end_at;
-        for (id, foca) in &up {
-            let sees = |other: &NodeId| foca.iter_members().any(|member| member.id().0 == other.0);
-            let missed = up.iter().find(|(other, _)| other != id && !sees(other));
-            if let Some((other, _)) = missed.filter(|_| had_time) {
-                let message = format!("{id} still takes {other} for down at the end");
-                return Verdict::violated("membership", "members stay apart", message);
-            }
-        }
-        Verdict::Holds
+    fn alive(&self) -> Vec<NodeId> {
+        self.foca.iter_members().map(|member| NodeId(member.id().0)).collect()
     }
 }
 
 fn main() -> std::process::ExitCode {
-    tribunal::main(vec![Box::new(Membership)])
+    tribunal::main(vec![Box::new(MembershipScenario::<Member>::new("foca"))])
 }

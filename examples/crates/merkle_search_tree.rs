@@ -55,7 +55,7 @@ impl Document for Tree {
 
     fn content(&self) -> String {
         let root = self.tree.root_hash_cached().expect("it was worked out after the last change");
-        format!("{} keys, root {root:?}", self.values.len())
+        format!("{} keys, root {:02x?}", self.values.len(), &root.as_ref()[..8])
     }
 }
 

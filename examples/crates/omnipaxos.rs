@@ -1,39 +1,32 @@
 //! OmniPaxos on trial. One text for all versions: the feature `old` is for those before 0.2.3.
 
-#[cfg(not(feature = "old"))]
-use omnipaxos::storage::StorageOp;
 use omnipaxos::storage::{NoSnapshot, StopSign, Storage, StorageResult as Done};
 use omnipaxos::{ClusterConfig, OmniPaxos, OmniPaxosConfig, macros::Entry, util::LogEntry};
 use omnipaxos::{ballot_leader_election::Ballot, messages::Message};
 use serde::{Deserialize, Serialize};
-use std::fmt::Debug;
 use tribunal::foreign::log::{self, Boot, Command, Refused, ReplicatedLog};
 use tribunal::foreign::{Foreign, Journal, Wrote};
 use tribunal::prelude::NodeId;
 
-#[cfg(not(feature = "old"))]
-use std::primitive::usize as Index;
 #[cfg(feature = "old")]
 use std::primitive::{u64 as Index, u64 as Put};
+#[cfg(not(feature = "old"))]
+use {omnipaxos::storage::StorageOp, std::primitive::usize as Index};
 #[cfg(not(feature = "old"))]
 type Put = ();
 
 #[derive(Clone, Debug, Entry, Serialize, Deserialize)]
 struct Item(Command);
 
+#[rustfmt::skip]
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct State {
-    log: Vec<Item>,
-    promise: Option<Ballot>,
-    accepted: Option<Ballot>,
-    decided: Index,
-}
+struct State { log: Vec<Item>, promise: Option<Ballot>, accepted: Option<Ballot>, decided: Index }
 
 /// Nobody asks it for a sync: what has returned is durable.
 struct Disk(State, Journal<Wrote<State>>);
 
 impl Disk {
-    fn call(&mut self, call: impl Debug, change: impl FnOnce(&mut State)) -> Done<()> {
+    fn call(&mut self, call: impl std::fmt::Debug, change: impl FnOnce(&mut State)) -> Done<()> {
         change(&mut self.0);
         self.1.force(Wrote::new(call, &self.0));
         Ok(())
@@ -47,10 +40,10 @@ impl Storage<Item> for Disk {
         self.append_on_prefix(self.get_log_len()?, items)
     }
     fn append_on_prefix(&mut self, from: Index, items: Vec<Item>) -> Done<Put> {
-        self.call(format_args!("Append({from}, {items:?})"), |state| {
-            state.log.truncate(from as usize);
-            state.log.extend_from_slice(&items);
-        })?;
+        if from != self.get_log_len()? || !items.is_empty() {
+            let log = self.0.log.iter().take(from as usize).chain(&items).cloned().collect();
+            self.call(format_args!("Append({from}, {items:?})"), |state| state.log = log)?;
+        }
         #[cfg(feature = "old")]
         return self.get_log_len();
         #[cfg(not(feature = "old"))]
@@ -101,9 +94,18 @@ impl Storage<Item> for Disk {
 
 struct Server(OmniPaxos<Item, Disk>);
 
+#[rustfmt::skip]
 impl ReplicatedLog for Server {
     type Msg = Foreign<Message<Item>>;
     type Call = Wrote<State>;
+    const NOISE: &[&str] = &["Request", "Reply"]; // heartbeats
+    /// Ballot 2 of the first server is `2@n0`.
+    const SHORT: &[(&str, &str)] = &[
+        ("Ballot { config_id: *, n: ", ""), (", priority: 0, pid: ", "@"), ("@0 }", ""),
+        ("@1 }", "@n0"), ("@2 }", "@n1"), ("@3 }", "@n2"), ("@4 }", "@n3"), ("@5 }", "@n4"),
+        ("seq_num: *},", ""), ("decided_snapshot: None,", ""), (", stopsign: None", ""),
+        (", SetStopsign(None)", ""), ("Set", ""), ("Item", ""), ("LogSync", ""), ("_idx", ""),
+    ];
 
     fn start(boot: Boot<'_, Wrote<State>>) -> Self {
         let nodes = (1..=boot.setup.servers.into()).collect();
@@ -115,33 +117,27 @@ impl ReplicatedLog for Server {
         let disk = Disk(Wrote::last(boot.calls).unwrap_or_default(), boot.journal);
         Self(config.build(disk).expect("a valid configuration"))
     }
-    fn tick(&mut self) {
-        self.0.tick();
-    }
-    fn receive(&mut self, _: NodeId, message: Self::Msg) {
-        self.0.handle_incoming(message.0);
-    }
+    fn tick(&mut self) { self.0.tick() }
+    fn receive(&mut self, _: NodeId, message: Self::Msg) { self.0.handle_incoming(message.0) }
     fn propose(&mut self, command: Command) -> Result<(), Refused> {
         self.0.append(Item(command)).map_err(|_| Refused::Never("it is reconfigured"))
     }
     fn messages(&mut self) -> Vec<(NodeId, Self::Msg)> {
         #[cfg(feature = "old")]
-        let out = self.0.outgoing_messages();
+        let mut out = self.0.outgoing_messages();
         #[cfg(not(feature = "old"))]
         let mut out = Vec::new();
         #[cfg(not(feature = "old"))]
         self.0.take_outgoing_messages(&mut out);
-        let to = |message: &Message<Item>| NodeId((message.get_receiver() as u16).wrapping_sub(1));
+        out.retain(|message| message.get_receiver() > 0); // its name for "no leader yet"
+        let to = |message: &Message<Item>| NodeId(message.get_receiver() as u16 - 1);
         out.into_iter().map(|message| (to(&message), Foreign::new(message))).collect()
     }
     fn decided(&self) -> Vec<log::Entry> {
-        let decided = self.0.read_decided_suffix(0).into_iter().flatten();
-        decided
-            .map(|entry| match entry {
-                LogEntry::Decided(Item(command)) => log::Entry::Command(command),
-                other => log::Entry::Own(format!("{other:?}")),
-            })
-            .collect()
+        self.0.read_decided_suffix(0).into_iter().flatten().map(|entry| match entry {
+            LogEntry::Decided(Item(command)) => log::Entry::Command(command),
+            other => log::Entry::Own(format!("{other:?}")),
+        }).collect()
     }
 }
 

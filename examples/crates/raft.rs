@@ -71,6 +71,7 @@ impl ReplicatedLog for Server {
     type Msg = Foreign<Message, Protobuf>;
     type Call = Wrote<State>;
     const CHANGES: bool = true;
+    const NOISE: &[&str] = &["MsgHeartbeat", "MsgHeartbeatResponse"];
 
     fn start(boot: Boot<'_, Wrote<State>>) -> Self {
         let saved = Wrote::last(boot.calls);
@@ -133,8 +134,7 @@ impl ReplicatedLog for Server {
         proposed.map_err(|_| Refused::NotLeader(None))
     }
     fn messages(&mut self) -> Vec<(NodeId, Self::Msg)> {
-        let messages = self.messages.drain(..);
-        messages.map(|message| (NodeId(message.to as u16 - 1), Foreign::new(message))).collect()
+        self.messages.drain(..).map(|m| (NodeId(m.to as u16 - 1), Foreign::new(m))).collect()
     }
     fn decided(&self) -> Vec<log::Entry> {
         self.decided.clone()
@@ -143,8 +143,7 @@ impl ReplicatedLog for Server {
 
 fn main() -> std::process::ExitCode {
     let mut scenario = LogScenario::<Server>::new("raft");
-    scenario.shape.ordered = true;
-    scenario.shape.calls = 40;
+    (scenario.shape.ordered, scenario.shape.calls) = (true, 40);
     scenario.shape.faults = Faults::of(&[FaultKind::Restart, FaultKind::PowerLoss]);
     tribunal::main(vec![Box::new(scenario)])
 }

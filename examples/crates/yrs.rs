@@ -4,7 +4,7 @@ use std::fmt::{self, Debug, Formatter};
 use tribunal::foreign::document::{Document, DocumentScenario};
 use tribunal::prelude::*;
 use tribunal::proptest::char::range;
-use yrs::{Array, Doc, GetString, Map, Text, Transact, Update};
+use yrs::{Array, Doc, GetString, Map, ReadTxn, Text, Transact, Update};
 use yrs::{types::ToJson, updates::decoder::Decode};
 
 /// Places are taken modulo what is there.
@@ -99,8 +99,14 @@ impl Document for Notes {
         pairs.sort();
         format!("{:?} {pairs:?} {}", text.get_string(&txn), list.to_json(&txn))
     }
+
+    fn symptom(&self) -> Option<&'static str> {
+        self.0.transact().store().pending_update().map(|_| "an update still waits")
+    }
 }
 
 fn main() -> std::process::ExitCode {
-    tribunal::main(vec![Box::new(DocumentScenario::<Notes>::new("yrs"))])
+    let mut pair = DocumentScenario::<Notes>::new("yrs_pair");
+    pair.shape.nodes = 2;
+    tribunal::main(vec![Box::new(DocumentScenario::<Notes>::new("yrs")), Box::new(pair)])
 }

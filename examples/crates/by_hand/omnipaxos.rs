@@ -1,9 +1,7 @@
 //! What the trial found in omnipaxos 0.2.4, again without it: on the crate's public API and its own
 //! `MemoryStorage`. Not yet confirmed by the authors.
 //!
-//! What the crate asks of a transport: its pull request 85 "makes OmniPaxos resistant to network
-//! errors resulting in dropped, duplicated, and out-of-order messages". Of a storage: that a call
-//! has happened when it returns; this one cannot fail.
+//! `docs/found.md` quotes what the crate demands.
 
 use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::messages::{Message, sequence_paxos::PaxosMsg};

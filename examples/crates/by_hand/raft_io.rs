@@ -1,9 +1,8 @@
 //! What the trial found in raft-io 1.0.0, again without it: on the crate's public API and its own
 //! `MemoryLog`. Not yet confirmed by the authors.
 //!
-//! What the crate asks of a transport: "Raft tolerates loss, reordering, and duplication". Of a
-//! storage: "once `sync` returns `Ok`, every preceding `append`, `truncate`, and `set_hard_state`
-//! must be durable". Here nothing is doubled or overtaken, and nothing crashes.
+//! `docs/found.md` quotes what the crate demands. Here nothing is doubled or overtaken, and nothing
+//! crashes.
 
 use raft_io::{Action, Event, LogEntry, Message, RaftConfig, RaftLog, RaftNode};
 

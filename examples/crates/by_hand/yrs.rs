@@ -1,9 +1,7 @@
 //! What the trial found in yrs 0.28.2, again without it, on the crate's public API. Not yet
 //! confirmed by the authors.
 //!
-//! What is promised, in the documentation of Yjs, of which the crate is a port: updates "are
-//! commutative, associative, and idempotent. This means that you can apply them in any order and
-//! multiple times. All clients will sync up when they received all document updates."
+//! `docs/found.md` quotes what the crate promises.
 
 use yrs::updates::decoder::Decode;
 use yrs::{Doc, GetString, Map, ReadTxn, Text, Transact, TransactionMut, Update};
