@@ -16,17 +16,29 @@ pub const fn mix(key: u64, address: u64) -> u64 {
 #[derive(Clone, Debug)]
 pub struct Dice {
     key: u64,
+    /// What the first draw will mix into the key.
+    address: Option<[u64; 2]>,
     drawn: u64,
 }
 
 impl Dice {
     /// Dice with a key of their own.
     pub const fn new(key: u64) -> Self {
-        Self { key, drawn: 0 }
+        Self { key, address: None, drawn: 0 }
+    }
+
+    /// The dice whose key is `key` mixed with both words. Most handlers draw nothing, so the mixing
+    /// waits for the first draw.
+    #[inline]
+    pub const fn at(key: u64, address: [u64; 2]) -> Self {
+        Self { key, address: Some(address), drawn: 0 }
     }
 
     /// The next 64 bits.
     pub fn bits(&mut self) -> u64 {
+        if let Some([first, second]) = self.address.take() {
+            self.key = mix(mix(self.key, first), second);
+        }
         self.drawn += 1;
         mix(self.key, self.drawn)
     }

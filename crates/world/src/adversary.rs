@@ -198,7 +198,7 @@ impl Host {
 const DISK_DICE: u64 = 0x6469_736b_6469_6365;
 
 /// A process takes a moment to start even when nothing keeps it down.
-pub(crate) const START: Duration = Duration::from_millis(1);
+pub const START: Duration = Duration::from_millis(1);
 
 /// What a fault's own dice decide about a disk.
 pub fn disk_dice(seed: u64, fault: &Fault, node: NodeId) -> Dice {

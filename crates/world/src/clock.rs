@@ -50,6 +50,18 @@ impl Clock {
         passed.saturating_add(since)
     }
 
+    /// The monotonic and the wall clock at the virtual time `now`.
+    #[inline(always)]
+    pub(crate) fn both(&self, now: u64) -> (u64, u64) {
+        let right = self.rate_ppm | self.wall_ppm | self.wall_offset_nanos == 0;
+        if right && self.reboots.is_empty() { (now, EPOCH + now) } else { self.both_wrong(now) }
+    }
+
+    #[inline(never)]
+    fn both_wrong(&self, now: u64) -> (u64, u64) {
+        (self.local(now), self.wall(now))
+    }
+
     /// The wall clock at the virtual time `now`, since the Unix epoch.
     #[inline]
     pub fn wall(&self, now: u64) -> u64 {

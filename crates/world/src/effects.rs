@@ -1,11 +1,10 @@
 //! What each effect does to the world. A fault can fall before, during or after any of them.
 
 use crate::adversary::{self, Cluster as _, Failing};
-use crate::engine::{End, Event, World, nanos};
+use crate::engine::{End, Event, Misuse, World, nanos};
 use crate::fault::{Edge, FaultKind, Faults, SyncFailure};
 use crate::machine::{ArmedTimer, Flow, MONOTONIC, Queued};
 use crate::origin::OriginId;
-use crate::post::Wire;
 use crate::trace::Happening;
 use crate::words::told_of;
 use history::{Actor, What};
@@ -17,8 +16,15 @@ use std::time::Duration;
 const DOWN_WHEN_FULL: Duration = Duration::from_millis(50);
 
 impl<N: Node> World<N> {
+    /// Whether a node's effects are recorded, or a fault waits for one of them.
+    #[inline(always)]
+    pub(crate) fn is_watched(&self, id: NodeId) -> bool {
+        self.trace.events.is_some()
+            || !self.healed && (self.outline.is_some() || self.plan.is_armed(id))
+    }
+
     /// Applies one effect of a node, with the faults that are placed on it.
-    #[inline]
+    #[inline(never)]
     pub(crate) fn apply(
         &mut self,
         id: NodeId,
@@ -27,7 +33,7 @@ impl<N: Node> World<N> {
         origin: OriginId,
     ) -> Flow {
         if self.outline.is_some() && !self.healed {
-            self.sketch_effect(id, &effect);
+            self.sketch_effect(id, &effect, self.origins.get(origin));
         }
         if !self.plan.is_armed(id) || self.healed {
             return self.perform(id, effect, place, origin, &[]);
@@ -103,24 +109,26 @@ impl<N: Node> World<N> {
             Effect::Complete(step, outcome) => self.complete_step(id, step, outcome, origin),
             Effect::Mark(label) => self.mark(label),
         }
-        self.strike_all(due, Edge::During);
-        self.strike_all(due, Edge::After);
+        if !due.is_empty() {
+            self.strike_all(due, Edge::During);
+            self.strike_all(due, Edge::After);
+        }
         self.machine(id).flow()
     }
 
-    #[inline]
-    fn send_peer(&mut self, from: NodeId, to: NodeId, origin: OriginId, msg: N::Msg) {
+    #[inline(always)]
+    pub(crate) fn send_peer(&mut self, from: NodeId, to: NodeId, origin: OriginId, msg: N::Msg) {
         if to.index() < self.machines.len() {
-            self.send(from, to, origin, Wire::Peer(msg));
+            self.send(from, to, origin, msg);
         } else {
-            self.misuse(from);
+            self.misuse(from, Misuse::Send(to));
         }
     }
 
     /// A node did what no shell could do for it.
     #[cold]
-    pub(crate) fn misuse(&mut self, id: NodeId) {
-        self.end = End::Misuse(id);
+    pub(crate) fn misuse(&mut self, id: NodeId, what: Misuse) {
+        (self.end, self.misuse) = (End::Misuse(id), Some(what));
     }
 
     /// Arms a timer for so many nanoseconds of the node's own clock; an equal one is void.

@@ -16,8 +16,9 @@ use crate::queue::Queue;
 use crate::react::Hand;
 use crate::trace::{Happening, Trace, TraceEvent};
 use history::{Actor, History, What};
-use node::{Cx, Mutation, Node, NodeId};
+use node::{Cx, Mutation, Node, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
+use std::fmt;
 use std::hash::Hash;
 
 /// What is still to happen.
@@ -73,6 +74,24 @@ pub enum End {
     Misuse(NodeId),
 }
 
+/// What a node did that no shell could do for it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Misuse {
+    /// It sent a message to a node that does not exist.
+    Send(NodeId),
+    /// It answered a request that no client has sent.
+    Reply(RequestId),
+}
+
+impl fmt::Display for Misuse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Send(to) => write!(f, "sends a message to {to}, a node that does not exist"),
+            Self::Reply(request) => write!(f, "answers {request:?}, which no client has sent"),
+        }
+    }
+}
+
 /// What nodes made use of: a fault of a clock that nobody reads has nothing to act on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Uses {
@@ -93,6 +112,8 @@ pub struct World<N: Node> {
     pub(crate) end_at: u64,
     pub(crate) healed: bool,
     pub(crate) end: End,
+    /// What the node of [`End::Misuse`] did.
+    pub(crate) misuse: Option<Misuse>,
     pub(crate) steps: u64,
     pub(crate) step_limit: u64,
     pub(crate) deliveries: u64,
@@ -140,6 +161,14 @@ pub fn nanos(duration: std::time::Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4).min(u64::MAX / 4)
 }
 
+/// When a client began the last operation.
+pub fn last_asked<Op, Ret>(history: &History<Op, Ret>) -> u64 {
+    let asked = |event: &&history::Event<Op, Ret>| {
+        matches!((event.actor, &event.what), (Actor::Client(_), What::Invoke(_)))
+    };
+    history.events.iter().rfind(asked).map_or(0, |event| event.at)
+}
+
 impl<N: Node> World<N> {
     /// A cluster before anything has happened.
     ///
@@ -173,6 +202,7 @@ impl<N: Node> World<N> {
             end_at: nanos(case.end_at),
             healed: false,
             end: End::Running,
+            misuse: None,
             steps: 0,
             step_limit: STEP_LIMIT,
             deliveries: 0,
@@ -264,7 +294,22 @@ impl<N: Node> World<N> {
     /// Takes the next event and follows it to its end; false when the run is over.
     pub fn step(&mut self) -> bool {
         self.changed = None;
-        let Some((at, event)) = self.next() else { return false };
+        if self.end != End::Running {
+            return false;
+        }
+        let Some((at, event)) = self.queue.pop() else {
+            self.end = End::Quiet;
+            return false;
+        };
+        if at > self.end_at {
+            self.queue.push(at, event);
+            self.end = End::Time;
+            return false;
+        }
+        if self.steps >= self.step_limit || self.queue.len() >= QUEUE_LIMIT {
+            self.end = End::Steps;
+            return false;
+        }
         self.now = at;
         self.steps += 1;
         match event {
@@ -286,11 +331,7 @@ impl<N: Node> World<N> {
     /// been busy with others until the run was nearly over. Nobody asks for more. False if it had
     /// that time.
     pub fn prolong(&mut self, time: std::time::Duration) -> bool {
-        let asked = |event: &&history::Event<N::Op, N::Ret>| {
-            matches!((event.actor, &event.what), (Actor::Client(_), What::Invoke(_)))
-        };
-        let last = self.history.events.iter().rfind(asked).map_or(0, |event| event.at);
-        let until = last.saturating_add(nanos(time));
+        let until = last_asked(&self.history).saturating_add(nanos(time));
         if self.end != End::Time || until <= self.end_at {
             return false;
         }
@@ -303,26 +344,6 @@ impl<N: Node> World<N> {
     pub fn run(&mut self) -> End {
         while self.step() {}
         self.end
-    }
-
-    fn next(&mut self) -> Option<(u64, Event<N>)> {
-        if self.end != End::Running {
-            return None;
-        }
-        let Some((at, event)) = self.queue.pop() else {
-            self.end = End::Quiet;
-            return None;
-        };
-        if at > self.end_at {
-            self.queue.push(at, event);
-            self.end = End::Time;
-            return None;
-        }
-        if self.steps >= self.step_limit || self.queue.len() >= QUEUE_LIMIT {
-            self.end = End::Steps;
-            return None;
-        }
-        Some((at, event))
     }
 
     /// Adds an event to the digest and, when recording, to the trace.

@@ -7,7 +7,7 @@ use crate::engine::World;
 use crate::fault::{Edge, FaultKind, Faults};
 use crate::origin::OriginId;
 use crate::trace::Happening;
-use node::{Context, Dice, Effect, Incarnation, Node, NodeId, RequestId, StepId, mix};
+use node::{Context, Dice, Effect, Incarnation, Node, NodeId, RequestId, StepId};
 use std::collections::VecDeque;
 use std::panic::Location;
 use std::time::Duration;
@@ -115,20 +115,21 @@ impl<N: Node> Machine<N> {
 
     /// A handler's context. Its dice are keyed by the life, the cause and the time, so that other
     /// causes' draws stay as they are; calls that have all three in common are counted.
-    #[inline]
+    #[inline(always)]
     fn context(&mut self, me: NodeId, now: u64, seed: u64, origin: u64) -> Context {
         self.last = match self.last {
             (at, cause, calls) if (at, cause) == (now, origin) => (at, cause, calls + 1),
             _ => (now, origin, 0),
         };
         let life = u64::from(me.0) << 32 | u64::from(self.incarnation);
-        let key = mix(seed ^ NODE_DICE ^ origin.rotate_left(17), life ^ self.last.2 << 48);
+        let key = seed ^ NODE_DICE ^ origin.rotate_left(17);
+        let (now_nanos, wall_nanos) = self.host.clock.both(now);
         Context {
             me,
             incarnation: self.incarnation,
-            now_nanos: self.host.clock.local(now),
-            wall_nanos: self.host.clock.wall(now),
-            dice: Dice::new(mix(key, now)),
+            now_nanos,
+            wall_nanos,
+            dice: Dice::at(key, [life ^ self.last.2 << 48, now]),
             next_step: self.steps,
             read_now: false,
             read_wall: false,
@@ -142,7 +143,7 @@ impl<N: Node> World<N> {
     }
 
     /// Tells a node something, or lets it wait behind a slow sync or a pause.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn tell(&mut self, id: NodeId, input: Input<N>, origin: OriginId) {
         match self.machine(id).flow() {
             Flow::On => self.handle(id, input, origin),
@@ -166,7 +167,7 @@ impl<N: Node> World<N> {
     }
 
     /// Runs one handler, and then its effects.
-    #[inline]
+    #[inline(always)]
     fn handle(&mut self, id: NodeId, input: Input<N>, origin: OriginId) {
         let machine = &mut self.machines[id.index()];
         machine.host.busy = true;
@@ -198,31 +199,38 @@ impl<N: Node> World<N> {
             self.uses.clock = true;
             self.clock_used(id, MONOTONIC);
         }
-        let mut effects = std::mem::take(self.cx.buffer());
-        let mut rest = effects.drain(..);
-        while let Some((effect, place)) = rest.next() {
-            match self.apply(id, effect, place, origin) {
-                Flow::On => {}
-                Flow::Blocked => {
-                    let waiting = &mut self.machines[id.index()].effects;
-                    // One that was itself held up comes before the rest.
-                    let first = waiting.pop();
-                    for (effect, place) in rest.by_ref().rev() {
-                        waiting.push(Queued { effect, place, origin, due: None });
-                    }
-                    if let Some(first) = first {
-                        waiting.push(first);
-                    }
-                    break;
+        // The next one last, as where they wait.
+        if self.cx.buffer().len() > 1 {
+            self.cx.buffer().reverse();
+        }
+        let watched = self.is_watched(id);
+        while let Some((effect, place)) = self.cx.buffer().pop() {
+            let flow = match effect {
+                Effect::Send(to, msg) if !watched => {
+                    self.send_peer(id, to, origin, msg);
+                    continue;
                 }
-                Flow::Dead => {
-                    rest.by_ref().for_each(|(effect, _)| self.tell_undone(id, &effect));
-                    break;
-                }
+                effect => self.apply(id, effect, place, origin),
+            };
+            if flow != Flow::On {
+                return self.stall(id, flow, origin);
             }
         }
-        drop(rest);
-        *self.cx.buffer() = effects;
+    }
+
+    /// The rest of a handler's effects wait, or end with the process.
+    #[inline(never)]
+    fn stall(&mut self, id: NodeId, flow: Flow, origin: OriginId) {
+        // One that was itself held up comes before them.
+        let behind = self.machine(id).effects.len().saturating_sub(1);
+        while let Some((effect, place)) = self.cx.buffer().pop() {
+            if flow == Flow::Dead {
+                self.tell_undone(id, &effect);
+            } else {
+                let queued = Queued { effect, place, origin, due: None };
+                self.machine(id).effects.insert(behind, queued);
+            }
+        }
     }
 
     /// What a node reads from a clock that is wrong is the effect of what made it so.

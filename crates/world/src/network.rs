@@ -140,13 +140,30 @@ impl Network {
     /// The fate of a message, from its address alone.
     #[inline]
     pub fn fate(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> Fate {
-        let link = u64::from(from.0) << 48 | u64::from(to.0) << 32 | u64::from(nth);
-        let roll = mix(self.key ^ origin.rotate_left(24), link);
+        let roll = self.roll(from, to, origin, nth);
         let mut fate = Fate { delay: self.way(roll), ..Fate::default() };
         if self.random {
             self.strike(roll, &mut fate);
         }
         fate
+    }
+
+    /// Whether no fate is drawn and no link is slow.
+    #[inline]
+    pub(crate) fn is_calm(&self) -> bool {
+        !self.random && self.slow.is_empty()
+    }
+
+    /// How long a message takes on calm links.
+    #[inline]
+    pub(crate) fn takes(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> u64 {
+        if self.span == 1 { self.fastest } else { self.way(self.roll(from, to, origin, nth)) }
+    }
+
+    #[inline]
+    fn roll(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> u64 {
+        let link = u64::from(from.0) << 48 | u64::from(to.0) << 32 | u64::from(nth);
+        mix(self.key ^ origin.rotate_left(24), link)
     }
 
     #[inline]
@@ -196,6 +213,9 @@ impl Network {
     /// Whether a message's connection was broken, and by which fault. Never true of datagrams.
     #[inline]
     pub fn broken(&mut self, from: NodeId, to: NodeId, epoch: u32) -> Option<Option<usize>> {
+        if !self.is_stream() {
+            return None;
+        }
         let stream = self.stream(from, to).filter(|stream| stream.epoch != epoch)?;
         Some(stream.broken_by)
     }

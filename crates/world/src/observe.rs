@@ -1,7 +1,7 @@
 //! What judges may look at: the scene, on whichever engine; and what only this engine can show.
 
 use crate::Clock;
-use crate::engine::{End, Uses, World};
+use crate::engine::{End, Misuse, Uses, World};
 use crate::fault::{Fault, Faults};
 use crate::machine::{MONOTONIC, WALL};
 use crate::network::Drawn;
@@ -61,6 +61,7 @@ pub struct NodeIds(std::ops::Range<u16>);
 impl Iterator for NodeIds {
     type Item = NodeId;
 
+    #[inline]
     fn next(&mut self) -> Option<NodeId> {
         self.0.next().map(NodeId)
     }
@@ -116,6 +117,11 @@ impl<N: Node> World<N> {
     /// How the run ended.
     pub fn end(&self) -> End {
         self.end
+    }
+
+    /// What the node did, if the run ended with [`End::Misuse`].
+    pub fn misused(&self) -> Option<Misuse> {
+        self.misuse
     }
 
     /// The recorded events; none unless [`World::record`] was called.

@@ -13,7 +13,7 @@ pub struct OriginId(pub u32);
 pub struct Origins {
     origins: Vec<Slot>,
     counters: Vec<u32>,
-    servers: usize,
+    servers: u16,
 }
 
 struct Slot {
@@ -28,6 +28,7 @@ const NO_BLOCK: u32 = u32::MAX;
 impl Origins {
     /// No origin yet, of a cluster with so many servers; about so many are expected.
     pub fn new(servers: usize, expected: usize) -> Self {
+        let servers = servers as u16;
         Self { origins: Vec::with_capacity(expected), counters: Vec::new(), servers }
     }
 
@@ -49,17 +50,25 @@ impl Origins {
     }
 
     /// The number of the next message that this origin sends on this link, from 1.
-    #[inline]
+    #[inline(always)]
     pub fn next(&mut self, id: OriginId, from: NodeId, to: NodeId) -> u32 {
-        let columns = self.servers + 1;
-        let slot = &mut self.origins[id.0 as usize];
-        if slot.block == NO_BLOCK {
-            slot.block = self.counters.len() as u32;
-            self.counters.resize(self.counters.len() + columns * columns, 0);
-        }
-        let link = from.index().min(self.servers) * columns + to.index().min(self.servers);
-        let counter = &mut self.counters[slot.block as usize + link];
+        let block = match self.origins[id.0 as usize].block {
+            NO_BLOCK => self.first_message(id),
+            block => block,
+        };
+        let servers = usize::from(self.servers);
+        let link = from.index().min(servers) * (servers + 1) + to.index().min(servers);
+        let counter = &mut self.counters[block as usize + link];
         *counter += 1;
         *counter
+    }
+
+    /// Makes an origin's counters, and says where they begin.
+    #[cold]
+    fn first_message(&mut self, id: OriginId) -> u32 {
+        let (block, columns) = (self.counters.len(), usize::from(self.servers) + 1);
+        self.counters.resize(block + columns * columns, 0);
+        self.origins[id.0 as usize].block = block as u32;
+        block as u32
     }
 }

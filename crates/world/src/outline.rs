@@ -2,7 +2,7 @@
 //! fault. It costs a tenth of a record of every event.
 
 use crate::engine::{World, nanos};
-use crate::fault::Address;
+use crate::fault::{Address, FaultKind, Origin};
 use node::{Effect, EffectKind, Incarnation, Node, NodeId};
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
@@ -16,6 +16,8 @@ pub struct Outline {
     pub messages: Vec<Sent>,
     /// What variants of effects are called, as faults are placed by them.
     pub names: FxHashMap<(EffectKind, u64), String>,
+    /// The phase after the last step.
+    phase: u64,
     /// Variants by how the hashes of what effects carry begin.
     variants: FxHashMap<(EffectKind, u64), u64>,
 }
@@ -29,6 +31,8 @@ pub struct Acted {
     pub node: NodeId,
     /// In which of its lives.
     pub incarnation: Incarnation,
+    /// What caused it.
+    pub origin: Origin,
     /// What it was.
     pub kind: EffectKind,
     /// Equal for effects of one kind that carry the same variant of a record, message or timer, and
@@ -36,6 +40,10 @@ pub struct Acted {
     pub variant: u64,
     /// For how long a timer was set; 0 for the rest.
     pub after: u64,
+    /// The phase in which its step began, as [`World::sketch_phase`] was told.
+    pub phase: u64,
+    /// The kind of fault that had struck last, if any had.
+    pub fault: Option<FaultKind>,
 }
 
 /// A message.
@@ -62,8 +70,15 @@ impl<N: Node> World<N> {
         self.outline.take().unwrap_or_default()
     }
 
+    /// Tells the outline in which phase the run is from now on.
+    pub fn sketch_phase(&mut self, phase: u64) {
+        if let Some(outline) = &mut self.outline {
+            outline.phase = phase;
+        }
+    }
+
     #[cold]
-    pub(crate) fn sketch_effect(&mut self, id: NodeId, effect: &Effect<N>) {
+    pub(crate) fn sketch_effect(&mut self, id: NodeId, effect: &Effect<N>, origin: Origin) {
         let begins = match effect {
             Effect::Persist(record) | Effect::Force(record) => first(record),
             Effect::Send(_, msg) => first(msg),
@@ -93,7 +108,18 @@ impl<N: Node> World<N> {
             outline.names.insert((kind, variant), name);
             variant
         });
-        outline.effects.push(Acted { at: self.now, node: id, incarnation, kind, variant, after });
+        let (at, node, phase, fault) = (self.now, id, outline.phase, self.plan.last);
+        outline.effects.push(Acted {
+            at,
+            node,
+            incarnation,
+            origin,
+            kind,
+            variant,
+            after,
+            phase,
+            fault,
+        });
     }
 
     #[cold]
@@ -148,7 +174,6 @@ mod tests {
     use super::*;
 
     #[derive(Hash)]
-    #[expect(dead_code, reason = "only their hashes are read")]
     enum Msg {
         Ask(u64),
         Tell(Vec<u8>),

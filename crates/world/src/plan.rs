@@ -22,6 +22,8 @@ pub struct Plan {
     faults: Vec<Fault>,
     origins: Vec<OriginId>,
     struck: Vec<bool>,
+    /// The kind that struck last.
+    pub(crate) last: Option<FaultKind>,
     effective: Faults,
     armed: Vec<Armed>,
     armed_nodes: u64,
@@ -47,6 +49,7 @@ impl Plan {
             faults: Vec::with_capacity(faults.len()),
             origins: Vec::with_capacity(faults.len()),
             struck: Vec::with_capacity(faults.len()),
+            last: None,
             effective: Faults::NONE,
             armed: Vec::new(),
             armed_nodes: 0,
@@ -170,7 +173,18 @@ impl Plan {
                 }
             }
         }
+        if !due.is_empty() {
+            self.disarm(node);
+        }
         due
+    }
+
+    /// Forgets the faults that have met their effect.
+    fn disarm(&mut self, node: NodeId) {
+        self.armed.retain(|armed| armed.seen < armed.nth);
+        if self.armed.iter().all(|armed| armed.node != node) {
+            self.armed_nodes &= !(1 << node.0);
+        }
     }
 
     /// Adds the placed fates of a message.
@@ -182,6 +196,7 @@ impl Plan {
             }
             fate.place(&self.faults[*index].kind);
             self.struck[*index] = true;
+            self.last = Some(self.faults[*index].kind.kind());
         }
     }
 
@@ -193,6 +208,7 @@ impl Plan {
     /// A fault has found its place.
     pub fn strike(&mut self, index: usize) {
         self.struck[index] = true;
+        self.last = Some(self.faults[index].kind.kind());
     }
 
     /// A fault has changed what happened.
@@ -215,9 +231,12 @@ impl Plan {
     /// itself, that was the effect of its fate.
     #[inline]
     pub fn arrived(&mut self, from: NodeId, to: NodeId, sent: u32) {
-        if self.reordered.is_empty() {
-            return;
+        if !self.reordered.is_empty() {
+            self.overtakes(from, to, sent);
         }
+    }
+
+    fn overtakes(&mut self, from: NodeId, to: NodeId, sent: u32) {
         for slow in self.reordered.iter_mut().filter(|slow| slow.from == from && slow.to == to) {
             slow.overtaken |= slow.sent < sent;
             if slow.sent == sent && slow.overtaken {

@@ -2,7 +2,7 @@
 //! decided when it arrives.
 
 use crate::clients::Status;
-use crate::engine::{Event, World};
+use crate::engine::{Event, Misuse, World};
 use crate::fault::{Address, FaultKind, Faults, Kind};
 use crate::machine::Input;
 use crate::network::{Drawn, Fate, Late};
@@ -40,14 +40,29 @@ pub(crate) struct Envelope<N: Node> {
 }
 
 impl<N: Node> World<N> {
-    /// Sends a message on its way, as its address decides.
-    #[inline]
-    pub(crate) fn send(&mut self, from: NodeId, to: NodeId, origin: OriginId, wire: Wire<N>) {
-        self.send_as(from, to, origin, wire, Faults::NONE);
+    /// Sends a node's message to another one. Most have no fate, and take this short way.
+    #[inline(always)]
+    pub(crate) fn send(&mut self, from: NodeId, to: NodeId, origin: OriginId, msg: N::Msg) {
+        let counts = Faults::NONE;
+        let watched = !self.healed && (self.plan.has_fates() || self.outline.is_some());
+        if watched || !self.network.is_calm() || from == to {
+            return self.send_as(from, to, origin, Wire::Peer(msg), counts);
+        }
+        let nth = self.origins.next(origin, from, to);
+        let at = self.now + self.network.takes(from, to, self.origins.code(origin), nth);
+        let (at, epoch) =
+            if self.network.is_stream() { self.network.enqueue(from, to, at) } else { (at, 0) };
+        self.sent += 1;
+        let (sent, lost, corrupt) = (self.sent, false, false);
+        let slot = self.queue.reserve(at);
+        let wire = Wire::Peer(msg);
+        let envelope = Envelope { from, to, origin, nth, sent, epoch, counts, lost, corrupt, wire };
+        *slot = Some(Event::Deliver(envelope));
     }
 
-    /// Sends a message; these kinds will have had an effect when it is handled.
-    #[inline]
+    /// Sends a message with the fate of its address. The kinds in `counts` will have had an effect
+    /// when it is handled.
+    #[inline(never)]
     pub(crate) fn send_as(
         &mut self,
         from: NodeId,
@@ -232,13 +247,15 @@ impl<N: Node> World<N> {
     /// asked, and the tail answers.
     pub(crate) fn reply(&mut self, id: NodeId, request: RequestId, answer: Answer<N::Ret>) {
         self.trace.hash(self.now, Happening::Reply, id, &(request, &answer));
-        let Some(index) = self.clients.find(request) else { return self.misuse(id) };
+        let Some(index) = self.clients.find(request) else {
+            return self.misuse(id, Misuse::Reply(request));
+        };
         let call = &mut self.clients.calls[index as usize];
         if call.status == Status::Waiting {
-            return self.misuse(id);
+            return self.misuse(id, Misuse::Reply(request));
         }
         let reply = call.attempts.reply();
         let origin = self.call_origin(index);
-        self.send(id, request.client, origin, Wire::Answer(index, answer, reply));
+        self.send_as(id, request.client, origin, Wire::Answer(index, answer, reply), Faults::NONE);
     }
 }

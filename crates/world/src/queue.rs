@@ -4,24 +4,106 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 /// Events in a slab, and small keys that order them.
+pub struct Queue<T> {
+    keys: Keys,
+    slots: Vec<Option<T>>,
+}
+
+/// The order of events, whatever they are: this is compiled once.
 ///
 /// Usually few messages are under way, and their random delays make every step of a heap's sifting
-/// hard to predict. So the next few keys stand in a short sorted row, in which a new one finds its
-/// place by counting; the heap has the rest. Measured: 90 to 74 ns a message with five under way.
-pub struct Queue<T> {
+/// hard to predict. So the next few keys stand in a short sorted row; the heap has the rest.
+struct Keys {
     /// The earliest keys, the first of them last.
-    soon: Vec<u128>,
+    soon: [Key; SOON],
+    /// How many of `soon` are in use.
+    row: usize,
     /// The other keys: none is before one of those.
     later: BinaryHeap<Reverse<u128>>,
-    slots: Vec<Option<T>>,
     free: Vec<u32>,
     scheduled: u64,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Key {
+    at: u64,
+    /// How many events were scheduled before it, and in the low bits its slot.
+    order: u64,
 }
 
 const SLOT_BITS: u32 = 24;
 
 /// The length of the sorted row.
-const SOON: usize = 24;
+const SOON: usize = 16;
+
+impl Keys {
+    #[inline]
+    fn len(&self) -> usize {
+        self.row + self.later.len()
+    }
+
+    /// Adds a key behind all others of its time, and says its slot.
+    fn push(&mut self, at: u64) -> usize {
+        let slot = self.free.pop().map_or_else(|| self.len(), |slot| slot as usize);
+        assert!(slot < 1 << SLOT_BITS, "too many events are waiting");
+        self.scheduled += 1;
+        let key = Key { at, order: self.scheduled << SLOT_BITS | slot as u64 };
+        if self.row >= SOON || self.later_at().is_some_and(|first| first <= at) {
+            self.spill(key);
+        } else {
+            self.insert(key);
+        }
+        slot
+    }
+
+    #[inline]
+    fn insert(&mut self, key: Key) {
+        let mut place = self.row;
+        while place > 0 && self.soon[place - 1].at <= key.at {
+            self.soon[place] = self.soon[place - 1];
+            place -= 1;
+        }
+        self.soon[place] = key;
+        self.row += 1;
+    }
+
+    /// The heap takes this key, or the row's latest one to make room for it.
+    #[inline(never)]
+    fn spill(&mut self, key: Key) {
+        let mut latest = key;
+        if self.row == SOON && key.at < self.soon[0].at {
+            latest = self.soon[0];
+            self.soon.copy_within(1.., 0);
+            self.row -= 1;
+            self.insert(key);
+        }
+        self.later.push(Reverse(u128::from(latest.at) << 64 | u128::from(latest.order)));
+    }
+
+    #[inline]
+    fn later_at(&self) -> Option<u64> {
+        self.later.peek().map(|Reverse(key)| (key >> 64) as u64)
+    }
+
+    /// Takes the first key: its time and its slot.
+    #[inline(always)]
+    fn pop(&mut self) -> Option<(u64, usize)> {
+        let key = match self.row.checked_sub(1) {
+            Some(last) => {
+                self.row = last;
+                self.soon[last]
+            }
+            None => self.pop_later()?,
+        };
+        let slot = key.order as u32 & ((1 << SLOT_BITS) - 1);
+        self.free.push(slot);
+        Some((key.at, slot as usize))
+    }
+
+    fn pop_later(&mut self) -> Option<Key> {
+        self.later.pop().map(|Reverse(key)| Key { at: (key >> 64) as u64, order: key as u64 })
+    }
+}
 
 impl<T> Default for Queue<T> {
     fn default() -> Self {
@@ -32,13 +114,9 @@ impl<T> Default for Queue<T> {
 impl<T> Queue<T> {
     /// Nothing waits.
     pub fn new() -> Self {
-        Self {
-            soon: Vec::with_capacity(SOON + 1),
-            later: BinaryHeap::new(),
-            slots: Vec::with_capacity(SOON),
-            free: Vec::with_capacity(SOON),
-            scheduled: 0,
-        }
+        let (soon, free) = ([Key::default(); SOON], Vec::with_capacity(SOON));
+        let keys = Keys { soon, row: 0, later: BinaryHeap::new(), free, scheduled: 0 };
+        Self { keys, slots: Vec::with_capacity(SOON) }
     }
 
     /// Whether nothing waits.
@@ -50,61 +128,44 @@ impl<T> Queue<T> {
     /// How many events wait.
     #[inline]
     pub fn len(&self) -> usize {
-        self.soon.len() + self.later.len()
+        self.keys.len()
     }
 
     /// Schedules an event.
     ///
     /// # Panics
     /// With more than 2²⁴ events waiting at once.
-    #[inline]
     pub fn push(&mut self, at: u64, event: T) {
-        let slot = match self.free.pop() {
-            Some(slot) => {
-                self.slots[slot as usize] = Some(event);
-                slot
-            }
-            None => {
-                assert!(self.slots.len() < 1 << SLOT_BITS, "too many events are waiting");
-                self.slots.push(Some(event));
-                self.slots.len() as u32 - 1
-            }
-        };
-        self.scheduled += 1;
-        let order = u128::from(self.scheduled) << SLOT_BITS | u128::from(slot);
-        self.order(u128::from(at) << 64 | order);
+        *self.reserve(at) = Some(event);
     }
 
-    #[inline]
-    fn order(&mut self, key: u128) {
-        if self.later.peek().is_some_and(|Reverse(first)| *first < key) {
-            return self.later.push(Reverse(key));
+    /// Schedules an event that the caller must write into the slot, which saves a copy of it.
+    #[inline(always)]
+    pub(crate) fn reserve(&mut self, at: u64) -> &mut Option<T> {
+        let slot = self.keys.push(at);
+        if slot >= self.slots.len() {
+            self.grow();
         }
-        let behind = self.soon.iter().filter(|other| **other > key).count();
-        self.soon.insert(behind, key);
-        if self.soon.len() > SOON {
-            self.later.push(Reverse(self.soon.remove(0)));
-        }
+        &mut self.slots[slot]
+    }
+
+    #[cold]
+    fn grow(&mut self) {
+        self.slots.push(None);
     }
 
     /// When the next event is due.
+    #[inline]
     pub fn next_at(&self) -> Option<u64> {
-        let next = self.soon.last().copied();
-        let next = next.or_else(|| self.later.peek().map(|Reverse(key)| *key));
-        next.map(|key| (key >> 64) as u64)
+        let soon = self.keys.soon[..self.keys.row].last();
+        soon.map(|key| key.at).or_else(|| self.keys.later_at())
     }
 
     /// The next event, and its time.
-    #[inline]
+    #[inline(always)]
     pub fn pop(&mut self) -> Option<(u64, T)> {
-        let key = match self.soon.pop() {
-            Some(key) => key,
-            None => self.later.pop()?.0,
-        };
-        let slot = key as u32 & ((1 << SLOT_BITS) - 1);
-        self.free.push(slot);
-        let event = self.slots[slot as usize].take()?;
-        Some(((key >> 64) as u64, event))
+        let (at, slot) = self.keys.pop()?;
+        Some((at, self.slots[slot].take()?))
     }
 }
 

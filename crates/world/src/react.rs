@@ -7,6 +7,7 @@ use crate::adversary::{Act, Cluster as _, START};
 use crate::case::Case;
 use crate::engine::{Event, World, nanos};
 use crate::fault::{Address, Fault, Kind, Place};
+use crate::lane::{self, Lane};
 use crate::network::Fate;
 use crate::outline::Acted;
 use crate::post::Envelope;
@@ -38,6 +39,9 @@ pub trait Stage {
 
     /// A message to come will be kept back. On streams none is.
     fn keep(&mut self, order: Order);
+
+    /// Messages to come meet the fate of this lane.
+    fn lane(&mut self, lane: Lane);
 
     /// No message to come will be kept back.
     fn keep_no_more(&mut self);
@@ -94,6 +98,7 @@ impl<Op, Config> Case<Op, Config> {
 
 /// What is kept back, and what will be.
 pub(crate) struct Hand<N: Node> {
+    lanes: Vec<Lane>,
     orders: Vec<Order>,
     kept: Vec<Kept>,
     /// Beside each of them the time at which it comes at the latest, and it itself.
@@ -106,8 +111,13 @@ impl<N: Node> World<N> {
     /// Lets somebody act as a [`Stage`] allows it.
     pub fn watch(&mut self) {
         self.sketch();
-        self.hand =
-            Some(Hand { orders: Vec::new(), kept: Vec::new(), held: Vec::new(), sent: Vec::new() });
+        self.hand = Some(Hand {
+            lanes: Vec::new(),
+            orders: Vec::new(),
+            kept: Vec::new(),
+            held: Vec::new(),
+            sent: Vec::new(),
+        });
     }
 
     /// What became of the case.
@@ -128,8 +138,13 @@ impl<N: Node> World<N> {
     /// Whether a message is to be kept back: then that is its fate.
     #[cold]
     pub(crate) fn keep_back(&mut self, address: Address, fate: &mut Fate) -> Option<usize> {
-        let hand = self.hand.as_mut().filter(|_| !self.healed && !self.network.is_stream())?;
-        let last = *self.outline.as_ref()?.effects.last()?;
+        let hand = self.hand.as_mut().filter(|_| !self.healed)?;
+        let last = self.outline.as_ref()?.effects.last();
+        if let Some(kind) = lane::fate(&mut hand.lanes, self.now, address, last) {
+            self.new_fate(address, kind, fate);
+            return None;
+        }
+        let last = *last.filter(|_| !self.network.is_stream())?;
         let fits =
             |order: &Order| last.node == address.from && order.effect == (last.kind, last.variant);
         let mut due = None;
@@ -140,10 +155,14 @@ impl<N: Node> World<N> {
             }
         }
         let order = hand.orders.swap_remove(due?);
-        fate.place(&order.kind);
-        let fault = self.new_fault(Place::Message(address), order.kind);
+        Some(self.new_fate(address, order.kind, fate))
+    }
+
+    fn new_fate(&mut self, address: Address, kind: Kind, fate: &mut Fate) -> usize {
+        fate.place(&kind);
+        let fault = self.new_fault(Place::Message(address), kind);
         self.plan.strike(fault);
-        Some(fault)
+        fault
     }
 
     /// Keeps a message back until then, or until it is let go.
@@ -219,6 +238,12 @@ impl<N: Node> Stage for World<N> {
     fn keep(&mut self, order: Order) {
         if let Some(hand) = &mut self.hand {
             hand.orders.push(order);
+        }
+    }
+
+    fn lane(&mut self, lane: Lane) {
+        if let Some(hand) = &mut self.hand {
+            hand.lanes.push(lane);
         }
     }
 

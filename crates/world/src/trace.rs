@@ -25,6 +25,7 @@ impl Hasher for Digest {
         self.value()
     }
 
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         self.0.write(bytes);
     }

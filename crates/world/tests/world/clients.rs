@@ -195,15 +195,16 @@ fn any_node_may_answer() {
 
 #[test]
 fn an_answer_to_what_nobody_has_asked_ends_the_run() {
-    for script in [
-        vec![Do::Lie(2, 77)],
-        vec![Do::Lie(0, 0)],
+    for (script, said) in [
+        (vec![Do::Lie(2, 77)], "which no client has sent"),
+        (vec![Do::Lie(0, 0)], "which no client has sent"),
         // The second client will ask, and has not yet.
-        vec![Do::Lie(3, 1)],
-        vec![Do::Send(2, vec![])],
+        (vec![Do::Lie(3, 1)], "which no client has sent"),
+        (vec![Do::Send(2, vec![])], "to n2, a node that does not exist"),
     ] {
         let world = run(&still(2, vec![(10, 0, script), (20, 0, vec![])]));
         assert_eq!(world.end(), End::Misuse(n(0)));
+        assert!(world.misused().is_some_and(|what| what.to_string().ends_with(said)), "{said}");
     }
     // An answer after all to a call that is over is honest.
     let late = still(1, vec![(10, 0, vec![Do::Timer(600, 1, vec![Do::Ok(1)])])]);
