@@ -1,11 +1,10 @@
 //! Planted bugs are found by those who must find them, and controls by nobody. What every campaign
 //! of every class comes to stands in `docs/mutants.md`.
 
-use explorer::{AnyScenario, Budget, Narrow, Progress, Strategy};
+use explorer::{AnyScenario, Budget, Progress, Strategy};
 use mutants::{ALL, Bug, Class};
 use std::path::Path;
 use tests::power::{alone, home, measure, narrow};
-use world::Mutant;
 
 /// Of the bugs that need more than a few cases, some of each protocol.
 const SAMPLE: [&str; 8] = ["A5", "A8", "A10", "R5", "R9", "D8", "N6", "N8"];
@@ -32,7 +31,7 @@ fn some_rarer_ones_are_found_within_2000() {
     }
 }
 
-/// For every checker a bug that no other one finds. `docs/mutants.md` names more of them.
+/// For every checker a bug that no other one finds.
 #[test]
 fn every_checker_is_needed() {
     let registry = planted::registry();
@@ -86,40 +85,42 @@ fn the_rarest_bugs_have_a_saved_case() {
     }
 }
 
-/// A device starts again, and what was said to it before comes once more: random cases show it once
-/// in a million.
+/// The gate of power: each strategy finds rare bugs that random cases do not. Campaigns
+/// are several times as long as they need to be on average, so that other dice do not fail it.
 #[test]
-fn faults_that_belong_together_find_what_random_ones_do_not() {
-    let found = |strategy| finds(strategy, "login", "any_life", (2, 2_000));
-    assert!(found(Strategy::Aimed));
-    assert!(!found(Strategy::Random));
-}
-
-/// Figure 8 of the Raft paper: four leaders, each cut off or crashed at its moment.
-#[test]
-fn faults_that_answer_to_a_run_find_what_no_others_do() {
-    let found = |strategy| finds(strategy, "raft_register", "C2", (0, 500));
-    assert!(found(Strategy::Reacting));
-    assert!(!found(Strategy::Aimed));
-    assert!(!found(Strategy::Random));
-}
-
-/// One of two nodes hears of a sum that is asked for, and forgets it; money moves before the other
-/// one hears of it.
-#[test]
-fn an_operation_that_is_half_told_finds_what_random_faults_do_not() {
-    let found = |strategy| finds(strategy, "bank", "R2c", (0, 1_000));
-    assert!(found(Strategy::Reacting));
-    assert!(!found(Strategy::Random));
-}
-
-/// Whether a strategy finds a bug in this campaign, within so many cases.
-fn finds(strategy: Strategy, scenario: &str, bug: &str, (campaign, seeds): (u64, u64)) -> bool {
+fn each_strategy_finds_what_random_cases_do_not() {
     let registry = planted::registry();
-    let scenario = registry.iter().find(|other| other.name() == scenario);
-    let narrow = Narrow { mutant: Some(Mutant::Own(bug.into())), ..Narrow::default() };
-    let campaign = Some(campaign);
-    let budget = Budget { narrow, strategy, campaign, first: true, ..Budget::seeds(seeds) };
-    let report = scenario.expect("it is in the registry").explore(&budget, &Progress::default());
-    report.verdict().is_violated()
+    for (strategy, id, seeds) in [
+        (Strategy::Guided, "B2", 40_000),
+        (Strategy::Aimed, "any_life", 4_000),
+        (Strategy::Aimed, "failed_unseen", 12_000),
+        (Strategy::Aimed, "R2c", 20_000),
+        (Strategy::Lanes, "N9", 30_000),
+        (Strategy::Reacting, "C2", 12_000),
+    ] {
+        let cases = found_after(&registry, strategy, id, seeds);
+        let cases = cases.unwrap_or_else(|| panic!("{} does not find {id}", strategy.name()));
+        assert_eq!(found_after(&registry, Strategy::Random, id, cases), None, "{id}");
+    }
+}
+
+#[test]
+fn the_default_search_finds_the_famous_bugs_of_raft() {
+    let registry = planted::registry();
+    for id in ["C2", "C5", "C10"] {
+        assert!(found_after(&registry, Strategy::Portfolio, id, 60_000).is_some(), "{id}");
+    }
+}
+
+/// After how many cases a strategy finds a bug, if it does within so many.
+fn found_after(
+    registry: &[Box<dyn AnyScenario>],
+    strategy: Strategy,
+    id: &str,
+    seeds: u64,
+) -> Option<u64> {
+    let bug = ALL.iter().find(|bug| bug.id == id).expect("it is planted");
+    let budget = Budget { narrow: narrow(bug), strategy, first: true, ..Budget::seeds(seeds) };
+    let report = home(registry, bug).explore(&budget, &Progress::default());
+    report.verdict().is_violated().then_some(report.cases)
 }

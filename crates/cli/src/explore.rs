@@ -60,8 +60,9 @@ pub(crate) struct Arguments {
     /// Worker threads; the result does not depend on it
     #[arg(long, allow_negative_numbers = true, value_name = "J")]
     jobs: Option<NonZero<usize>>,
-    /// How cases are proposed: random, guided (by earlier runs), aimed (faults that belong
-    /// together), or portfolio: all of them [default: portfolio]
+    /// How cases are chosen: random; guided (on from what was rare); aimed (faults that belong
+    /// together); lanes (slow links); reacting (to the run); portfolio (all of these); or sweep
+    /// (every single fault, then pairs) [default: portfolio]
     #[arg(long, value_name = "S", conflicts_with_all = ["engine", "max_faults", "seed"])]
     strategy: Option<Strategy>,
     /// End each scenario at its first violation

@@ -111,6 +111,12 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
             "  no case of {cases} fails: fewer than 1 in {bound} do, at 95 % confidence\n"
         ));
     }
+    if let Some((shown, swept)) = report.shown_by_sweep().zip(report.swept) {
+        let kinds: Vec<String> = swept.kinds.iter().map(|kind| kind.to_string()).collect();
+        text.push_str(&wrapped("faults of the sweep", &kinds));
+        text.push_str(&format!("  {shown}\n"));
+    }
+    text.push_str(&wrapped("rare marks, in fewer than 1 of 1000 cases", &report.rare()));
     let late = "first reached in the last tenth: more cases may reach more";
     text.push_str(&wrapped(late, &report.late));
     if report.interrupted {
@@ -227,6 +233,9 @@ pub(crate) fn report_json(report: &Report) -> Value {
         "faults": faults,
         "marks": report.marks,
         "late": report.late,
+        "rare": report.rare(),
+        "strategy": report.strategy.name(),
+        "sweep": report.shown_by_sweep(),
         "bound": report.bound(),
         "metrics": metrics_json(report),
         "undecided": report.unknown,

@@ -13,13 +13,13 @@ use crate::look::Seen;
 use crate::refit::refit;
 use crate::replay::replay;
 use crate::repro::{self, ReproError};
-use crate::scenario::{CaseFor, Scenario, Shape};
+use crate::scenario::{CaseFor, Expected, Scenario, Shape};
 use crate::shrink::Effort;
 use crate::text;
 use crate::why::{self, Why};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
-use world::Seed;
+use world::{Mutant, Seed};
 
 /// The engine to run on, if it is not the heap engine.
 pub type On<'a> = Option<&'a Arc<dyn Engine>>;
@@ -36,6 +36,10 @@ pub trait AnyScenario: Send + Sync {
     fn mutants(&self) -> Vec<(&'static str, &str)>;
     /// Whether this build can run a planted bug of its own: one may know it by name alone.
     fn is_built(&self, mutant: &str) -> bool;
+    /// What a campaign must show, with this planted bug or without one.
+    fn expected(&self, mutant: Option<&Mutant>) -> Expected {
+        crate::planted::expected(self.erased(), mutant)
+    }
     /// Puts it on trial.
     fn explore(&self, budget: &Budget, progress: &Progress) -> Report;
     /// Runs one seed, makes its failure small and tells it; `None` if it does not fail.

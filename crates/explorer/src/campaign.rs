@@ -11,7 +11,7 @@ use crate::generate::{Narrow, of_seed};
 use crate::judge::{Outcome, Record};
 use crate::measure::Metric;
 use crate::scenario::{Expected, Scenario};
-use crate::search::{Search, Strategy};
+use crate::search::{Search, Strategy, Sweep, Swept};
 use crate::text;
 use checkers::{Anomaly, Verdict};
 use node::mix;
@@ -188,6 +188,8 @@ pub struct Report {
     /// Marks that were first reached in the last tenth of the cases: a campaign that still reaches
     /// new ones has not seen all that there is. Nothing of fewer than 100 cases.
     pub late: Vec<String>,
+    /// What its sweep consists of, if it is one.
+    pub swept: Option<Swept>,
     /// What runs were measured by.
     pub metrics: BTreeMap<Cow<'static, str>, Metric>,
     /// Cases whose verdict is unknown.
@@ -247,6 +249,19 @@ impl Report {
         (green && drawn >= 30).then_some(drawn / 3)
     }
 
+    /// Marks that fewer than one case in a thousand reached: little was tried behind them.
+    pub fn rare(&self) -> Vec<String> {
+        let rare =
+            self.marks.iter().filter(|(_, cases)| (1..self.cases.div_ceil(1000)).contains(cases));
+        rare.map(|(mark, _)| mark.clone()).collect()
+    }
+
+    /// What a sweep has shown, in a sentence. Nothing where a case failed or was not decided.
+    pub fn shown_by_sweep(&self) -> Option<String> {
+        let green = self.verdict().holds() && self.known.is_empty();
+        self.swept.filter(|_| green).map(|swept| swept.shown(self.cases))
+    }
+
     /// Cases per second of real time; 0 where nobody knows how long it took.
     pub fn cases_per_second(&self) -> u64 {
         let cases = u128::from(self.cases) * 1_000_000;
@@ -304,6 +319,13 @@ fn tried(
 ) -> Tried {
     let started = Instant::now();
     let seeds = if budget.only.is_some() { 1 } else { budget.seeds };
+    let (runner, campaign) = (Runner::narrowed(scenario, &budget.narrow), stream(scenario, budget));
+    let deadline = budget.time.and_then(|time| started.checked_add(time));
+    let sweep = (strategy(budget) == Strategy::Sweep).then(|| {
+        Sweep::new(runner, &budget.narrow, campaign, seeds, &|| is_over(progress, deadline))
+    });
+    let swept = sweep.as_ref().map(|sweep| sweep.swept);
+    let seeds = swept.map_or(seeds, |swept| seeds.min(swept.cases()));
     let engine = budget.narrow.engine.as_ref();
     let random = strategy(budget).begins_at_random();
     let blocks = Blocks { size: if engine.is_some() { 1 } else { BLOCK }, random };
@@ -312,14 +334,15 @@ fn tried(
     let (from, to) = (blocks.span(first).0.min(seeds), blocks.span(behind).0.min(seeds));
     let shared = Shared {
         blocks,
-        runner: Runner::narrowed(scenario, &budget.narrow),
+        runner,
+        sweep,
         budget,
         progress,
-        campaign: stream(scenario, budget),
+        campaign,
         end: to,
         next: AtomicU64::new(first),
         last: AtomicU64::new(u64::MAX),
-        deadline: budget.time.and_then(|time| started.checked_add(time)),
+        deadline,
         merged: Mutex::new(Merged::starting(first, from, shard.is_some())),
     };
     let jobs = budget.jobs.or_else(|| engine?.jobs());
@@ -334,9 +357,15 @@ fn tried(
             }
         });
     }
-    let merged = shared.merged.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let mut merged = shared.merged.into_inner().unwrap_or_else(PoisonError::into_inner);
+    merged.total.swept = swept;
     let interrupted = merged.total.cases < to - from && progress.stop.load(Ordering::Relaxed);
     Tried { merged, elapsed: started.elapsed(), interrupted }
+}
+
+#[expect(clippy::disallowed_methods, reason = "a budget of real time")]
+fn is_over(progress: &Progress, deadline: Option<Instant>) -> bool {
+    progress.stop.load(Ordering::Relaxed) || deadline.is_some_and(|end| Instant::now() >= end)
 }
 
 /// Seeds are handed out in blocks: few enough to share evenly, enough to meet rarely. Cases on
@@ -350,7 +379,7 @@ pub(crate) const TWICE: u64 = 20;
 const READ_BACK: u64 = 100;
 
 /// So many cases are one block where one teaches the next.
-const LESSON: u64 = 1024;
+const LESSON: u64 = 2048;
 
 /// How cases are proposed: at random where they are narrowed down so far that nothing is learnt.
 fn strategy(budget: &Budget) -> Strategy {
@@ -391,6 +420,7 @@ impl Blocks {
 struct Shared<'a> {
     blocks: Blocks,
     runner: Runner<'a>,
+    sweep: Option<Sweep>,
     budget: &'a Budget,
     progress: &'a Progress,
     campaign: u64,
@@ -417,17 +447,16 @@ impl Shared<'_> {
         }
     }
 
-    #[expect(clippy::disallowed_methods, reason = "a budget of real time")]
     fn is_over(&self) -> bool {
-        self.progress.stop.load(Ordering::Relaxed)
-            || self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+        is_over(self.progress, self.deadline)
     }
 
     fn block(&self, first: u64, end: u64) -> Stats {
         let mut stats = Stats::from(first);
         let narrow = &self.budget.narrow;
         let learns = first >= self.blocks.random;
-        let mut search = learns.then(|| Search::new(self.runner, narrow, strategy(self.budget)));
+        let mut search = learns
+            .then(|| Search::new(self.runner, narrow, strategy(self.budget), self.sweep.as_ref()));
         for index in first..end {
             let seed = self.budget.only.unwrap_or_else(|| seed_of(self.campaign, index));
             let (case, mut outcome) = match &mut search {
@@ -454,7 +483,7 @@ impl Shared<'_> {
             if is_new && !known {
                 self.progress.find(stats.latest(index));
             }
-            let ended = learns && self.is_over();
+            let ended = learns && (self.is_over() || index > self.last.load(Ordering::Relaxed));
             if stats.broken.is_some() || violated && self.budget.first || ended {
                 self.last.fetch_min(index, Ordering::Relaxed);
                 stats.last = true;

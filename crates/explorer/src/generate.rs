@@ -276,6 +276,19 @@ pub(crate) fn one_op(scenario: &dyn Erased, nodes: &[AnyConfig], c: &mut impl Ch
     op
 }
 
+/// So many operations.
+pub(crate) fn some_ops(
+    scenario: &dyn Erased,
+    nodes: &[AnyConfig],
+    count: usize,
+    c: &mut Stream,
+) -> Vec<AnyOp> {
+    let draw = scenario.op();
+    let mut ops: Vec<AnyOp> = (0..count).map(|_| made(draw(c.runner()))).collect();
+    ops.iter_mut().for_each(|op| scenario.fit(op, nodes));
+    ops
+}
+
 /// How many nodes a case loses for good.
 fn lost(case: &AnyCase) -> u16 {
     let is_lost = |fault: &&Fault| {
@@ -359,7 +372,7 @@ pub(crate) fn in_time(case: &AnyCase, nanos: u64) -> Duration {
 }
 
 /// How long before the end of a case its last call is to begin, at the latest.
-pub(crate) fn time_to_end<Op, Config>(case: &Case<Op, Config>) -> Duration {
+pub fn time_to_end<Op, Config>(case: &Case<Op, Config>) -> Duration {
     let healthy = case.end_at.saturating_sub(case.heal_at);
     healthy - after_heal(healthy)
 }

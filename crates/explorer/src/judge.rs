@@ -15,7 +15,9 @@ use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Mutex, Once, PoisonError};
-use world::{Drawn, End, Fault, Faults, Network, Outline, Scene, TraceEvent, Uses, Went, World};
+use world::{
+    Drawn, End, Fault, Faults, Misuse, Network, Outline, Scene, TraceEvent, Uses, Went, World,
+};
 
 /// What a run came to.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -220,9 +222,13 @@ pub(crate) fn run<S: Scenario>(
             if let Some(live) = &mut live {
                 (live.react)(&mut world);
             }
-            let verdict = watch.hear(invariant(&world));
-            if verdict.is_violated() {
-                return (verdict, Vec::new());
+            if watch.sketch.is_some() && !world.is_healed() {
+                world.sketch_phase(scenario.phase(&world));
+            }
+            if let Verdict::Violated(anomaly) = invariant(&world)
+                && watch.deaf_to != Some(&*anomaly.checker)
+            {
+                return (Verdict::Violated(anomaly), Vec::new());
             }
         }
         let went = live.as_ref().map(|_| {
@@ -232,7 +238,9 @@ pub(crate) fn run<S: Scenario>(
         });
         let judge = |world: &World<S::Node>| {
             let run = Run { case: went.as_ref().unwrap_or(case), scene: world };
-            conclude(scenario, &run, ended(world.end()), |verdict| watch.hear(verdict))
+            conclude(scenario, &run, ended_by(world.end(), world.misused()), |verdict| {
+                watch.hear(verdict)
+            })
         };
         let (mut verdict, mut samples) = judge(&world);
         // Half of an operation can look like anything: money that is gone, replicas that differ.
@@ -297,6 +305,19 @@ pub fn conclude<S: Scenario>(
     (verdict, samples)
 }
 
+/// As [`ended`], and says what a node did that ended the run.
+fn ended_by(end: End, misuse: Option<Misuse>) -> Verdict {
+    match (end, misuse) {
+        (End::Misuse(node), Some(what)) => no_such_way(format!("{node} {what}")),
+        _ => ended(end),
+    }
+}
+
+/// The verdict on a node that did what no engine can do for it.
+pub fn no_such_way(message: String) -> Verdict {
+    Verdict::violated("engine", "no such way", message)
+}
+
 /// What the end of a run says by itself.
 pub fn ended(end: End) -> Verdict {
     match end {
@@ -306,13 +327,9 @@ pub fn ended(end: End) -> Verdict {
             "livelock",
             "the run takes more steps than any honest run does and makes no end",
         ),
-        End::Misuse(node) => Verdict::violated(
-            "engine",
-            "no such way",
-            format!(
-                "{node} answers a request that no client has sent, or sends to what is no node"
-            ),
-        ),
+        End::Misuse(node) => no_such_way(format!(
+            "{node} answers a request that no client has sent, or sends to what is no node"
+        )),
     }
 }
 

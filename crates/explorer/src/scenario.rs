@@ -191,6 +191,14 @@ pub trait Scenario: Send + Sync + 'static {
         |_: &dyn Scene<Self::Node>| Verdict::Holds
     }
 
+    /// The cluster's state in the abstract, as a number: how many nodes lead, say, and whether a
+    /// change is under way. The search keeps cases that reach a new phase, or do something new in
+    /// one, and goes on from there. It is asked after every step, so keep it cheap, and to some
+    /// dozens of values. It changes no verdict and no random case.
+    fn phase(&self, _scene: &dyn Scene<Self::Node>) -> u64 {
+        0
+    }
+
     /// After the run: what must have come true since heal.
     fn progress(&self, _run: &Run<Self::Node>) -> Verdict {
         Verdict::Holds

@@ -26,8 +26,9 @@ fn results(folder: &Path, asked: &[&str], shards: usize, code: i32) -> Vec<Value
 
 #[test]
 fn shards_come_to_what_one_machine_finds() {
-    let campaigns: [(&[&str], i32); 3] = [
-        (&["login", "--seeds", "3200"], 0),
+    let campaigns: [(&[&str], i32); 4] = [
+        (&["login", "--seeds", "4200"], 0),
+        (&["register", "--strategy", "sweep", "--faults", "loss", "--seeds", "2200"], 0),
         (&[EXHIBIT, "--seeds", "500", "--strategy", "random", "--campaign", "0x7"], 1),
         (&["register", "--mutant", "send_before_force", "--faults", "crash,loss", "--first"], 1),
     ];
@@ -105,4 +106,14 @@ fn the_files_for_clusters_divide_a_campaign() {
         start(Command::new("sh").args(["-c", &script]).env("JOB_COMPLETION_INDEX", index));
     }
     assert_eq!(merged(7), Some(700));
+
+    let workflow = std::fs::read_to_string(examples.join("github.yml")).expect("the workflow");
+    let steps = workflow.lines().filter_map(|line| line.split_once("run: cargo run --release --"));
+    let steps: Vec<String> = steps.map(|(_, words)| format!("tribunal{words}")).collect();
+    for shard in 1..=7 {
+        let variables = [("CAMPAIGN", "register --seeds 350"), ("SHARD", &shard.to_string())];
+        start(Command::new("sh").args(["-c", &steps[0]]).envs(variables));
+    }
+    start(Command::new("sh").args(["-c", &steps[1]]));
+    assert_eq!(merged(7), Some(350));
 }

@@ -103,6 +103,7 @@ pub fn explore_shard(
     let mut report = stats.clone().report(scenario, budget, campaign, elapsed, interrupted);
     report.vacuous.clear();
     report.late.clear();
+    report.swept = None;
     (Share { shard, interrupted, digests, stats }, report)
 }
 

@@ -6,6 +6,7 @@ use crate::judge::Outcome;
 use crate::measure::Metric;
 use crate::planted;
 use crate::scenario::Shape;
+use crate::search::Swept;
 use checkers::Verdict;
 use node::{Map, mix};
 use serde::{Deserialize, Serialize};
@@ -40,6 +41,7 @@ pub(super) struct Stats {
     reason: Option<String>,
     findings: Map<String, Finding>,
     uses: Uses,
+    pub(super) swept: Option<Swept>,
     pub(super) broken: Option<Broken>,
     /// The campaign ended in this block: what other workers did behind it does not count.
     pub(super) last: bool,
@@ -156,6 +158,7 @@ impl Stats {
         self.uses.clock |= later.uses.clock;
         self.uses.disk |= later.uses.disk;
         self.broken = self.broken.take().or(later.broken);
+        self.swept = self.swept.or(later.swept);
         self.last |= later.last;
     }
 
@@ -193,6 +196,7 @@ impl Stats {
                 .collect(),
             marks,
             late,
+            swept: self.swept,
             metrics: self.metrics.into_iter().collect(),
             unknown: self.unknown,
             reason: self.reason,
@@ -237,6 +241,7 @@ impl Stats {
         }
         let engine = budget.narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
         let narrowed = budget.narrow.faults.is_some()
+            || self.swept.is_some()
             || budget.narrow.max_faults.is_some()
             || shape.faults.only(engine) != shape.faults;
         if self.cases >= 1000 && !narrowed {

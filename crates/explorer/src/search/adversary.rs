@@ -18,6 +18,8 @@ pub(super) type What = (EffectKind, u64);
 pub(super) enum Trouble {
     Cut,
     Slow,
+    /// First it hears late, then it is heard late too. Its successor is left in peace.
+    Deposed,
     Crash,
     Restart,
     PowerLoss,
@@ -141,7 +143,7 @@ struct Reign {
 pub(super) struct Adversary {
     habit: Habit,
     place: Place,
-    dice: Dice,
+    pub(super) dice: Dice,
     /// How many effects, and how many late messages, it has seen.
     seen: usize,
     kept: usize,
@@ -410,7 +412,8 @@ impl Adversary {
     /// A node gets into trouble, and the one before it out of it.
     fn strike(&mut self, node: NodeId, trouble: Option<Trouble>, stage: &mut dyn Stage) {
         let Some(trouble) = trouble.or(self.habit.trouble) else { return };
-        if self.habit.times == 0 || self.open.iter().any(|open| open.stops == Some(node)) {
+        let spares = |open: &Open| open.stops == Some(node) || trouble == Trouble::Deposed;
+        if self.habit.times == 0 || self.open.iter().any(spares) {
             return;
         }
         self.habit.times -= 1;
@@ -432,7 +435,7 @@ impl Adversary {
                 (Kind::PowerLoss { nodes: vec![node], down }, None)
             }
             Trouble::Restart if may(FaultKind::Restart) => (Kind::Restart { node }, None),
-            Trouble::Slow if may(FaultKind::SlowLink) => {
+            Trouble::Slow | Trouble::Deposed if may(FaultKind::SlowLink) => {
                 self.slow(node, (at, lasts), until, stage);
                 let calls = self.dice.below(5);
                 return self.ask(node, self.timer / 16, calls, stage);
@@ -480,7 +483,8 @@ impl Adversary {
         until: Until,
         stage: &mut dyn Stage,
     ) {
-        let ways = self.dice.below(3);
+        let deposed = self.habit.trouble == Some(Trouble::Deposed);
+        let ways = if deposed { 0 } else { self.dice.below(3) };
         let late = Duration::from_nanos(self.timer << self.dice.below(4));
         let by = late.min(self.place.latest);
         for other in (0..self.place.nodes).map(NodeId).filter(|other| *other != node) {
@@ -488,7 +492,8 @@ impl Adversary {
                 // No link is slow twice: that would add up.
                 if ways != way && !self.slow.contains(&(from, to)) {
                     self.slow.push((from, to));
-                    let at = Self::free(&mut self.taken, at);
+                    let later = if deposed && from == node { by.as_nanos() as u64 } else { 0 };
+                    let at = Self::free(&mut self.taken, at + later);
                     let fault = stage.strike(at, Kind::SlowLink { from, to, by, lasts });
                     self.open(fault, until, None, at);
                 }

@@ -1,61 +1,63 @@
-//! Small cases in which faults strike that belong together ([`Disturbed`]). Each run of a few calls
-//! in which nothing goes wrong is disturbed a few times, and makes room for the next.
+//! Small cases with faults that belong together. Each calm run is disturbed a few times, and then
+//! makes room for the next. Some runs that were disturbed are disturbed further while they recover.
 
 use super::disturbed::Disturbed;
-use super::guided::Guided;
 use super::sketch::Sketch;
+use super::space::Space;
+use super::{Tried, echo, stall, zombie};
+use crate::engine::Runner;
 use crate::erased::AnyCase;
 use crate::generate::{Choices, Stream};
 use node::mix;
-use world::{Outline, Seed};
+use world::Seed;
 
-/// How often one run is disturbed.
-const TIMES: u32 = 12;
-/// One disturbed run in so many is disturbed further.
-const FURTHER: u64 = 6;
-/// More faults than that are noise.
-const MOST_FAULTS: usize = 14;
+/// How often a calm run is disturbed.
+const TIMES: u64 = 10;
+/// How often a disturbed run is, if at all.
+const FURTHER: u64 = 2;
+/// So many disturbances follow each other, at most.
+const DEEPEST: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Aimed {
-    run: Option<Sketch>,
-    /// How often it will still be disturbed.
-    left: u32,
+    /// Runs that will be disturbed, and how often still. Each comes from the one before it.
+    runs: Vec<(Sketch, u64)>,
 }
 
 impl Aimed {
-    /// The next case to try.
-    pub(super) fn propose(&mut self, seed: Seed, guided: &Guided<'_>) -> AnyCase {
+    /// The next case, and what it came to.
+    pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
         let c = &mut Stream::new(mix(seed.0, 2));
-        if self.left == 0 {
-            self.run = None;
-        }
-        let Some(run) = &self.run else { return guided.fresh(seed, c) };
-        self.left -= 1;
-        for _ in 0..8 {
-            let mut disturbed = Disturbed::new(guided, run);
-            for _ in 0..=c.below(3) {
-                disturbed.disturb(c);
+        while self.runs.pop_if(|(_, left)| *left == 0).is_some() {}
+        let depth = self.runs.len();
+        if let Some((run, left)) = self.runs.last_mut()
+            && let Some(case) = (0..8).find_map(|_| disturbed(space, run, c))
+        {
+            *left -= 1;
+            let tried = Tried::of(runner, case);
+            if depth < DEEPEST
+                && c.below(3) == 0
+                && let Some(further) = run.recovery(&tried.run)
+            {
+                self.runs.push((further, FURTHER));
             }
-            let case = disturbed.case;
-            let few = case.faults.len() <= MOST_FAULTS;
-            if few && guided.scenario.valid(&case) && case.check().is_ok() {
-                return case;
-            }
+            return tried;
         }
-        guided.fresh(seed, c)
+        let tried = Tried::of(runner, space.aimed(seed, c.of(&[2, 4, 6, 10, 16]), c));
+        self.runs = Sketch::new(&tried.run).map(|run| (run, TIMES)).into_iter().collect();
+        tried
     }
+}
 
-    /// Takes a run that held as the one to disturb, if it is time for another one.
-    pub(super) fn learn(&mut self, seed: Seed, case: &AnyCase, outline: Outline) {
-        let fresh = self.run.is_none();
-        if !fresh && !mix(seed.0, 3).is_multiple_of(FURTHER) {
-            return;
-        }
-        let Some(run) = Sketch::new(case, outline) else { return };
-        if fresh {
-            self.left = TIMES;
-        }
-        self.run = Some(run);
+fn disturbed(space: &Space<'_>, run: &Sketch, c: &mut Stream) -> Option<AnyCase> {
+    let mut case = run.case.clone();
+    match c.below(10) {
+        0 | 1 if !case.faults.is_empty() => echo::add(space, &mut case, run, c),
+        0 => echo::whole(space, &mut case, run, c),
+        1..3 => space.stop_a_node(&mut case, run, c),
+        3..6 => stall::add(space, &mut case, run, c),
+        6 | 7 => zombie::add(space, &mut case, run, c),
+        _ => (0..=c.below(2)).for_each(|_| Disturbed { case: &mut case, space, run }.disturb(c)),
     }
+    (case != run.case && space.admits(&case)).then_some(case)
 }

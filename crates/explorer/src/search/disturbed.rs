@@ -2,35 +2,28 @@
 //! and hears what was meant for its earlier life, one leader after another is cut off, answers are
 //! so late that they say what is no longer true.
 
-use super::guided::{Guided, place_fault};
 use super::sketch::Sketch;
+use super::space::{Space, place_fault};
 use crate::erased::AnyCase;
 use crate::generate::{Choices, Stream, in_time};
 use node::NodeId;
 use std::time::Duration;
 use world::fault::{Direction, EffectPattern};
+use world::parts::nanos;
 use world::{Acted, Edge, Kind, Origin, Place, Sent};
 
 /// A case in the making, beside the run that it comes from.
 pub(super) struct Disturbed<'a> {
-    pub(super) case: AnyCase,
-    guided: &'a Guided<'a>,
-    run: &'a Sketch,
-}
-
-fn nanos(time: Duration) -> u64 {
-    time.as_nanos() as u64
+    pub(super) case: &'a mut AnyCase,
+    pub(super) space: &'a Space<'a>,
+    pub(super) run: &'a Sketch,
 }
 
 fn lasting(nanos: u64) -> Duration {
     Duration::from_nanos(nanos.max(1000))
 }
 
-impl<'a> Disturbed<'a> {
-    pub(super) fn new(guided: &'a Guided<'a>, run: &'a Sketch) -> Self {
-        Self { case: run.case.clone(), guided, run }
-    }
-
+impl Disturbed<'_> {
     /// One thing more goes wrong.
     pub(super) fn disturb(&mut self, c: &mut Stream) {
         match c.below(13) {
@@ -40,13 +33,13 @@ impl<'a> Disturbed<'a> {
             7..9 => self.reign(c),
             9..11 => self.deposed(c),
             11 => self.lane(c),
-            _ => self.guided.add_fault(&mut self.case, self.run, c),
+            _ => self.space.add_fault(self.case, self.run, c),
         }
     }
 
     fn add(&mut self, place: Place, kind: Kind) {
-        if self.guided.allowed.has(kind.kind()) {
-            place_fault(&mut self.case, place, kind);
+        if self.space.allowed.has(kind.kind()) {
+            place_fault(self.case, place, kind);
         }
     }
 
@@ -57,24 +50,17 @@ impl<'a> Disturbed<'a> {
         }
         for at in 0..self.case.calls.len() {
             if c.below(3) != 0 {
-                let time = in_time(&self.case, from + c.below(lasts.max(1)));
+                let time = in_time(self.case, from + c.below(lasts.max(1)));
                 let call = &mut self.case.calls[at];
                 call.at = time;
                 if c.below(3) == 0 {
-                    let entries = self.guided.scenario.entries(&self.run.case.nodes, call.client);
+                    let entries = self.space.scenario.entries(&self.run.case.nodes, call.client);
                     if entries.contains(&node) {
                         call.to = node;
                     }
                 }
             }
         }
-    }
-
-    /// Whether one more node may be gone for good.
-    fn may_lose(&self, node: NodeId) -> bool {
-        let lost = self.case.lost().count();
-        lost < self.guided.shape.may_lose.into()
-            && self.guided.scenario.losable(&self.run.case.nodes).contains(&node)
     }
 
     /// A short while, or until something else happens.
@@ -196,7 +182,7 @@ impl<'a> Disturbed<'a> {
             let lasts = if steady { same } else { run.until(at, c) };
             let ways = [Direction::Both, Direction::Both, Direction::Into, Direction::OutOf];
             let kind = match sort {
-                0 if self.may_lose(node) => Kind::Retire { node },
+                0 if self.space.may_lose(self.case, node) => Kind::Retire { node },
                 1 => Kind::Pause { node, lasts },
                 2 => Kind::Crash { node, down: lasts },
                 _ => Kind::Cut { nodes: vec![node], direction: c.of(&ways), lasts },

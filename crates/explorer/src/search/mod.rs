@@ -3,13 +3,34 @@
 //!
 //! What a strategy learns stays inside a block of cases that starts from the campaign's number
 //! alone. Threads take whole blocks, so a report does not depend on how many there are.
+//!
+//! - Strategies: `guided`, `aimed`, `lanes`, `reacting` (with its `adversary`) and `sweep`.
+//!   `portfolio` chooses among them.
+//! - Where they start: `space` has the calm cases, `workload` their calls, `extreme` their
+//!   configurations.
+//! - Faults that belong together: `disturbed`, `echo`, `stall`, `zombie`.
+//! - What they know of a run: `sketch` and `coverage`.
 
 mod adversary;
 mod aimed;
+mod coverage;
 mod disturbed;
+mod echo;
+mod extreme;
 mod guided;
+mod lanes;
+mod portfolio;
 mod reacting;
 mod sketch;
+mod space;
+mod stall;
+mod sweep;
+mod workload;
+mod zombie;
+
+pub use sweep::Swept;
+
+pub(crate) use sweep::Sweep;
 
 use crate::campaign::TWICE;
 use crate::engine::Runner;
@@ -17,31 +38,47 @@ use crate::erased::AnyCase;
 use crate::generate::{Narrow, of_seed};
 use crate::judge::Outcome;
 use aimed::Aimed;
-use guided::Guided;
+use coverage::{Corpus, Feature, features};
+use lanes::Lanes;
+use portfolio::Portfolio;
 use reacting::Reacting;
+use sketch::Run;
+use space::Space;
+use std::rc::Rc;
 use std::str::FromStr;
-use world::Seed;
+use world::{Outline, Seed, Stage};
 
 /// How cases are proposed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Strategy {
-    /// The first cases at random, then half of them, and the others by turns.
+    /// The first cases at random, then a quarter; the next four strategies share the rest.
     Portfolio,
     /// Each case by itself, drawn from its seed.
     #[default]
     Random,
-    /// Small cases that grow, fault by fault, where an earlier run did something new.
+    /// Cases that did something rare, which go on otherwise from there.
     Guided,
     /// Small cases in which faults strike that belong together.
     Aimed,
     /// Small cases in whose runs somebody acts upon what has just happened.
     Reacting,
+    /// A link, or a kind of message, is slow or lossy for a long stretch.
+    Lanes,
+    /// Every single fault at every effect of a few calm cases, then pairs. It ends by itself.
+    Sweep,
 }
 
 impl Strategy {
     /// Every strategy.
-    pub const ALL: [Self; 5] =
-        [Self::Portfolio, Self::Random, Self::Guided, Self::Aimed, Self::Reacting];
+    pub const ALL: [Self; 7] = [
+        Self::Portfolio,
+        Self::Random,
+        Self::Guided,
+        Self::Aimed,
+        Self::Reacting,
+        Self::Lanes,
+        Self::Sweep,
+    ];
 
     /// Its name on the command line.
     pub fn name(self) -> &'static str {
@@ -51,6 +88,8 @@ impl Strategy {
             Self::Guided => "guided",
             Self::Aimed => "aimed",
             Self::Reacting => "reacting",
+            Self::Lanes => "lanes",
+            Self::Sweep => "sweep",
         }
     }
 }
@@ -75,68 +114,116 @@ impl Strategy {
         match self {
             Self::Random => u64::MAX,
             Self::Portfolio => AT_RANDOM,
-            Self::Guided | Self::Aimed | Self::Reacting => 0,
+            Self::Guided | Self::Aimed | Self::Reacting | Self::Lanes | Self::Sweep => 0,
         }
     }
 
     /// How many of so many cases are drawn each by itself.
     pub fn drawn_at_random(self, cases: u64) -> u64 {
         let first = cases.min(self.begins_at_random());
-        if self == Self::Portfolio { first + (cases - first) / 2 } else { first }
+        if self == Self::Portfolio {
+            first + (cases - first).div_ceil(portfolio::RANDOM)
+        } else {
+            first
+        }
+    }
+}
+
+/// A run with more effects than that is too large to keep.
+const MOST_EFFECTS: usize = 20_000;
+
+/// A case that a strategy has tried.
+struct Tried {
+    run: Rc<Run>,
+    outcome: Outcome,
+    /// What it did. Nothing if it is no case to go on from.
+    features: Vec<Feature>,
+    /// Somebody acted in the run.
+    live: bool,
+}
+
+impl Tried {
+    fn new(case: AnyCase, (outcome, outline): (Outcome, Outline)) -> Self {
+        let useful = outcome.verdict.holds() && outline.effects.len() <= MOST_EFFECTS;
+        let features = if useful { features(&outcome, &outline) } else { Vec::new() };
+        let outline = if useful { outline } else { Outline::default() };
+        Self { run: Rc::new(Run { case, outline }), outcome, features, live: false }
     }
 
-    /// Who proposes the case of this index.
-    fn at(self, index: u64) -> Self {
-        match (self, index % 8) {
-            (Self::Portfolio, 0 | 2 | 4 | 6) => Self::Random,
-            (Self::Portfolio, 3 | 7) => Self::Reacting,
-            (Self::Portfolio, 5) if index % 16 == 5 => Self::Guided,
-            (Self::Portfolio, _) => Self::Aimed,
-            (one, _) => one,
+    fn of(runner: &Runner<'_>, case: AnyCase) -> Self {
+        let came = runner.sketch(&case);
+        Self::new(case, came)
+    }
+
+    /// Runs a case while somebody acts; or as it is, if the scenario does not speak of the result.
+    fn live(
+        runner: &Runner<'_>,
+        space: &Space<'_>,
+        before: AnyCase,
+        react: impl FnMut(&mut dyn Stage) + Send + 'static,
+    ) -> Self {
+        let mut case = before.clone();
+        let came = runner.live(&mut case, react);
+        if !space.scenario.valid(&case) || case.check().is_err() {
+            return Self::of(runner, before);
         }
+        Self { live: true, ..Self::new(case, came) }
     }
 }
 
 /// Proposes the cases of one block, and learns from what they came to.
 pub(crate) struct Search<'a> {
     runner: Runner<'a>,
-    narrow: &'a Narrow,
+    space: Space<'a>,
     strategy: Strategy,
-    guided: Guided<'a>,
+    portfolio: Portfolio,
+    corpus: Corpus<Run>,
     aimed: Aimed,
+    lanes: Lanes,
     reacting: Reacting,
+    sweep: Option<(&'a Sweep, sweep::Cursor)>,
 }
 
 impl<'a> Search<'a> {
-    pub(crate) fn new(runner: Runner<'a>, narrow: &'a Narrow, strategy: Strategy) -> Self {
-        let guided = Guided::new(runner.scenario(), narrow);
-        let (aimed, reacting) = (Aimed::default(), Reacting::default());
-        Self { runner, narrow, strategy, guided, aimed, reacting }
+    pub(crate) fn new(
+        runner: Runner<'a>,
+        narrow: &'a Narrow,
+        strategy: Strategy,
+        sweep: Option<&'a Sweep>,
+    ) -> Self {
+        let sweep = sweep.map(|sweep| (sweep, sweep::Cursor::default()));
+        let space = Space::new(runner.scenario(), narrow);
+        let (portfolio, corpus, aimed, lanes, reacting) = Default::default();
+        Self { runner, space, strategy, portfolio, corpus, aimed, lanes, reacting, sweep }
     }
 
     /// The next case, and what it came to.
     pub(crate) fn next(&mut self, index: u64, seed: Seed) -> (AnyCase, Outcome) {
-        let strategy = self.strategy.at(index);
-        let case = match strategy {
-            Strategy::Guided => self.guided.propose(seed),
-            Strategy::Aimed => self.aimed.propose(seed, &self.guided),
-            Strategy::Reacting => {
-                let again = index.is_multiple_of(TWICE);
-                return self.reacting.next(&self.runner, seed, &self.guided, again);
-            }
-            Strategy::Random | Strategy::Portfolio => {
-                let case = of_seed(self.runner.scenario(), seed, self.narrow);
-                let outcome = self.runner.judge(&case);
-                return (case, outcome);
+        let (runner, space) = (&self.runner, &self.space);
+        if let Some((sweep, cursor)) = &mut self.sweep {
+            let case = sweep.case(*runner, space, index, cursor);
+            let outcome = runner.judge(&case);
+            return (case, outcome);
+        }
+        let strategy = match self.strategy {
+            Strategy::Portfolio => self.portfolio.choose(index, seed),
+            one => one,
+        };
+        let Tried { run, mut outcome, features, live } = match strategy {
+            Strategy::Guided => Tried::of(runner, guided::propose(space, &mut self.corpus, seed)),
+            Strategy::Aimed => self.aimed.next(runner, space, seed),
+            Strategy::Lanes => self.lanes.next(runner, space, seed),
+            Strategy::Reacting => self.reacting.next(runner, space, seed),
+            Strategy::Random | Strategy::Portfolio | Strategy::Sweep => {
+                Tried::of(runner, of_seed(space.scenario, seed, space.narrow))
             }
         };
-        let (outcome, outline) = self.runner.sketch(&case);
-        if outcome.verdict.holds() {
-            match strategy {
-                Strategy::Guided => self.guided.learn(&case, &outcome, outline),
-                _ => self.aimed.learn(seed, &case, outline),
-            }
+        // What counts is what the case does by itself.
+        if live && (!outcome.verdict.holds() || index.is_multiple_of(TWICE)) {
+            outcome = runner.judge(&run.case);
         }
-        (case, outcome)
+        let new = self.corpus.add(&features, &run, run.case.calls.len() + run.case.faults.len());
+        self.portfolio.learn(strategy, new > 0);
+        (run.case.clone(), outcome)
     }
 }

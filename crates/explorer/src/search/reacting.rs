@@ -2,15 +2,17 @@
 //! just happened. It all goes into the case, which is then like any other.
 
 use super::adversary::{Adversary, Comes, Habit, Place, Trouble, Until, What, troubles};
-use super::guided::Guided;
+use super::coverage::{Aspect, Corpus};
+use super::space::Space;
+use super::{Tried, workload};
 use crate::engine::Runner;
 use crate::erased::AnyCase;
-use crate::generate::{Choices, LATEST, Stream, one_op};
-use crate::judge::Outcome;
+use crate::generate::{Choices, LATEST, Stream};
 use node::{Dice, EffectKind, Incarnation, Map, NodeId, mix};
+use std::rc::Rc;
 use std::time::Duration;
 use world::fault::Direction;
-use world::{FaultKind, Outline, Profile, Seed};
+use world::{Call, FaultKind, Origin, Outline, Profile, Seed};
 
 /// So many runs are looked at for what nodes do at all.
 const LOOKED_AT: u32 = 32;
@@ -36,100 +38,144 @@ enum Aim {
     Any,
     /// Whoever takes over is cut off at once, and so are clients who ask just then.
     Alone,
+    /// A leader hears everything late, and is replaced without knowing it. Clients ask both.
+    Deposed,
     /// One node hears something in time. The others hear it when an operation has succeeded, and
     /// then that one hears it again.
     HalfTold,
 }
 
+/// All that decides a run in which somebody acts.
+#[derive(Clone)]
+struct Play {
+    calm: AnyCase,
+    habit: Habit,
+    /// The adversary's dice: after how many effects it takes which.
+    dice: Vec<(usize, u64)>,
+}
+
 #[derive(Default)]
 pub(super) struct Reacting {
+    /// Plays that reached something rare, and the step at which each of their calls began.
+    plays: Corpus<(Play, Vec<usize>)>,
     done: Map<What, Done>,
     looked: u32,
+    /// How many more messages were sent without a call than because of one.
+    unasked: i64,
     /// An operation has taken effect.
     answered: Option<What>,
 }
 
 impl Reacting {
-    /// The next case, and what it came to; as the case does by itself, if it is run again.
-    pub(super) fn next(
-        &mut self,
-        runner: &Runner<'_>,
-        seed: Seed,
-        guided: &Guided<'_>,
-        again: bool,
-    ) -> (AnyCase, Outcome) {
+    /// The next case, and what it came to.
+    pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
         let c = &mut Stream::new(mix(seed.0, 4));
-        let may = |kind| guided.allowed.has(kind);
-        let aim = match c.below(8) {
-            0 | 1 if may(FaultKind::Cut) => Aim::Alone,
-            2..5 if may(FaultKind::Delay) => Aim::HalfTold,
-            _ => Aim::Any,
+        let tried = match self.again(space, c) {
+            Some(play) => self.play(runner, space, play),
+            None => {
+                let aim = self.aim(space, c);
+                let calm = self.calm(seed, space, aim, c);
+                let (stream, dice) =
+                    (calm.network.profile == Profile::Stream, vec![(0, mix(seed.0, 5))]);
+                match self.habit(space, aim, stream, c) {
+                    Some(habit) => self.play(runner, space, Play { calm, habit, dice }),
+                    None => Tried::of(runner, calm),
+                }
+            }
         };
-        let calm = self.calm(seed, guided, aim, c);
-        let stream = calm.network.profile == Profile::Stream;
-        let Some(habit) = self.habit(guided, aim, stream, c) else {
-            let (outcome, outline) = runner.sketch(&calm);
-            self.learn(&outline);
-            return (calm, outcome);
+        self.learn(&tried.run.outline);
+        tried
+    }
+
+    /// Where most messages are sent without a call, nodes are likely to take over from each other.
+    fn aim(&self, space: &Space<'_>, c: &mut Stream) -> Aim {
+        use Aim::{Alone, Any, Deposed, HalfTold};
+        let aim = c.of(&match self.unasked > 0 {
+            true => [Alone, Alone, Alone, Alone, Deposed, HalfTold, Any, Any],
+            false => [Alone, HalfTold, HalfTold, HalfTold, HalfTold, HalfTold, Any, Any],
+        });
+        let needs = match aim {
+            Alone => FaultKind::Cut,
+            Deposed => FaultKind::SlowLink,
+            HalfTold | Any => FaultKind::Delay,
         };
+        if space.allowed.has(needs) { aim } else { Any }
+    }
+
+    /// Now and then: a play that reached something rare, with other dice from about there on, and
+    /// the operations that are still to come in another order.
+    fn again(&mut self, space: &Space<'_>, c: &mut Stream) -> Option<Play> {
+        let aspect = match c.below(16) {
+            _ if self.looked < LOOKED_AT => return None,
+            0..6 => Aspect::Phases,
+            6 | 7 => Aspect::Marks,
+            _ => return None,
+        };
+        let (kept, step) = self.plays.rare(aspect, c)?;
+        let (mut play, begun) = (kept.0.clone(), &kept.1);
+        let step = step.saturating_sub(c.of(&[0, 16, 64, 128]));
+        play.dice.retain(|(from, _)| *from < step);
+        play.dice.push((step, c.below(u64::MAX)));
+        let to_come: Vec<usize> = (0..begun.len()).filter(|call| begun[*call] >= step).collect();
+        for (nth, one) in to_come.iter().enumerate() {
+            if let Ok([one, other]) =
+                play.calm.calls.get_disjoint_mut([*one, c.of(&to_come[nth..])])
+            {
+                std::mem::swap(&mut one.op, &mut other.op);
+            }
+        }
+        space.scenario.valid(&play.calm).then_some(play)
+    }
+
+    fn play(&mut self, runner: &Runner<'_>, space: &Space<'_>, play: Play) -> Tried {
+        let Play { calm, habit, mut dice } = play.clone();
         let way = calm.network.slowest + calm.sync;
         let place = Place {
             heal_at: calm.heal_at.as_nanos() as u64,
             way: way.as_nanos() as u64 + 1,
             nodes: calm.nodes.len() as u16,
             clients: calm.clients.count,
-            allowed: guided.allowed,
+            allowed: space.allowed,
             latest: LATEST,
             entries: (0..calm.clients.count)
-                .map(|client| guided.scenario.entries(&calm.nodes, client))
+                .map(|client| space.scenario.entries(&calm.nodes, client))
                 .collect(),
         };
-        let mut adversary = Adversary::new(habit, place, Dice::new(mix(seed.0, 5)));
-        let mut case = calm.clone();
-        let (outcome, outline) = runner.live(&mut case, move |stage| adversary.react(stage));
-        if !guided.scenario.valid(&case) || case.check().is_err() {
-            let outcome = runner.judge(&calm);
-            return (calm, outcome);
-        }
-        if outcome.verdict.holds() {
-            self.learn(&outline);
-            if !again {
-                return (case, outcome);
+        let mut adversary = Adversary::new(habit, place, Dice::new(0));
+        dice.reverse();
+        let tried = Tried::live(runner, space, calm, move |stage| {
+            while let Some((_, key)) = dice.pop_if(|(from, _)| *from <= stage.effects().len()) {
+                adversary.dice = Dice::new(key);
             }
-        }
-        // What counts is the case.
-        let outcome = runner.judge(&case);
-        (case, outcome)
+            adversary.react(stage);
+        });
+        let begun = |call: &Call<_>| {
+            let mut messages = tried.run.outline.messages.iter();
+            let first = messages.find(|sent| sent.address.origin == Origin::Call(call.id));
+            first.map_or(usize::MAX, |sent| sent.effects)
+        };
+        let begun = play.calm.calls.iter().map(begun).collect();
+        self.plays.add(&tried.features, &Rc::new((play, begun)), 0);
+        tried
     }
 
     /// Calls, and nothing goes wrong. Half of the time many of them are of one sort, and most begin
     /// late unless somebody has them begin sooner. Who is to be alone is asked for few sorts of
     /// things, as often for what is rare, and for nothing before that.
-    fn calm(&self, seed: Seed, guided: &Guided<'_>, aim: Aim, c: &mut Stream) -> AnyCase {
-        let mut case = guided.calm(seed, c.of(&[4, 10, 20, 20]));
+    fn calm(&self, seed: Seed, space: &Space<'_>, aim: Aim, c: &mut Stream) -> AnyCase {
+        let mut case = space.calm(seed, c.of(&[4, 10, 20, 20]));
+        if aim == Aim::HalfTold {
+            space.unorder(&mut case);
+        }
         let alone = aim == Aim::Alone;
-        if alone || c.below(2) == 0 {
-            let before = case.clone();
-            let draw = |c: &mut Stream| one_op(guided.scenario, &before.nodes, c);
-            let sorts: Map<u64, ()> = (0..32).map(|_| (sort(&draw(c)), ())).collect();
-            let sorts: Vec<u64> = sorts.into_keys().collect();
-            let few = if alone { 1 + c.below(3) } else { 1 };
-            let wanted: Vec<u64> = (0..few).map(|_| c.of(&sorts)).collect();
-            for call in &mut case.calls {
-                if alone || c.below(2) == 0 {
-                    let wanted = c.of(&wanted);
-                    if let Some(op) = (0..24).map(|_| draw(c)).find(|op| sort(op) == wanted) {
-                        call.op = op;
-                    }
-                }
-            }
-            if !guided.scenario.valid(&case) {
-                case = before;
-            }
+        if alone {
+            workload::few_sorts(space, &mut case, 1 + c.below(3), 1, c);
+        } else if c.below(2) == 0 {
+            workload::few_sorts(space, &mut case, 1, 2, c);
         }
         let heal_at = case.heal_at.as_nanos() as u64;
         for call in &mut case.calls {
-            if alone {
+            if alone || aim == Aim::Deposed {
                 call.at = case.heal_at;
             } else if c.below(3) != 0 {
                 call.at = Duration::from_nanos(c.below(heal_at));
@@ -147,38 +193,46 @@ impl Reacting {
     }
 
     /// What somebody will do again and again; nothing as long as nobody knows what nodes do.
-    fn habit(&self, guided: &Guided<'_>, aim: Aim, stream: bool, c: &mut Stream) -> Option<Habit> {
+    fn habit(&self, space: &Space<'_>, aim: Aim, stream: bool, c: &mut Stream) -> Option<Habit> {
         if self.done.is_empty() {
             return None;
         }
-        let any = self.any(guided, stream, c);
+        let any = self.any(space, stream, c);
         // Not more often than random cases do: who waits longer each time would wait for ever.
-        let times = guided.shape.plan.max(1).into();
+        let times = space.shape.plan.max(1).into();
+        // Who leads says so more often than anything else that few do.
+        let held = self.those(held);
+        let often = |what: &What| self.done.get(what).map(|done| done.times);
+        let on = std::cmp::max_by_key(c.of(&held), c.of(&held), often);
         Some(match aim {
-            Aim::Alone => {
-                // Who leads says so more often than anything else that few do.
-                let held = self.those(held);
-                let on = c.of(&held);
-                let other = c.of(&held);
-                let often = |what: &What| self.done.get(what).map(|done| done.times);
-                Habit {
-                    on: if often(&other) > often(&on) { other } else { on },
-                    turns: true,
-                    times,
-                    trouble: Some(Trouble::Cut),
-                    soon: c.of(&[1, 1, 2, 4]),
-                    lasts: Until::Trouble,
-                    company: (true, true),
-                    calls: 1,
-                    direction: Direction::Both,
-                    late: None,
-                    ..any
-                }
-            }
+            Aim::Deposed => Habit {
+                on,
+                turns: true,
+                times,
+                trouble: Some(Trouble::Deposed),
+                soon: 32,
+                lasts: Until::Trouble,
+                calls: 8,
+                late: None,
+                ..any
+            },
+            Aim::Alone => Habit {
+                on,
+                turns: true,
+                times,
+                trouble: Some(Trouble::Cut),
+                soon: c.of(&[1, 1, 2, 4]),
+                lasts: Until::Trouble,
+                company: (true, true),
+                calls: 1,
+                direction: Direction::Both,
+                late: None,
+                ..any
+            },
             Aim::HalfTold if !stream => {
                 let rounds =
                     self.those(|what, done| what.0 == EffectKind::Send && done.at_once > 1);
-                let again = guided.allowed.has(FaultKind::Duplicate) && c.below(4) != 0;
+                let again = space.allowed.has(FaultKind::Duplicate) && c.below(4) != 0;
                 let mut round = vec![Comes::Late; MOST_AT_ONCE as usize];
                 let first = c.below(2) * c.below(3);
                 round[first as usize] = if again { Comes::Again } else { Comes::InTime };
@@ -198,7 +252,7 @@ impl Reacting {
     }
 
     /// Anything that can go wrong again and again.
-    fn any(&self, guided: &Guided<'_>, stream: bool, c: &mut Stream) -> Habit {
+    fn any(&self, space: &Space<'_>, stream: bool, c: &mut Stream) -> Habit {
         let all = self.those(|_, _| true);
         let replies = self.those(|what, _| what.0 == EffectKind::Reply);
         let sent = self.those(|what, _| what.0 == EffectKind::Send);
@@ -209,13 +263,13 @@ impl Reacting {
             _ => c.of(&replies),
         };
         // Nodes in trouble, late messages, or both.
-        let (which, troubles) = (c.below(8), troubles(guided.allowed));
+        let (which, troubles) = (c.below(8), troubles(space.allowed));
         let trouble = ((which > 2 || stream) && !troubles.is_empty()).then(|| c.of(&troubles));
         let late = (which < 5 && !stream).then(|| {
             let what = c.of(&sent);
             let most = self.done.get(&what).map_or(1, |done| done.at_once);
             let round = 1 + c.below(most.into());
-            let comes = comes(guided);
+            let comes = comes(space);
             let mut all: Vec<Comes> = (0..round).map(|_| c.of(&comes)).collect();
             all[c.below(round) as usize] = comes[0];
             (what, all)
@@ -227,7 +281,7 @@ impl Reacting {
             _ => Until::Time(0),
         };
         let ways = [Direction::Both, Direction::Both, Direction::Both, Direction::OutOf];
-        let most = u64::from(guided.shape.plan.max(1));
+        let most = u64::from(space.shape.plan.max(1));
         Habit {
             on,
             turns: c.below(4) != 0,
@@ -250,6 +304,9 @@ impl Reacting {
             return;
         }
         self.looked += 1;
+        for sent in &outline.messages {
+            self.unasked += if matches!(sent.address.origin, Origin::Call(_)) { -1 } else { 1 };
+        }
         let answers = outline.names.iter().filter(|((kind, _), _)| *kind == EffectKind::Reply);
         let mut answers = answers.filter(|(_, name)| *name == "Ok").map(|(what, _)| *what);
         self.answered = answers.next().or(self.answered);
@@ -274,15 +331,8 @@ fn held(_: &What, done: &Done) -> bool {
 }
 
 /// What may become of messages.
-fn comes(guided: &Guided<'_>) -> Vec<Comes> {
+fn comes(space: &Space<'_>) -> Vec<Comes> {
     let may = [(Comes::Late, FaultKind::Delay), (Comes::Again, FaultKind::Duplicate)];
-    let may = may.into_iter().filter(|(_, kind)| guided.allowed.has(*kind));
+    let may = may.into_iter().filter(|(_, kind)| space.allowed.has(*kind));
     may.map(|(comes, _)| comes).chain([Comes::InTime]).collect()
-}
-
-/// What an operation is, whatever its numbers.
-fn sort(op: &impl std::fmt::Debug) -> u64 {
-    let text = format!("{op:?}");
-    let plain = text.bytes().filter(|byte| !byte.is_ascii_digit() && *byte != b'-');
-    plain.fold(1, |hash, byte| mix(hash, byte.into()))
 }

@@ -3,35 +3,84 @@
 
 use crate::erased::AnyCase;
 use crate::generate::{Choices, Stream};
-use node::{EffectKind, Map, NodeId, mix};
+use node::{EffectKind, Map, mix};
+use std::ops::Deref;
+use std::rc::Rc;
 use std::time::Duration;
 use world::fault::EffectPattern;
+use world::parts::nanos;
 use world::{Acted, Edge, Outline, Place, Sent};
 
 /// A case, and what its run did.
-pub(super) struct Sketch {
+pub(super) struct Run {
     pub(super) case: AnyCase,
     pub(super) outline: Outline,
-    /// Its effects, by what they are.
+}
+
+/// A run, and the effects of it at which faults are to be placed.
+pub(super) struct Sketch {
+    run: Rc<Run>,
+    /// Those effects, by what they are.
     alike: Vec<Vec<u32>>,
 }
 
-/// An effect, as others are like it. All marks are alike.
+impl Deref for Sketch {
+    type Target = Run;
+
+    fn deref(&self) -> &Run {
+        &self.run
+    }
+}
+
+/// An effect, as others are like it.
 pub(super) fn what(acted: &Acted) -> u64 {
-    let variant = if acted.kind == EffectKind::Mark { 0 } else { acted.variant };
-    mix(variant, acted.kind as u64)
+    mix(acted.variant, acted.kind as u64)
+}
+
+/// The place at the effect of this index.
+pub(super) fn place(outline: &Outline, index: usize, edge: Edge) -> Place {
+    let node = outline.effects[index].node;
+    let nth = outline.effects[..=index].iter().filter(|acted| acted.node == node).count() as u32;
+    Place::Effect { edge, node, effect: EffectPattern::default(), origin: None, nth }
 }
 
 impl Sketch {
-    /// Nothing, of a run in which nobody did or sent anything.
-    pub(super) fn new(case: &AnyCase, outline: Outline) -> Option<Self> {
+    /// Of a whole run; nothing if nobody did or sent anything in it.
+    pub(super) fn new(run: &Rc<Run>) -> Option<Self> {
+        Self::of(run, 0..usize::MAX)
+    }
+
+    /// Of the effects with these indices, which grow.
+    pub(super) fn of(run: &Rc<Run>, steps: impl Iterator<Item = usize>) -> Option<Self> {
         let mut alike: Map<u64, Vec<u32>> = Map::new();
-        for (at, acted) in outline.effects.iter().enumerate() {
-            alike.entry(what(acted)).or_default().push(at as u32);
+        for (at, acted) in steps.map_while(|at| Some((at, run.outline.effects.get(at)?))) {
+            if !matches!(acted.kind, EffectKind::SetTimer | EffectKind::CancelTimer) {
+                alike.entry(what(acted)).or_default().push(at as u32);
+            }
         }
         let alike: Vec<Vec<u32>> = alike.into_values().collect();
-        let silent = alike.is_empty() || outline.messages.is_empty();
-        (!silent).then(|| Self { case: case.clone(), outline, alike })
+        let silent = alike.is_empty() || run.outline.messages.is_empty();
+        (!silent).then(|| Self { run: Rc::clone(run), alike })
+    }
+
+    /// Of another run from where it leaves this one.
+    pub(super) fn recovery(&self, other: &Rc<Run>) -> Option<Self> {
+        let told = |acted: &Acted| (acted.at, acted.node, acted.incarnation, acted.variant);
+        let both = self.outline.effects.iter().zip(&other.outline.effects);
+        let same = both.take_while(|(one, other)| told(one) == told(other)).count();
+        Self::of(other, same..usize::MAX)
+    }
+
+    /// The effect that sent a message; nothing if a client did.
+    pub(super) fn sender(&self, sent: &Sent) -> Option<&Acted> {
+        self.outline.effects[..sent.effects].last().filter(|acted| acted.node == sent.address.from)
+    }
+
+    /// For how long a timer of the protocol is set.
+    pub(super) fn timer(&self, c: &mut Stream) -> u64 {
+        let (before, after) = self.outline.effects.split_at(self.index(c));
+        let mut near = after.iter().chain(before.iter().rev()).map(|acted| acted.after);
+        near.find(|after| *after > 0).map_or(10_000_000, |after| after.min(nanos(self.case.end_at)))
     }
 
     /// An effect of the run: a rare one is as likely as a common one.
@@ -60,26 +109,10 @@ impl Sketch {
     /// Before, during or after such an effect.
     pub(super) fn place(&self, c: &mut Stream) -> (Place, Acted) {
         let index = self.index(c);
-        (self.at(index, c), self.outline.effects[index])
-    }
-
-    /// The same, of this node.
-    pub(super) fn place_on(&self, node: NodeId, c: &mut Stream) -> Option<Place> {
-        let indices = (0..64).map(|_| self.index(c));
-        let found = indices.into_iter().find(|at| self.outline.effects[*at].node == node)?;
-        Some(self.at(found, c))
-    }
-
-    pub(super) fn at(&self, index: usize, c: &mut Stream) -> Place {
-        let node = self.outline.effects[index].node;
-        let nth = self.outline.effects[..=index].iter().filter(|acted| acted.node == node).count();
-        Place::Effect {
-            edge: c.of(&[Edge::Before, Edge::During, Edge::After]),
-            node,
-            effect: EffectPattern::default(),
-            origin: None,
-            nth: nth as u32,
-        }
+        (
+            place(&self.outline, index, c.of(&[Edge::Before, Edge::During, Edge::After])),
+            self.outline.effects[index],
+        )
     }
 
     /// How long it takes from a moment until something else happens, give or take a little; or as
@@ -92,9 +125,7 @@ impl Sketch {
             let then = effects[first + c.below(far) as usize].at;
             then - from + c.below(2_000_000)
         } else {
-            let timers = (0..8).map(|_| self.effect(c).after).find(|after| *after > 0);
-            let timer = timers.unwrap_or(10_000_000);
-            timer / 2 * c.of(&[1, 2, 3, 4, 8]) + c.below(2_000_000)
+            self.timer(c) / 2 * c.of(&[1, 2, 3, 4, 8]) + c.below(2_000_000)
         };
         Duration::from_nanos(nanos.max(1000))
     }

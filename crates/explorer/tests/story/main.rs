@@ -2,6 +2,7 @@
 
 mod pair;
 mod search;
+mod sweep;
 mod why;
 
 use explorer::{Record, story};

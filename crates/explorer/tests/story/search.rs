@@ -74,9 +74,11 @@ fn guided_finds_sooner_what_takes_a_small_case() {
 #[test]
 fn a_guided_campaign_is_the_same_on_any_number_of_threads() {
     let with = |strategy, jobs| {
-        explore(&Budget { strategy, jobs: NonZero::new(jobs), ..Budget::seeds(3_500) }).digest
+        // A little more than one block that learns.
+        let seeds = if strategy == Search::Portfolio { 4_200 } else { 2_150 };
+        explore(&Budget { strategy, jobs: NonZero::new(jobs), ..Budget::seeds(seeds) }).digest
     };
-    for strategy in [Search::Guided, Search::Aimed, Search::Reacting, Search::Portfolio] {
+    for strategy in Search::ALL {
         assert_eq!(with(strategy, 1), with(strategy, 3), "{}", strategy.name());
     }
     assert_ne!(with(Search::Guided, 2), with(Search::Random, 2));
@@ -93,7 +95,12 @@ impl Scenario for InTime {
     }
 
     fn shape(&self) -> Shape {
-        Shape { nodes: 2, trouble: Duration::from_secs(20), ..Shape::default() }
+        Shape {
+            nodes: 2,
+            trouble: Duration::from_secs(20),
+            deadline: Duration::from_secs(2),
+            ..Shape::default()
+        }
     }
 
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -132,7 +139,8 @@ impl Scenario for InTime {
 /// later than random cases do.
 #[test]
 fn no_strategy_makes_anything_too_late() {
-    for strategy in [Search::Guided, Search::Aimed, Search::Reacting] {
+    for strategy in [Search::Guided, Search::Aimed, Search::Reacting, Search::Lanes, Search::Sweep]
+    {
         let report =
             InTime.explore(&Budget { strategy, ..Budget::seeds(1_000) }, &Progress::default());
         report.assert_holds();
@@ -157,5 +165,5 @@ fn a_campaign_that_holds_bounds_what_it_has_not_seen() {
 #[test]
 fn only_cases_at_random_bound_anything() {
     let drawn = |strategy: Search| strategy.drawn_at_random(4_048);
-    assert_eq!(Search::ALL.map(drawn), [3_048, 4_048, 0, 0, 0]);
+    assert_eq!(Search::ALL.map(drawn), [2_548, 4_048, 0, 0, 0, 0, 0]);
 }

@@ -1,0 +1,158 @@
+//! What runs have done, and which of it is rare. For each thing a corpus keeps one case that did
+//! it, and the step at which it did. A search goes on from there.
+
+use crate::campaign::campaign_of;
+use crate::generate::{Choices, Stream};
+use crate::judge::Outcome;
+use node::{EffectKind, mix};
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::rc::Rc;
+use world::{Origin, Outline};
+
+/// Ways to look at a run. They take turns, or the one with the most features would decide alone.
+#[derive(Clone, Copy)]
+pub(super) enum Aspect {
+    /// Two marks in a row, and how often a mark was reached, to a power of two.
+    Marks,
+    /// A phase that the scenario names.
+    Phases,
+    /// An effect, with the phase and the kind of fault before it.
+    Effects,
+    /// Two effects in a row, on one node or for one operation.
+    Sequences,
+}
+
+const ASPECTS: usize = Aspect::Sequences as usize + 1;
+
+/// Marks that come more often than that lead to runs that are only long.
+const MOST_DOUBLINGS: u32 = 4;
+
+/// Something that a run did.
+pub(super) struct Feature {
+    aspect: Aspect,
+    key: u64,
+    /// The index of the effect with which it did so first.
+    step: usize,
+}
+
+/// What a run did, each thing once.
+pub(super) fn features(outcome: &Outcome, outline: &Outline) -> Vec<Feature> {
+    let (mut all, mut seen) = (Vec::new(), FxHashSet::default());
+    seen.reserve(256);
+    let mut add = |aspect: Aspect, key: u64, step: usize| {
+        let key = key.wrapping_add(aspect as u64);
+        if seen.insert(key) {
+            all.push(Feature { aspect, key, step });
+        }
+    };
+    let mut on_node = [0; world::case::MAX_NODES];
+    let mut of_call: FxHashMap<u32, u64> = FxHashMap::default();
+    let (mut phase, mut mark) = (0, 0);
+    for (step, acted) in outline.effects.iter().enumerate() {
+        if std::mem::replace(&mut phase, acted.phase) != acted.phase {
+            add(Aspect::Phases, mix(1, phase), step);
+        }
+        if matches!(acted.kind, EffectKind::SetTimer | EffectKind::CancelTimer) {
+            continue;
+        }
+        let what = mix(acted.variant, acted.kind as u64);
+        let fault = acted.fault.map_or(0, |kind| kind as u64 + 1);
+        add(Aspect::Effects, mix(what ^ fault, phase), step);
+        let before = std::mem::replace(&mut on_node[acted.node.index()], what);
+        add(Aspect::Sequences, mix(before, what ^ u64::from(acted.incarnation > 1)), step);
+        if acted.kind == EffectKind::Mark {
+            let before = match acted.origin {
+                Origin::Call(call) => of_call.entry(call).or_default(),
+                _ => &mut mark,
+            };
+            add(Aspect::Marks, mix(std::mem::replace(before, what), what), step);
+        }
+    }
+    for (mark, times) in &outcome.marks {
+        for power in 1..=times.ilog2().min(MOST_DOUBLINGS) {
+            add(Aspect::Marks, mix(campaign_of(mark), power.into()), 0);
+        }
+    }
+    all
+}
+
+/// A search goes on from the rarest of so many features.
+const COMPARED: usize = 12;
+
+/// A feature, and the smallest case that has it.
+struct Kept<T> {
+    case: Rc<T>,
+    size: usize,
+    step: usize,
+    /// How many runs had it, or went on from it.
+    runs: u32,
+}
+
+/// Cases that are worth going on from.
+pub(super) struct Corpus<T> {
+    kept: [Vec<Kept<T>>; ASPECTS],
+    /// Where each feature stands among those of its aspect.
+    places: FxHashMap<u64, usize>,
+}
+
+impl<T> Default for Corpus<T> {
+    fn default() -> Self {
+        Self { kept: Default::default(), places: FxHashMap::default() }
+    }
+}
+
+impl<T> Corpus<T> {
+    /// Counts what a run did, and says how much of it is new.
+    pub(super) fn add(&mut self, features: &[Feature], case: &Rc<T>, size: usize) -> usize {
+        let before = self.places.len();
+        for &Feature { aspect, key, step } in features {
+            let kept = &mut self.kept[aspect as usize];
+            let place = *self.places.entry(key).or_insert(kept.len());
+            let this = |runs| Kept { case: Rc::clone(case), size, step, runs };
+            match kept.get_mut(place) {
+                None => kept.push(this(1)),
+                Some(known) if size <= known.size => *known = this(known.runs + 1),
+                Some(known) => known.runs += 1,
+            }
+        }
+        self.places.len() - before
+    }
+
+    /// A case that did something rare in this aspect, and the step at which it did.
+    pub(super) fn rare(&mut self, aspect: Aspect, c: &mut Stream) -> Option<(Rc<T>, usize)> {
+        let kept = &mut self.kept[aspect as usize];
+        let some = (0..COMPARED.min(kept.len())).map(|_| c.below(kept.len() as u64) as usize);
+        let rarest = some.min_by_key(|at| kept[*at].runs)?;
+        let rarest = &mut kept[rarest];
+        rarest.runs += 1;
+        Some((Rc::clone(&rarest.case), rarest.step))
+    }
+}
+
+#[test]
+fn a_search_goes_on_from_the_step_at_which_a_rare_phase_began() {
+    let run = |phases: &[u64]| {
+        let (node, origin, kind) = (node::NodeId(0), Origin::Heal, EffectKind::Send);
+        let acted = |&phase| world::Acted {
+            at: 0,
+            node,
+            incarnation: 1,
+            origin,
+            kind,
+            variant: 0,
+            after: 0,
+            phase,
+            fault: None,
+        };
+        let mut outline = Outline::default();
+        outline.effects.extend(phases.iter().map(acted));
+        features(&Outcome::unknown(String::new()), &outline)
+    };
+    let mut corpus = Corpus::default();
+    let new = (0..200).filter(|_| corpus.add(&run(&[1, 1]), &Rc::new("common"), 1) > 0);
+    assert_eq!(new.count(), 1);
+    assert!(corpus.add(&run(&[1, 1, 7, 7]), &Rc::new("rare"), 2) > 0);
+    let c = &mut Stream::new(0);
+    let rare = (0..100).filter(|_| corpus.rare(Aspect::Phases, c) == Some((Rc::new("rare"), 2)));
+    assert!(rare.count() > 60);
+}

@@ -1,0 +1,107 @@
+//! Workloads that aim. Most rare bugs need a few operations that meet: of the right sorts, on one
+//! key, at one time. Operations are always drawn from the scenario, and only chosen here.
+
+use super::space::Space;
+use crate::campaign::campaign_of;
+use crate::erased::{AnyCase, AnyOp};
+use crate::generate::{Choices, Stream, some_ops};
+use std::time::Duration;
+
+/// So many operations are drawn for each one that is chosen.
+const CHOICE: usize = 6;
+
+/// An operation, and what can be told of it without its type.
+struct Drawn {
+    op: AnyOp,
+    /// What it is, whatever its numbers.
+    sort: u64,
+    /// Its first number, which is most often its key.
+    key: Option<u64>,
+}
+
+fn drawn(space: &Space<'_>, case: &AnyCase, count: usize, c: &mut Stream) -> Vec<Drawn> {
+    let tell = |op: AnyOp| {
+        let mut text = format!("{op:?}");
+        let key = text.split(|c: char| !c.is_ascii_digit()).find_map(|part| part.parse().ok());
+        text.retain(|c| !c.is_ascii_digit() && c != '-');
+        Drawn { op, sort: campaign_of(&text), key }
+    };
+    some_ops(space.scenario, &case.nodes, count, c).into_iter().map(tell).collect()
+}
+
+/// Changes a case, unless the scenario does not speak of the result.
+fn edit(space: &Space<'_>, case: &mut AnyCase, change: impl FnOnce(&mut AnyCase)) {
+    let before = case.calls.clone();
+    change(case);
+    if !space.scenario.valid(case) {
+        case.calls = before;
+    }
+}
+
+/// One call in `one_in` is of one of `few` sorts. A rare sort is as likely as a common one.
+pub(super) fn few_sorts(
+    space: &Space<'_>,
+    case: &mut AnyCase,
+    few: u64,
+    one_in: u64,
+    c: &mut Stream,
+) {
+    let mut pool = drawn(space, case, 32 + CHOICE * case.calls.len(), c);
+    let mut sorts: Vec<u64> = pool.iter().take(32).map(|one| one.sort).collect();
+    sorts.sort_unstable();
+    sorts.dedup();
+    let wanted: Vec<u64> = (0..few).map(|_| c.of(&sorts)).collect();
+    edit(space, case, |case| {
+        for call in &mut case.calls {
+            let sort = c.of(&wanted);
+            let found = pool.iter().position(|one| one.sort == sort);
+            if let Some(at) = found.filter(|_| c.below(one_in) == 0) {
+                call.op = pool.swap_remove(at).op;
+            }
+        }
+    });
+}
+
+/// Calls go to one key, as far as the scenario draws it again.
+fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
+    let pool = drawn(space, case, 1 + 3 * case.calls.len(), c);
+    let key = pool[0].key;
+    let hot = pool.into_iter().filter(|one| one.key == key || one.key.is_none());
+    edit(space, case, |case| {
+        case.calls.iter_mut().zip(hot).for_each(|(call, one)| call.op = one.op)
+    });
+}
+
+/// Clients ask as fast as they are answered.
+fn burst(case: &mut AnyCase, c: &mut Stream) {
+    let within = case.network.slowest * c.of(&[1, 8, 64]);
+    let mut times: Vec<Duration> =
+        case.calls.iter().map(|_| c.moment(within.min(case.heal_at))).collect();
+    times.sort_unstable();
+    case.calls.iter_mut().zip(times).for_each(|(call, at)| call.at = at);
+}
+
+/// Every client that may asks the same node first.
+fn one_entry(space: &Space<'_>, case: &mut AnyCase) {
+    let Some(entry) = case.calls.first().map(|call| call.to) else { return };
+    for call in &mut case.calls {
+        if space.scenario.entries(&case.nodes, call.client).contains(&entry) {
+            call.to = entry;
+        }
+    }
+}
+
+/// Lets the calls of a case meet, in some of these ways.
+pub(super) fn aim(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
+    match c.below(4) {
+        0 => {}
+        1 => few_sorts(space, case, c.of(&[1, 2, 3, 8]), c.of(&[1, 1, 2]), c),
+        _ => hot_key(space, case, c),
+    }
+    if c.below(3) != 0 {
+        edit(space, case, |case| burst(case, c));
+    }
+    if c.below(4) == 0 {
+        edit(space, case, |case| one_entry(space, case));
+    }
+}

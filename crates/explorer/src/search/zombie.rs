@@ -1,0 +1,38 @@
+//! A zombie write: a message that makes its receiver write is so late that its sender has given up
+//! on it. It arrives while the sender tries again, or while another node has taken over.
+
+use super::sketch::Sketch;
+use super::space::{Space, place_fault};
+use crate::erased::AnyCase;
+use crate::generate::{Choices, Stream};
+use node::EffectKind;
+use std::time::Duration;
+use world::parts::nanos;
+use world::{Acted, Address, FaultKind, Kind, Place, Sent};
+
+/// Makes a zombie of one message.
+pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+    let writes = |acted: &&Acted| matches!(acted.kind, EffectKind::Force | EffectKind::Persist);
+    let sent = (0..32).map(|_| run.effect(c)).filter(writes).find_map(|write| {
+        let causes = |sent: &&Sent| {
+            (sent.address.to, sent.address.origin) == (write.node, write.origin)
+                && sent.arrives <= write.at
+        };
+        run.outline.messages.iter().rfind(causes)
+    });
+    let Some(&Sent { address, effects, at, .. }) =
+        sent.filter(|_| space.allowed.has(FaultKind::Delay))
+    else {
+        return;
+    };
+    let step = run.outline.effects[effects..].iter().take_while(|acted| acted.at == at);
+    let patience =
+        step.map(|acted| acted.after).find(|after| *after > 0).unwrap_or_else(|| run.timer(c));
+    let way = nanos(case.network.slowest + case.sync);
+    let more = c.of(&[8 * way, 16 * way, patience / 4, patience]);
+    let by = Duration::from_nanos(patience + c.below(more + 1));
+    // The next messages of the link may be stuck behind it: one that calls it off, say.
+    for nth in (address.nth..).take(c.of(&[1, 2, 2, 3])) {
+        place_fault(case, Place::Message(Address { nth, ..address }), Kind::Delay { by });
+    }
+}
