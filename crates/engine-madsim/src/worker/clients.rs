@@ -163,7 +163,7 @@ impl<N: Node> Stage<N> {
 
     fn begin(&mut self, client: u16) -> Option<Begun<N::Op>> {
         let asker = &mut self.calls.clients[usize::from(client)];
-        let index = asker.waiting.pop()?;
+        let index = asker.waiting.pop().filter(|_| self.now <= self.closes_at)?;
         asker.current = index;
         asker.again.clear();
         let process = asker.process;

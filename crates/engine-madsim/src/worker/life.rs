@@ -89,7 +89,7 @@ impl<N: Node> Stage<N> {
         }
         match result {
             Ok(_) => {}
-            Err(Error::Misuse(_)) => self.misuse(id),
+            Err(Error::Misuse(message)) => self.misuse(id, message),
             Err(Error::Log(error)) => match machine.met.take() {
                 Some((fault, down)) => {
                     self.plan.effective(fault);

@@ -244,10 +244,11 @@ impl<N: Node> Stage<N> {
 
     /// A node answers a request that a client has sent, to whichever node.
     fn answers(&mut self, id: NodeId, request: node::RequestId) {
-        let Some(index) = self.calls.find(request) else { return self.misuse(id) };
+        let unasked = || format!("{id} {}", world::Misuse::Reply(request));
+        let Some(index) = self.calls.find(request) else { return self.misuse(id, unasked()) };
         let call = &mut self.calls.calls[index as usize];
         if !call.asked {
-            return self.misuse(id);
+            return self.misuse(id, unasked());
         }
         let reply = call.attempts.reply();
         let origin = self.call_origin(index);

@@ -12,6 +12,7 @@ use super::scene::View;
 use super::stage::{Event, Shared, Stage};
 use super::streams::{config, ip, stirred};
 use checkers::Verdict;
+use explorer::generate::time_to_end;
 use explorer::judge::{catch, conclude, ended};
 use explorer::{CaseFor, Outcome, Record, Run, Scenario};
 use madsim::runtime::Runtime;
@@ -23,7 +24,7 @@ use std::future::{Future, Ready, poll_fn};
 use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::Duration;
-use world::parts::QUEUE_LIMIT;
+use world::parts::{QUEUE_LIMIT, last_asked, nanos};
 use world::{CaseOf, End, Scene};
 
 /// The longest that madsim's clock takes for one task to run.
@@ -48,8 +49,27 @@ pub(super) fn run_after<S: Scenario>(
     case: &CaseFor<S>,
     streams: bool,
     recording: bool,
-    prepare: impl FnOnce(&mut Stage<S::Node>),
+    prepare: impl Fn(&mut Stage<S::Node>),
 ) -> (Outcome, Record) {
+    let (first, record, owed) = run_once(scenario, case, streams, recording, &prepare);
+    let Some(until) = owed else { return (first, record) };
+    // As `World::prolong` does. Tasks end with their run, so the same run is made again.
+    let prolong = |stage: &mut Stage<S::Node>| {
+        prepare(stage);
+        (stage.closes_at, stage.end_at) = (stage.end_at, until);
+    };
+    let (outcome, record, _) = run_once(scenario, case, streams, recording, &prolong);
+    (Outcome { digest: first.digest, ..outcome }, record)
+}
+
+/// One run. If it fails at its end, before its last operation has had its time: when that is over.
+fn run_once<S: Scenario>(
+    scenario: &S,
+    case: &CaseFor<S>,
+    streams: bool,
+    recording: bool,
+    prepare: &dyn Fn(&mut Stage<S::Node>),
+) -> (Outcome, Record, Option<u64>) {
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
     let stage = Stage::<S::Node>::new(case, recording, runtime.handle().clone());
     prepare(&mut stage.borrow_mut());
@@ -70,6 +90,8 @@ pub(super) fn run_after<S: Scenario>(
         let run = Run { case, scene: &view };
         (run.counts(), run.errors())
     };
+    let until = last_asked(&stage.history).saturating_add(nanos(time_to_end(case)));
+    let owed = verdict.is_violated() && stage.end == End::Time && until > stage.end_at;
     let marks = stage.marks.iter().map(|(mark, times)| (Cow::Borrowed(*mark), *times)).collect();
     let outcome = Outcome {
         verdict,
@@ -89,7 +111,7 @@ pub(super) fn run_after<S: Scenario>(
         drawn: stage.drawn.take().unwrap_or_default(),
         missed: if recording { stage.plan.missed().cloned().collect() } else { Vec::new() },
     };
-    (outcome, record)
+    (outcome, record, owed.then_some(until))
 }
 
 /// Runs the nodes of a case by the shell and its calls by the shell's clients, judged by nobody.

@@ -133,6 +133,8 @@ impl<N: Node> Machine<N> {
 pub(super) struct Stage<N: Node> {
     pub(super) now: u64,
     pub(super) end_at: u64,
+    /// No call begins after this time, also where the run goes on.
+    pub(super) closes_at: u64,
     pub(super) healed: bool,
     pub(super) end: End,
     /// What the engine itself has found wrong.
@@ -196,6 +198,7 @@ impl<N: Node> Stage<N> {
         let mut stage = Self {
             now: 0,
             end_at: nanos(case.end_at),
+            closes_at: u64::MAX,
             healed: false,
             end: End::Running,
             wrong: None,
@@ -291,8 +294,9 @@ impl<N: Node> Stage<N> {
     }
 
     /// A node did what no shell can do for it.
-    pub(super) fn misuse(&mut self, id: NodeId) {
+    pub(super) fn misuse(&mut self, id: NodeId, message: String) {
         self.end = End::Misuse(id);
+        self.found(explorer::judge::no_such_way(message));
     }
 
     /// What a node reads from a clock that is wrong is the effect of what made it so.
