@@ -51,22 +51,27 @@ found=() searched=() fuzzed=() vacuous=() broken=() skipped=() # sentences of th
 # What one campaign's JSON lines say of violations that nobody expected: the rows of the table, and
 # with `saved` the files of the shrunk cases. A line that was cut off in the middle is skipped.
 unexpected() {
-  jq -nrR --arg what "$1" --arg on "${3:+ --engine $3}" '
+  jq -nrR --arg what "$1" --arg again "${3:-}" --arg kept "$out/repros/" '
     [inputs | fromjson?] as $lines
-    | [$lines[] | select(.kind == "report" and .verdict == "violated" and (.expected | not))] as $bad
+    | $lines[] | select(.kind == "report" and .verdict == "violated" and (.expected | not))
+    | .scenario as $name | .cases as $cases | .findings[] | .signature as $signature
+    | ([$lines[] | select(.kind == "repro" and .scenario == $name and .signature == $signature)]
+       | .[0].saved) as $saved
     | if $what == "saved" then
-        $lines[] | select(.kind == "repro" and (.scenario | IN($bad[].scenario))) | .saved
+        $saved // empty
       else
-        $bad[] | .scenario as $name | .findings[]
-        | "| \($name) | `\(.seed)` | `\(.digest)` | \(.signature | gsub("[|]"; "/"))"
-          + " | `cargo run --release -- explore \($name)\($on) --seed \(.seed)` |"
+        # No seed draws the case of a strategy again: its file does, or the whole campaign.
+        (if $saved then "replay \($kept + $saved | @sh)"
+         else "explore \($name) \($again) --seeds \($cases)" end) as $command
+        | "| \($name) | `\(.seed)` | `\(.digest)` | \($signature | gsub("[|]"; "/"))"
+          + " | `cargo run --release -- \($command)` |"
       end' "$2"
 }
 
 # How much a campaign has tried.
 tally() {
   jq -nRr '[inputs | fromjson? | select(.kind == "report")]
-    | "\(map(.cases) | add // 0) cases of \(length) scenarios"' "$1" || echo nothing
+    | "\(map(.cases) | add // 0) cases of \(length) scenarios, strategy \(.[0].strategy)"' "$1" || echo nothing
 }
 
 # One campaign over every scenario, or over those that are named, on the heap engine or on another
@@ -86,7 +91,7 @@ campaign_of() {
   code=$?
   searched+=("campaign \`$name\`, number \`$stream\`, on $engine: $(tally "$results")")
   if [ $code -ne 0 ] && [ -f "$results" ]; then
-    mapfile -t rows < <(unexpected rows "$results" "$engine")
+    mapfile -t rows < <(unexpected rows "$results" "--engine $engine --campaign $stream")
     found+=("${rows[@]}")
     unexpected saved "$results" | while IFS= read -r case; do cp --parents -t "$out/repros" "$case"; done
   fi
