@@ -68,14 +68,12 @@ pub fn narrow(bug: &Bug) -> Narrow {
 /// Runs so many campaigns, each with seeds of its own, within the budget of the bug's class.
 pub fn measure(scenario: &dyn AnyScenario, bug: &Bug, campaigns: u32) -> Power {
     let mut power = Power { campaigns, ..Power::default() };
-    // Random cases do not show the rarest.
-    let strategy = if bug.class == Class::V { Strategy::Portfolio } else { Strategy::Random };
     for nth in 0..campaigns {
         let budget = Budget {
             campaign: Some(campaign_of(&format!("{} {nth}", bug.id))),
             narrow: narrow(bug),
             first: true,
-            strategy,
+            strategy: Strategy::Portfolio,
             ..Budget::seeds(bug.class.budget())
         };
         let report = scenario.explore(&budget, &Progress::default());

@@ -1,18 +1,24 @@
 //! `tribunal power`: what searching is worth, measured by bugs that were planted.
 
+mod measured;
+mod table;
+
 use crate::exit::{self, Failure};
 use crate::on_demand::{Part, go_on_with};
-use crate::results::say;
+use crate::results::{Out, say};
 use crate::terminal::fit;
 use crate::{Registry, find, proposal, watch};
 use clap::Args;
 use explorer::{AnyScenario, Budget, Expected, Narrow, Progress, Report, Strategy};
+use measured::{Measured, SpeedUp, summary};
 use node::MutationKind;
 use serde_json::json;
+use std::io::ErrorKind;
 use std::num::NonZero;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use world::Mutant;
 
 /// Measure how soon each strategy finds planted bugs
@@ -29,7 +35,7 @@ pub(crate) struct Arguments {
     /// Strategies, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "random,portfolio")]
     strategies: Vec<Strategy>,
-    /// How many campaigns of each
+    /// How many campaigns against each bug; what must stay green gets one
     #[arg(long, value_name = "N", default_value = "3")]
     campaigns: NonZero<u32>,
     /// At most so many cases a campaign
@@ -38,19 +44,17 @@ pub(crate) struct Arguments {
     /// Print JSON lines instead of a table
     #[arg(long)]
     json: bool,
+    /// Write the results into the table of a Markdown page; its text and other rows stay
+    #[arg(long, value_name = "FILE")]
+    table: Option<PathBuf>,
 }
 
-/// What some campaigns of one strategy with one bug came to.
-struct Measured {
-    /// How many cases it took until the bug was found, of the campaigns that did.
-    found: Vec<u64>,
-    campaigns: u32,
-    /// What they took, found or not, on one core.
-    time: Duration,
-    /// What each of them must come to.
-    expected: Expected,
-    /// Every one of them was whole, and shows that the scenario holds.
-    holds: bool,
+/// A planted bug, or a scenario without one.
+struct Row {
+    name: String,
+    about: String,
+    /// What each strategy came to, and how that is beside random cases.
+    of: Vec<(Measured, Option<SpeedUp>)>,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
@@ -78,27 +82,76 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     if chosen.iter().zip(&bugs).any(unbuilt) {
         go_on_with(Part::Copies, &chosen)?;
     }
+    // What cannot be written at the end should be known at the start.
+    let page = arguments.table.as_deref().map(page).transpose()?;
     let stop = watch::stop_on_interrupt()?;
-    let (mut alarm, mut unknown) = (false, false);
-    for (scenario, bugs) in chosen.iter().zip(&bugs) {
+    let mut rows = Vec::new();
+    'all: for (scenario, bugs) in chosen.iter().zip(&bugs) {
         for bug in std::iter::once(None).chain(bugs.iter().map(Some)) {
-            let all = measure(*scenario, bug, arguments, &stop);
+            let row = row(*scenario, bug, arguments, &stop);
             if stop.load(Ordering::Relaxed) {
                 eprintln!("tribunal: interrupted; the results above are complete");
-                return Ok(exit::UNKNOWN);
+                break 'all;
             }
-            for one in all.iter().filter(|one| one.expected == Expected::Holds) {
-                alarm |= !one.found.is_empty();
-                unknown |= !one.holds;
-            }
-            show(*scenario, bug, arguments, &all)?;
+            show(*scenario, bug, arguments, &row)?;
+            rows.push(row);
         }
     }
+    for (nth, strategy) in arguments.strategies.iter().enumerate().filter(|_| !arguments.json) {
+        let bugs: Vec<_> =
+            rows.iter().filter_map(|row| Some((&*row.name, row.of[nth].1?))).collect();
+        summary(strategy.name(), &bugs).map_or(Ok(()), |summary| say(fit(&summary)))?;
+    }
+    if let Some((text, out)) = page.filter(|_| !rows.is_empty()) {
+        out.write(&table::update(&text, &arguments.strategies, &rows))?;
+    }
+    let all = rows.iter().flat_map(|row| &row.of).map(|(measured, _)| measured);
+    let mut green = all.filter(|one| one.expected == Expected::Holds);
+    let alarm = green.clone().any(|one| !one.found.is_empty());
+    let unknown = green.any(|one| !one.holds) || stop.load(Ordering::Relaxed);
     Ok(match (alarm, unknown) {
         (true, _) => exit::VIOLATED,
         (false, true) => exit::UNKNOWN,
         (false, false) => exit::HOLDS,
     })
+}
+
+/// What a page says now, and where its next version is written.
+fn page(path: &Path) -> Result<(String, Out), Failure> {
+    let out = Out::create(path)?;
+    let text = if path.is_file() { std::fs::read_to_string(path) } else { Ok(String::new()) };
+    text.map(|text| (text, out)).map_err(|error| match error.kind() {
+        ErrorKind::InvalidData => {
+            Failure::bad_input(format!("{}: expected text in UTF-8", path.display()))
+        }
+        _ => Failure::file(format!("{}: {error}", path.display())),
+    })
+}
+
+fn row(
+    scenario: &dyn AnyScenario,
+    bug: Option<&Mutant>,
+    arguments: &Arguments,
+    stop: &AtomicBool,
+) -> Row {
+    let all = measure(scenario, bug, arguments, stop);
+    let random = arguments.strategies.iter().position(|one| *one == Strategy::Random);
+    let speed = |(nth, strategy): (usize, &Strategy)| {
+        let (own, random) = (&all[nth], &all[random.filter(|random| *random != nth)?]);
+        // Where both ran the very same cases, times differ only by noise.
+        let same = own.found.len() == own.campaigns as usize
+            && own.found.iter().all(|cases| strategy.drawn_at_random(*cases) == *cases);
+        if same { own.over(own) } else { own.over(random) }
+    };
+    let speeds: Vec<_> = arguments.strategies.iter().enumerate().map(speed).collect();
+    let (name, about) = match bug.map(ToString::to_string) {
+        None => (scenario.name(), "without a planted bug"),
+        Some(id) => {
+            let own = scenario.mutants().into_iter().find(|(own, _)| *own == id);
+            (format!("{} + {id}", scenario.name()), own.map_or("fits every protocol", |own| own.1))
+        }
+    };
+    Row { name, about: about.to_owned(), of: all.into_iter().zip(speeds).collect() }
 }
 
 /// The planted bugs of a scenario that are asked for.
@@ -126,15 +179,16 @@ fn measure(
     stop: &AtomicBool,
 ) -> Vec<Measured> {
     let Arguments { strategies, seeds, .. } = arguments;
-    let campaigns = arguments.campaigns.get();
+    let expected = scenario.expected(bug);
+    let campaigns = if expected == Expected::Holds { 1 } else { arguments.campaigns.get() };
     let run = |strategy, campaign: u32, progress| {
         let narrow = Narrow { mutant: bug.cloned(), ..Narrow::default() };
         let (campaign, jobs) = (Some(campaign.into()), NonZero::new(1));
         let budget =
             Budget { strategy, campaign, jobs, narrow, first: true, ..Budget::seeds(*seeds) };
-        let begin = now();
+        let begin = cpu_time();
         let report = scenario.explore(&budget, progress);
-        (report, begin.elapsed())
+        (report, cpu_time().saturating_sub(begin))
     };
     let tasks = strategies.len() * campaigns as usize;
     let running: Vec<Progress> = (0..tasks).map(|_| Progress::default()).collect();
@@ -171,81 +225,43 @@ fn measure(
         found.sort_unstable();
         let time = own.clone().map(|(.., time)| *time).sum();
         let holds = own.clone().all(|(_, report, _)| report.verdict().holds());
-        let expected = own.map(|(_, report, _)| report.expected).next().unwrap_or_default();
         Measured { found, campaigns, time, expected, holds }
     };
     (0..strategies.len()).map(of).collect()
 }
 
-#[expect(clippy::disallowed_methods, reason = "what a campaign costs is real time")]
-fn now() -> Instant {
-    Instant::now()
+/// How long this thread has run.
+fn cpu_time() -> Duration {
+    cpu_time::ThreadTime::now().as_duration()
 }
 
 fn show(
     scenario: &dyn AnyScenario,
     bug: Option<&Mutant>,
     arguments: &Arguments,
-    all: &[Measured],
+    row: &Row,
 ) -> Result<(), Failure> {
-    let name = match bug {
-        None => scenario.name(),
-        Some(bug) => format!("{} + {bug}", scenario.name()),
-    };
-    for (strategy, measured) in arguments.strategies.iter().zip(all) {
-        let Measured { found, campaigns, time, expected, holds } = measured;
+    for (strategy, (measured, speed)) in arguments.strategies.iter().zip(&row.of) {
         let strategy = strategy.name();
-        let median = found.get(found.len() / 2);
-        let (low, high) = interval(found.len() as f64, f64::from(*campaigns));
         if arguments.json {
+            let speed = speed.map(|speed| match speed {
+                SpeedUp::Times(times) => json!(times),
+                SpeedUp::Gained | SpeedUp::Lost => json!(speed.text()),
+            });
             let mutant = bug.map(ToString::to_string);
             say(json!({
                 "kind": "power", "scenario": scenario.name(), "mutant": mutant,
-                "strategy": strategy, "campaigns": campaigns, "found": found,
-                "share": [low, high], "seconds": time.as_secs_f64(),
+                "strategy": strategy, "campaigns": measured.campaigns, "found": measured.found,
+                "share": measured.interval(), "median": measured.median(),
+                "seconds": measured.time.as_secs_f64(), "speed_up": speed,
             })
             .to_string())?;
             continue;
         }
-        let what = match (expected, median) {
-            (Expected::Holds, None) if *holds => "green, as it must".to_owned(),
-            (Expected::Holds, None) => "nothing proved".to_owned(),
-            (Expected::Holds, Some(_)) => "FALSE ALARM".to_owned(),
-            (Expected::Violated, None) => "not found".to_owned(),
-            (Expected::Violated, Some(cases)) => format!("after {cases} cases"),
-        };
-        let share = format!("{} of {campaigns} ({low:.0}–{high:.0} %)", found.len());
-        let line = format!(
-            "{name:<40} {strategy:<10} {share:<22} {what:<22} {:>7.1} s",
-            time.as_secs_f64()
-        );
-        say(fit(&line))?;
+        let ([share, what, time], name) = (measured.cells(), &row.name);
+        let speed = speed.map(SpeedUp::text).unwrap_or_default();
+        let line = format!("{name:<36} {strategy:<9} {share:<19} {what:<18} {time:>9} {speed:>7}");
+        say(fit(line.trim_end()))?;
     }
     Ok(())
-}
-
-/// Wilson's interval at 95 %, in percent: few campaigns say little.
-fn interval(found: f64, of: f64) -> (f64, f64) {
-    const Z: f64 = 1.96;
-    let share = found / of;
-    let middle = share + Z * Z / (2.0 * of);
-    let reach = Z * (share * (1.0 - share) / of + Z * Z / (4.0 * of * of)).sqrt();
-    let scale = 100.0 / (1.0 + Z * Z / of);
-    ((scale * (middle - reach)).max(0.0), (scale * (middle + reach)).min(100.0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::interval;
-
-    #[test]
-    fn few_campaigns_say_little() {
-        let rounded = |found, of| {
-            let (low, high) = interval(found, of);
-            (low.round(), high.round())
-        };
-        assert_eq!(rounded(0.0, 3.0), (0.0, 56.0));
-        assert_eq!(rounded(3.0, 3.0), (44.0, 100.0));
-        assert_eq!(rounded(15.0, 30.0), (33.0, 67.0));
-    }
 }

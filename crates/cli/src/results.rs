@@ -31,7 +31,7 @@ pub(crate) struct Results {
 
 /// A file that is written beside its place, so that no half of one is ever taken for a whole, and
 /// what stood there stays until there is something better.
-struct Out {
+pub(crate) struct Out {
     path: PathBuf,
     /// Where it is written; the same where the place is no plain file, such as `/dev/stderr`.
     part: PathBuf,
@@ -77,7 +77,7 @@ impl Results {
 }
 
 impl Out {
-    fn create(path: &Path) -> Result<Self, Failure> {
+    pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
         let there = fs::metadata(path).ok();
         let plain = there.as_ref().is_none_or(|there| there.is_file());
         let part = if plain { repro::beside(&behind(path)) } else { path.to_owned() };
@@ -92,6 +92,12 @@ impl Out {
             file.set_permissions(there.permissions()).map_err(|error| failure(path, &error))?;
         }
         Ok(Self { path: path.to_owned(), part, file })
+    }
+
+    /// Writes the whole file, and puts it in its place.
+    pub(crate) fn write(mut self, text: &str) -> Result<(), Failure> {
+        self.file.write_all(text.as_bytes()).map_err(|error| failure(&self.path, &error))?;
+        self.place()
     }
 
     fn place(self) -> Result<(), Failure> {

@@ -8,14 +8,31 @@ fn a_planted_bug_is_found_and_the_right_protocol_is_green() {
     let arguments = [&arguments[..], &["--seeds", "4000"]].concat();
     let table = ran(&arguments).ends(0).out;
     let rows: Vec<&str> = table.lines().collect();
-    assert_eq!(rows.len(), 4, "two strategies, without and with the bug:\n{table}");
+    assert_eq!(rows.len(), 5, "two strategies, without and with the bug:\n{table}");
+    assert!(rows[4].starts_with("portfolio beside random: 1.00× as fast"), "{table}");
     assert!(rows[..2].iter().all(|row| row.contains("green, as it must")), "{table}");
-    assert!(rows[2..].iter().any(|row| row.contains(" cases ")), "{table}");
+    assert!(rows[2..].iter().any(|row| row.contains(" case")), "{table}");
 
     let told = json(&ran(&[&arguments[..], &["--json"]].concat()).ends(0));
     assert_eq!((&told[0]["mutant"], &told[0]["found"]), (&().into(), &Vec::<u64>::new().into()));
     let found = told[2..].iter().flat_map(|line| line["found"].as_array().expect("numbers"));
     assert!(found.count() > 0, "{told:?}");
+}
+
+#[test]
+fn a_page_keeps_its_text_and_the_rows_that_were_not_measured() {
+    let page = crate::common::folder("power-table").join("bugs.md");
+    std::fs::write(&page, "# Bugs\n").expect("a page");
+    let path = page.to_str().expect("a plain path");
+    for bug in ["drop_force", "send_before_force", "drop_force"] {
+        ran(&["power", "register", "--mutants", bug, "--seeds", "90", "--table", path]).ends(0);
+    }
+    let text = std::fs::read_to_string(&page).expect("the page");
+    assert!(text.starts_with("# Bugs\n\n| planted bug | about | random | portfolio |\n"), "{text}");
+    let rows: Vec<&str> = text.lines().skip(4).filter_map(|row| row.split(" | ").next()).collect();
+    assert_eq!(rows, ["| register", "| register + drop_force", "| register + send_before_force"]);
+    ran(&["power", "register", "--mutants", "drop_force", "--table", &format!("{path}/below")])
+        .ends(74);
 }
 
 /// A search that is too short to have tried anything says so.

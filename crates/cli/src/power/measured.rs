@@ -1,0 +1,143 @@
+//! What campaigns against a planted bug came to, as figures.
+
+use explorer::Expected;
+use std::time::Duration;
+
+/// The campaigns of one strategy against one bug.
+pub(super) struct Measured {
+    /// After how many cases each campaign found the bug, if it did. Sorted.
+    pub(super) found: Vec<u64>,
+    pub(super) campaigns: u32,
+    /// The CPU time of all of them.
+    pub(super) time: Duration,
+    /// What each of them must come to.
+    pub(super) expected: Expected,
+    /// Every one of them ran to its end, and says that the scenario holds.
+    pub(super) holds: bool,
+}
+
+/// How many times as fast as random cases a strategy finds a bug, by CPU time for each find.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum SpeedUp {
+    Times(f64),
+    /// Random cases did not find it.
+    Gained,
+    /// Only random cases found it.
+    Lost,
+}
+
+impl SpeedUp {
+    pub(super) fn text(self) -> String {
+        match self {
+            Self::Times(times) => format!("{times:.2}×"),
+            Self::Gained => "gained".to_owned(),
+            Self::Lost => "lost".to_owned(),
+        }
+    }
+}
+
+impl Measured {
+    /// The cases of the middle campaign, if that found the bug.
+    pub(super) fn median(&self) -> Option<u64> {
+        self.found.get((self.campaigns as usize - 1) / 2).copied()
+    }
+
+    /// CPU seconds for each find. Campaigns without one count too.
+    fn cost(&self) -> Option<f64> {
+        (!self.found.is_empty())
+            .then(|| self.time.as_secs_f64().max(1e-6) / self.found.len() as f64)
+    }
+
+    /// Nothing if there is no bug, or neither found it.
+    pub(super) fn over(&self, random: &Self) -> Option<SpeedUp> {
+        match (self.cost(), random.cost()) {
+            _ if self.expected == Expected::Holds => None,
+            (Some(own), Some(random)) => Some(SpeedUp::Times(random / own)),
+            (Some(_), None) => Some(SpeedUp::Gained),
+            (None, Some(_)) => Some(SpeedUp::Lost),
+            (None, None) => None,
+        }
+    }
+
+    /// The share of campaigns that find the bug, in percent: Wilson's interval at 95 %.
+    pub(super) fn interval(&self) -> (f64, f64) {
+        const Z: f64 = 1.96;
+        let of = f64::from(self.campaigns);
+        let share = self.found.len() as f64 / of;
+        let middle = share + Z * Z / (2.0 * of);
+        let reach = Z * (share * (1.0 - share) / of + Z * Z / (4.0 * of * of)).sqrt();
+        let scale = 100.0 / (1.0 + Z * Z / of);
+        ((scale * (middle - reach)).max(0.0), (scale * (middle + reach)).min(100.0))
+    }
+
+    /// The share that found it, after how many cases, and the CPU time.
+    pub(super) fn cells(&self) -> [String; 3] {
+        let what = match (self.expected, self.found.first(), self.median()) {
+            (Expected::Holds, None, _) if self.holds => "green, as it must".to_owned(),
+            (Expected::Holds, None, _) => "nothing proved".to_owned(),
+            (Expected::Holds, Some(_), _) => "FALSE ALARM".to_owned(),
+            (Expected::Violated, None, _) => "not found".to_owned(),
+            (Expected::Violated, Some(_), None) => "mostly not found".to_owned(),
+            (Expected::Violated, _, Some(1)) => "after 1 case".to_owned(),
+            (Expected::Violated, _, Some(cases)) => format!("after {cases} cases"),
+        };
+        let (low, high) = self.interval();
+        let share = format!("{} of {} ({low:.0}–{high:.0} %)", self.found.len(), self.campaigns);
+        [share, what, format!("{:.3} s", self.cost().unwrap_or(self.time.as_secs_f64()))]
+    }
+}
+
+/// A strategy beside random cases over all bugs, with every loss. Nothing if no bug was found.
+pub(super) fn summary(strategy: &str, bugs: &[(&str, SpeedUp)]) -> Option<String> {
+    let logs = bugs.iter().filter_map(|(_, speed)| match speed {
+        SpeedUp::Times(times) => Some(times.ln()),
+        SpeedUp::Gained | SpeedUp::Lost => None,
+    });
+    let (both, sum) = (logs.clone().count(), logs.sum::<f64>());
+    let mean = (sum / both as f64).exp();
+    let mut parts = Vec::from_iter(
+        (both > 0).then(|| format!("{mean:.2}× as fast (geometric mean of {both})")),
+    );
+    let mut list = |head: &str, wanted: fn(SpeedUp) -> bool| {
+        let some: Vec<&str> = bugs.iter().filter(|bug| wanted(bug.1)).map(|bug| bug.0).collect();
+        parts.extend((!some.is_empty()).then(|| format!("{head} {}", some.join(", "))));
+    };
+    list("gains", |speed| speed == SpeedUp::Gained);
+    list("loses", |speed| speed == SpeedUp::Lost);
+    list("is slower for", |speed| matches!(speed, SpeedUp::Times(times) if times < 1.0));
+    (!parts.is_empty()).then(|| format!("{strategy} beside random: {}", parts.join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of_three(found: &[u64], seconds: u64) -> Measured {
+        let (found, time) = (found.to_vec(), Duration::from_secs(seconds));
+        Measured { found, campaigns: 3, time, expected: Expected::Violated, holds: false }
+    }
+
+    #[test]
+    fn few_campaigns_say_little() {
+        assert_eq!(of_three(&[], 1).cells()[0], "0 of 3 (0–56 %)");
+        assert_eq!(of_three(&[1, 2, 3], 1).cells()[0], "3 of 3 (44–100 %)");
+        let half = Measured { campaigns: 30, ..of_three(&[1; 15], 1) };
+        assert_eq!(half.cells()[0], "15 of 30 (33–67 %)");
+    }
+
+    #[test]
+    fn campaigns_without_a_find_count() {
+        assert_eq!(of_three(&[5], 1).median(), None);
+        assert_eq!(of_three(&[5, 9], 1).median(), Some(9));
+        assert_eq!(of_three(&[1, 2, 3], 6).over(&of_three(&[1], 6)), Some(SpeedUp::Times(3.0)));
+        assert_eq!(of_three(&[], 6).over(&of_three(&[1], 6)), Some(SpeedUp::Lost));
+    }
+
+    #[test]
+    fn every_loss_is_named() {
+        let bugs = [("a", SpeedUp::Times(8.0)), ("b", SpeedUp::Times(0.5)), ("c", SpeedUp::Lost)];
+        let said =
+            "aimed beside random: 2.00× as fast (geometric mean of 2); loses c; is slower for b";
+        assert_eq!(summary("aimed", &bugs).as_deref(), Some(said));
+    }
+}
