@@ -4,8 +4,8 @@
 
 use explorer::AnyScenario;
 use scenarios::{
-    Bugs, Erased, Visitor, bank, data_sync, idempotency, key_value, lease_lock, login, orders,
-    orders_2pc, product_page, queue, raft, records, register, stock, three_phase_commit,
+    Bugs, Erased, Visitor, bank, conditional_requests, data_sync, idempotency, lease_lock, login,
+    orders, orders_2pc, product_page, queue, raft, register, sharded_kv, stock, three_phase_commit,
     two_phase_commit,
 };
 
@@ -42,8 +42,8 @@ fn each_exhibit(visitor: &mut impl Visitor) {
         "naive::saga_undo_in_memory": orders::undo_in_memory();
         "naive::cache_delete_then_write": product_page::delete_then_write();
         "naive::cache_double_delete": product_page::double_delete();
-        "naive::etag_on_reads": records::on_reads();
-        "naive::etag_retried": records::retried();
+        "naive::etag_on_reads": conditional_requests::on_reads();
+        "naive::etag_retried": conditional_requests::retried();
         "naive::sync_wall_clock": data_sync::wall_clock();
         "naive::sync_lamport": data_sync::lamport();
         "naive::register_without_write_back": register::without_write_back();
@@ -53,7 +53,7 @@ fn each_exhibit(visitor: &mut impl Visitor) {
         "naive::orders_2pc": orders_2pc::forgetful();
         "naive::login_lock": login::lock();
         "naive::try_without_rows": orders::without_rows();
-        "naive::shards_without_epochs": key_value::without_epochs();
+        "naive::shards_without_epochs": sharded_kv::without_epochs();
     }
 }
 

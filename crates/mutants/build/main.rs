@@ -15,13 +15,13 @@ use std::process::ExitCode;
 
 /// A protocol that patches are for.
 struct Protocol {
-    /// Its file or folder below `protocols/src`, and the folder of its patches.
+    /// Its folder below `protocols/src`, and the folder of its patches.
     name: &'static str,
     /// Its node, as the crate `protocols` and as a copy's module name it.
     node: &'static str,
     /// The node's module in `protocols`, if that is not the crate itself.
     module: &'static str,
-    /// What it shares with clients and judges, which no patch touches: `super::commit`.
+    /// What it shares with clients and checks, if that is not its own `shared.rs`: `super::commit`.
     shared: &'static str,
 }
 
@@ -44,41 +44,31 @@ const PROTOCOLS: &[Protocol] = &[
         module: "paxos_commit::",
         shared: "commit",
     },
-    Protocol { name: "lease_lock", node: "LeaseLock", module: "", shared: "lease" },
-    Protocol { name: "quorum_register", node: "QuorumRegister", module: "", shared: "register" },
+    Protocol { name: "lease_lock", node: "LeaseLock", module: "", shared: "" },
+    Protocol { name: "register", node: "QuorumRegister", module: "", shared: "" },
     Protocol {
         name: "raft",
         node: "Raft<replicated::Registers>",
         module: "",
         shared: "replicated",
     },
-    Protocol { name: "idempotency_key", node: "IdempotencyKey", module: "", shared: "idempotency" },
-    Protocol { name: "durable_queue", node: "DurableQueue", module: "", shared: "queue" },
-    Protocol { name: "saga", node: "Saga", module: "", shared: "orders" },
+    Protocol { name: "idempotency", node: "IdempotencyKey", module: "", shared: "" },
+    Protocol { name: "queue", node: "DurableQueue", module: "", shared: "" },
+    Protocol { name: "orders_saga", node: "Saga", module: "", shared: "orders" },
     Protocol { name: "optimistic", node: "Optimistic", module: "", shared: "stock" },
     Protocol { name: "watch", node: "Watch", module: "", shared: "stock" },
     Protocol { name: "orders_lock", node: "OrdersLock", module: "", shared: "orders" },
     Protocol { name: "row_lock", node: "RowLock", module: "", shared: "stock" },
-    Protocol {
-        name: "conditional_requests",
-        node: "ConditionalRequests",
-        module: "",
-        shared: "records",
-    },
-    Protocol {
-        name: "versioned_cache",
-        node: "VersionedCache",
-        module: "",
-        shared: "product_page",
-    },
-    Protocol { name: "redlock", node: "Redlock", module: "", shared: "key" },
-    Protocol { name: "anti_entropy", node: "AntiEntropy", module: "", shared: "data_sync" },
-    Protocol { name: "session", node: "Sessions", module: "", shared: "login" },
-    Protocol { name: "try_confirm_cancel", node: "TryConfirmCancel", module: "", shared: "orders" },
+    Protocol { name: "conditional_requests", node: "ConditionalRequests", module: "", shared: "" },
+    Protocol { name: "product_page", node: "VersionedCache", module: "", shared: "" },
+    Protocol { name: "redlock", node: "Redlock", module: "", shared: "" },
+    Protocol { name: "data_sync", node: "AntiEntropy", module: "", shared: "" },
+    Protocol { name: "login", node: "Sessions", module: "", shared: "" },
+    Protocol { name: "orders_tcc", node: "TryConfirmCancel", module: "", shared: "orders" },
     Protocol { name: "percolator", node: "Percolator", module: "", shared: "transactions" },
-    Protocol { name: "shards", node: "Shards", module: "", shared: "key_value" },
-    Protocol { name: "zookeeper", node: "ZooKeeper", module: "", shared: "coordination" },
-    Protocol { name: "partitioned_log", node: "PartitionedLog", module: "", shared: "pipeline" },
+    Protocol { name: "sharded_kv", node: "Shards", module: "", shared: "" },
+    Protocol { name: "coordination", node: "ZooKeeper", module: "", shared: "" },
+    Protocol { name: "pipeline", node: "PartitionedLog", module: "", shared: "" },
 ];
 
 /// What the head of a patch must say, after its first line: `<id>: <what it does>`.
@@ -179,7 +169,7 @@ fn patches(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The sources of a protocol, without its tests and with its module's own file first.
+/// The sources of a protocol, with `mod.rs` first. Tests and what is shared are not copied.
 fn files(sources: &Path, name: &str) -> Vec<String> {
     let mut found = Vec::new();
     let mut folders = vec![name.to_owned()];
@@ -193,16 +183,12 @@ fn files(sources: &Path, name: &str) -> Vec<String> {
             let below = format!("{folder}/{}", stem(&entry));
             match entry.is_dir() {
                 true => folders.push(below),
-                false if stem(&entry) == "tests" => {}
+                false if ["tests", "shared"].contains(&&*stem(&entry)) => {}
                 false => found.push(format!("{below}.rs")),
             }
         }
     }
-    let alone = format!("{name}.rs");
-    if sources.join(&alone).is_file() {
-        found.push(alone.clone());
-    }
-    found.sort_by_key(|file| (*file != alone && *file != format!("{name}/mod.rs"), file.clone()));
+    found.sort_by_key(|file| (*file != format!("{name}/mod.rs"), file.clone()));
     found
 }
 
@@ -221,11 +207,8 @@ fn shown(path: &Path) -> String {
 fn one_node(protocol: &Protocol, planted: &[Copy]) -> String {
     let Protocol { name, node, module, shared } = protocol;
     let right = format!("protocols::{module}{node}");
-    let parameter = if node.contains(shared) {
-        format!("use protocols::{shared};\n    ")
-    } else {
-        String::new()
-    };
+    let parameter =
+        if node.contains('<') { format!("use protocols::{shared};\n    ") } else { String::new() };
     let (mut variants, mut makers) = (format!("Right 0 {right}"), String::new());
     for Copy { id, module, on } in planted {
         let (variant, bug) = (camel(id), id.to_uppercase());
@@ -369,10 +352,17 @@ impl<'a> Sources<'a> {
             write(&folder.join(file), text)?;
         }
         let Protocol { name, node, shared, .. } = self.protocol;
+        let shared = if shared.is_empty() {
+            let text = format!("pub use protocols::{name}::shared::*;\n");
+            write(&folder.join(name).join("shared.rs"), &text)?;
+            String::new()
+        } else {
+            format!("use protocols::{shared};")
+        };
         let entry = folder.join(&self.files[0].0);
         Ok(format!(
             "/// A copy of `{name}` with planted bugs.\npub mod {module} {{\n    \
-             use protocols::{shared};\n    #[path = {entry:?}]\n    mod {name};\n    \
+             {shared}\n    #[path = {entry:?}]\n    mod {name};\n    \
              /// Its node.\n    pub type Node = {name}::{node};\n}}\n"
         ))
     }

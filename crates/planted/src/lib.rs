@@ -13,17 +13,17 @@ use {
     explorer::Scenario,
     explorer::scenario::{ConfigOf, OpOf},
     mutants::{
-        anti_entropy, conditional_requests, durable_queue, idempotency_key, lease_lock, optimistic,
-        orders_lock, partitioned_log, paxos_commit, percolator, quorum_register, raft, redlock,
-        row_lock, saga, session, shards, three_phase_commit, try_confirm_cancel, two_phase_commit,
-        versioned_cache, watch, zookeeper,
+        conditional_requests, coordination, data_sync, idempotency, lease_lock, login, optimistic,
+        orders_lock, orders_saga, orders_tcc, paxos_commit, percolator, pipeline, product_page,
+        queue, raft, redlock, register, row_lock, sharded_kv, three_phase_commit, two_phase_commit,
+        watch,
     },
     protocols::replicated::Registers,
     scenarios::bank::Bank,
+    scenarios::conditional_requests::Records,
     scenarios::coordination::Coordination,
     scenarios::data_sync::DataSync,
     scenarios::idempotency::Payments,
-    scenarios::key_value::KeyValue,
     scenarios::lease_lock::LeaseLocks,
     scenarios::login::Logins,
     scenarios::orders::{Entry, Orders},
@@ -32,9 +32,9 @@ use {
     scenarios::product_page::ProductPages,
     scenarios::queue::Jobs,
     scenarios::raft::Rafts,
-    scenarios::records::Records,
     scenarios::redlock::Redlocks,
     scenarios::register::QuorumRegisters,
+    scenarios::sharded_kv::KeyValue,
     scenarios::stock::Stock,
     scenarios::transactions::Transactions,
     scenarios::two_phase_commit::FreeVotes,
@@ -79,22 +79,22 @@ pub fn registry() -> Vec<Box<dyn AnyScenario>> {
         lease_lock: lease_lock::COPIES, |bug| {
             LeaseLocks::<lease_lock::Node>::exhibit("lease_lock", bug.what)
         };
-        register: quorum_register::COPIES, |bug| {
-            QuorumRegisters::<quorum_register::Node>::exhibit("register", bug.what)
+        register: register::COPIES, |bug| {
+            QuorumRegisters::<register::Node>::exhibit("register", bug.what)
         };
         raft_register: raft::COPIES, |bug| {
             Rafts::<raft::Node, Registers>::exhibit("raft_register", bug.what)
         };
-        idempotency: idempotency_key::COPIES, |bug| {
-            Payments::<idempotency_key::Node>::exhibit("idempotency", bug.what)
+        idempotency: idempotency::COPIES, |bug| {
+            Payments::<idempotency::Node>::exhibit("idempotency", bug.what)
         };
-        queue: durable_queue::COPIES, |bug| Jobs::<durable_queue::Node>::exhibit("queue", bug.what);
+        queue: queue::COPIES, |bug| Jobs::<queue::Node>::exhibit("queue", bug.what);
         optimistic: optimistic::COPIES, |bug| {
             Stock::<optimistic::Node>::exhibit("optimistic", bug.what)
         };
         watch: watch::COPIES, |bug| Stock::<watch::Node>::exhibit("watch", bug.what);
-        orders_saga: saga::COPIES, |bug| {
-            Orders::<saga::Node>::exhibit("orders_saga", Entry::Orchestrator, bug.what)
+        orders_saga: orders_saga::COPIES, |bug| {
+            Orders::<orders_saga::Node>::exhibit("orders_saga", Entry::Orchestrator, bug.what)
         };
         presumed_commit: two_phase_commit::COPIES, |bug| {
             FreeVotes::<two_phase_commit::Node>::exhibit("presumed_commit", bug.what)
@@ -102,14 +102,14 @@ pub fn registry() -> Vec<Box<dyn AnyScenario>> {
         paxos_commit: paxos_commit::COPIES, |bug| {
             FreeVotes::<paxos_commit::Node>::exhibit("paxos_commit", bug.what)
         };
-        product_page: versioned_cache::COPIES, |bug| {
-            ProductPages::<versioned_cache::Node>::exhibit("product_page", bug.what)
+        product_page: product_page::COPIES, |bug| {
+            ProductPages::<product_page::Node>::exhibit("product_page", bug.what)
         };
         conditional_requests: conditional_requests::COPIES, |bug| {
             Records::<conditional_requests::Node>::exhibit("conditional_requests", bug.what)
         };
-        orders_tcc: try_confirm_cancel::COPIES, |bug| {
-            Orders::<try_confirm_cancel::Node>::exhibit("orders_tcc", Entry::Coordinator, bug.what)
+        orders_tcc: orders_tcc::COPIES, |bug| {
+            Orders::<orders_tcc::Node>::exhibit("orders_tcc", Entry::Coordinator, bug.what)
         };
         orders_2pc: two_phase_commit::COPIES, |_| {
             orders_2pc::Orders::<two_phase_commit::Node>::default()
@@ -123,10 +123,10 @@ pub fn registry() -> Vec<Box<dyn AnyScenario>> {
         redlock: redlock::COPIES, |bug| {
             Redlocks::<redlock::Node>::exhibit("redlock", bug.what)
         };
-        data_sync: anti_entropy::COPIES, |bug| {
-            DataSync::<anti_entropy::Node>::exhibit("data_sync", bug.what)
+        data_sync: data_sync::COPIES, |bug| {
+            DataSync::<data_sync::Node>::exhibit("data_sync", bug.what)
         };
-        login: session::COPIES, |bug| Logins::<session::Node>::exhibit("login", bug.what);
+        login: login::COPIES, |bug| Logins::<login::Node>::exhibit("login", bug.what);
         percolator: percolator::COPIES, |bug| {
             Transactions::<percolator::Node>::exhibit("percolator", bug.what)
         };
@@ -134,12 +134,12 @@ pub fn registry() -> Vec<Box<dyn AnyScenario>> {
             let name = "percolator_serializable";
             Transactions::<percolator::Node>::exhibit(name, bug.what).serializable()
         };
-        sharded_kv: shards::COPIES, |bug| KeyValue::<shards::Node>::exhibit("sharded_kv", bug.what);
-        coordination: zookeeper::COPIES, |bug| {
-            Coordination::<zookeeper::Node>::exhibit("coordination", bug.what)
+        sharded_kv: sharded_kv::COPIES, |bug| KeyValue::<sharded_kv::Node>::exhibit("sharded_kv", bug.what);
+        coordination: coordination::COPIES, |bug| {
+            Coordination::<coordination::Node>::exhibit("coordination", bug.what)
         };
-        pipeline: partitioned_log::COPIES, |bug| {
-            Pipeline::<partitioned_log::Node>::exhibit("pipeline", bug.what)
+        pipeline: pipeline::COPIES, |bug| {
+            Pipeline::<pipeline::Node>::exhibit("pipeline", bug.what)
         };
         file_system: percolator::COPIES, |bug| {
             let name = "file_system";

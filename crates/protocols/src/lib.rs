@@ -1,68 +1,77 @@
-//! Protocols as they should be, each beside the seed articles' own version as an exhibit.
+//! Correct protocols, and in `naive` the articles' versions as exhibits.
 //!
-//! A protocol file reads like its paper and knows nothing of simulation. What its clients and its
-//! judges share with it (operations, results, configuration, what an invariant may look at) stands
-//! in a file of its own beside it.
+//! A protocol reads like its paper and knows nothing of simulation. Its folder has the name by
+//! which the command line knows it. `shared.rs` there has what clients, checks and exhibits share
+//! with it: operations, results, configuration, what an invariant may look at. Where several
+//! protocols or scenarios share these, they stand beside the folders: `commit`, `orders`,
+//! `replicated`, `stock` and `transactions`.
 
-mod anti_entropy;
 pub mod commit;
-mod conditional_requests;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
+pub mod conditional_requests;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod coordination;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod data_sync;
-mod durable_queue;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod idempotency;
-mod idempotency_key;
-pub mod key;
-pub mod key_value;
-pub mod lease;
-mod lease_lock;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
+pub mod lease_lock;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod login;
 pub mod naive;
 mod optimistic;
 pub mod orders;
 mod orders_lock;
-mod partitioned_log;
+mod orders_saga;
+mod orders_tcc;
 pub mod paxos_commit;
 mod percolator;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod pipeline;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod product_page;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod queue;
-mod quorum_register;
 mod raft;
-pub mod records;
-mod redlock;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
+pub mod redlock;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod register;
 pub mod replicated;
 mod row_lock;
-mod saga;
-mod session;
-mod shards;
+#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
+pub mod sharded_kv;
 pub mod stock;
 pub mod three_phase_commit;
 pub mod transactions;
-mod try_confirm_cancel;
 pub mod two_phase_commit;
-mod versioned_cache;
 mod watch;
-mod zookeeper;
 
-pub use anti_entropy::AntiEntropy;
 pub use conditional_requests::ConditionalRequests;
-pub use durable_queue::DurableQueue;
-pub use idempotency_key::IdempotencyKey;
+pub use coordination::ZooKeeper;
+pub use data_sync::AntiEntropy;
+pub use idempotency::IdempotencyKey;
 pub use lease_lock::LeaseLock;
+pub use login::Sessions;
 pub use optimistic::Optimistic;
 pub use orders_lock::OrdersLock;
-pub use partitioned_log::PartitionedLog;
+pub use orders_saga::Saga;
+pub use orders_tcc::TryConfirmCancel;
 pub use percolator::Percolator;
-pub use quorum_register::QuorumRegister;
+pub use pipeline::PartitionedLog;
+pub use product_page::VersionedCache;
+pub use queue::DurableQueue;
 pub use raft::Raft;
 pub use redlock::Redlock;
+pub use register::QuorumRegister;
 pub use row_lock::RowLock;
-pub use saga::Saga;
-pub use session::Sessions;
-pub use shards::Shards;
-pub use try_confirm_cancel::TryConfirmCancel;
-pub use versioned_cache::VersionedCache;
+pub use sharded_kv::Shards;
 pub use watch::Watch;
-pub use zookeeper::ZooKeeper;
+
+// Earlier names go on working.
+#[doc(hidden)]
+pub use {
+    conditional_requests as record, data_sync as sync, idempotency as payment, lease_lock as lease,
+    orders as order, product_page as page, queue as job, redlock as key,
+};

@@ -28,7 +28,7 @@ use history::{Actor, History, Outcome, What};
 use node::{Map, Node, NodeId, Observe, RequestId, Set};
 use proptest::prelude::*;
 use protocols::LeaseLock;
-use protocols::lease::{Config, Durable, Lease, Object, Op, Ret, Role, Stored, View};
+use protocols::lease_lock::{Config, Durable, Lease, Object, Op, Ret, Role, Stored, View};
 use protocols::naive::{FirstFreeNode, Lock, Redis, SmallestId, Unfenced};
 use std::time::Duration;
 use world::{Kind, Scene};
@@ -450,7 +450,7 @@ impl Audit {
 mod tests {
     use super::*;
     use history::Event;
-    use protocols::lease::Applied;
+    use protocols::lease_lock::Applied;
 
     const X: Object = Object(0);
 

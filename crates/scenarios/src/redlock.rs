@@ -19,7 +19,7 @@ use history::{Actor, Event, History, Outcome, What};
 use node::{Map, Node, NodeId, Observe, RequestId};
 use proptest::prelude::*;
 use protocols::Redlock;
-use protocols::key::{Applied, Config, Durable, Key, Object, Op, Ret, Role, Token, View};
+use protocols::redlock::{Applied, Config, Durable, Key, Object, Op, Ret, Role, Token, View};
 use std::time::Duration;
 use world::{FaultKind, Faults, Kind, Scene};
 

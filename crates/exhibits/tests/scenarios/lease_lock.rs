@@ -3,7 +3,7 @@
 use crate::{breaks, calm_case, holds, ms};
 use explorer::{Outcome, Record, Scenario, judge_recorded};
 use node::{EffectKind, Node, NodeId};
-use protocols::lease::{Config, Object, Op, Ret, Role};
+use protocols::lease_lock::{Config, Object, Op, Ret, Role};
 use scenarios::lease_lock::{
     LeaseLocks, first_free_node, lease_lock, redis, smallest_id, unfenced,
 };

@@ -3,11 +3,11 @@
 // One test program: each would link every engine and protocol again.
 mod bytes;
 mod commit;
+mod conditional_requests;
 mod controls;
 mod coordination;
 mod data_sync;
 mod generator;
-mod key_value;
 mod lease_lock;
 mod login;
 mod monitor;
@@ -18,8 +18,8 @@ mod pipeline;
 mod product_page;
 mod queue;
 mod raft;
-mod records;
 mod redlock;
+mod sharded_kv;
 mod shrinker;
 mod stability;
 mod stock;

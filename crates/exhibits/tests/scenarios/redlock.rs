@@ -4,7 +4,7 @@ use crate::{breaks, calm_case, costs, holds, ms, paid};
 use explorer::{Outcome, Record, Scenario, judge_recorded};
 use node::{EffectKind, NodeId};
 use protocols::Redlock;
-use protocols::key::{Config, Object, Op, Role};
+use protocols::redlock::{Config, Object, Op, Role};
 use scenarios::redlock::{Redlocks, amnesiac, clock_jump, redlock, unfenced};
 use std::time::Duration;
 use world::{

@@ -3,7 +3,7 @@
 
 use super::conditions::{NOT_MODIFIED, PRECONDITION_FAILED, PRECONDITION_REQUIRED};
 use super::{Context, Exchange, Method, Msg, Request, Response, Timer};
-use crate::records::{Config, Entry, Op, Patient, Ret, View};
+use crate::conditional_requests::{Config, Entry, Op, Patient, Ret, View};
 use node::{Map, RequestId};
 use std::time::Duration;
 

@@ -50,17 +50,19 @@
 //! never.
 //!
 //! **Cannot**: make a request idempotent whose effect bears no name of its own (that is
-//! `idempotency_key`); protect a record from who sends no condition, other than by 428; keep a rule
+//! `idempotency`); protect a record from who sends no condition, other than by 428; keep a rule
 //! that spans two records; end in a given time where many write one record; serve while the origin
 //! is down.
 
 mod agent;
 mod conditions;
 mod origin;
+pub mod shared;
 #[cfg(test)]
 mod tests;
 
-use super::records::{Config, Durable, Entry, Op, Patient, Ret, Role, View, Written};
+pub use shared::*;
+
 use agent::Agent;
 use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};

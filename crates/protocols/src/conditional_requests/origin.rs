@@ -2,7 +2,7 @@
 
 use super::conditions::{self, PRECONDITION_FAILED};
 use super::{Context, Method, Msg, Record, Request, Response};
-use crate::records::{Entry, Patient};
+use crate::conditional_requests::{Entry, Patient};
 use node::{Map, NodeId};
 
 /// 200 OK, for a GET and for a PUT that changes what is there.

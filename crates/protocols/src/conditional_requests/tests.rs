@@ -2,7 +2,7 @@
 
 use super::conditions::evaluate;
 use super::*;
-use crate::records::Role;
+use crate::conditional_requests::Role;
 use node::testing::Machine;
 use node::{Answer, Effect, EffectKind};
 use std::time::Duration;

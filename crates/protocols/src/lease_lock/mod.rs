@@ -73,13 +73,13 @@
 
 mod holder;
 mod server;
+pub mod shared;
 mod store;
 #[cfg(test)]
 mod tests;
 
-use super::lease::{
-    Applied, Config, Durable, Hold, Lease, Object, Op, Ret, Role, Stored, View, Waiter,
-};
+pub use shared::*;
+
 use holder::Holder;
 use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId, Step, StepId};

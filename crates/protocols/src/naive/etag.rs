@@ -23,7 +23,7 @@
 //! - No answer to a `Put`: the same `Put` again, for it is idempotent.
 //! - Upon 412: **somebody else was faster**; from the beginning.
 
-use super::records::{Config, Durable, Entry, Op, Patient, Ret, Role, View, Written};
+use super::conditional_requests::{Config, Durable, Entry, Op, Patient, Ret, Role, View, Written};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;

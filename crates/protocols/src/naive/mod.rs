@@ -5,7 +5,8 @@
 //! The articles know no timeouts, no retries and no recovery; neither do the exhibits.
 
 use crate::{
-    commit, data_sync, idempotency, orders, product_page, queue, records, register, stock,
+    commit, conditional_requests, data_sync, idempotency, orders, product_page, queue, register,
+    stock,
 };
 
 mod cache_aside;

@@ -19,8 +19,8 @@
 //! - Who is sent a range and has none forces it, and serves it.
 //! - Who is asked for a range that is not there says where it has gone.
 
-use crate::key_value::{Config, Op, Range, Ret, Role, Step, View};
-use crate::shards::Shard;
+use crate::sharded_kv::Shard;
+use crate::sharded_kv::{Config, Op, Range, Ret, Role, Step, View};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;

@@ -21,7 +21,7 @@
 //! - A service does what it is told.
 
 use crate::orders::{Cause, Config, Durable, Move, Op, Order, Ret, Role, Step, View};
-use crate::try_confirm_cancel::{BRANCHES, Call, step};
+use crate::orders_tcc::{BRANCHES, Call, step};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;

@@ -29,7 +29,7 @@
 //!
 //! - Attempts are numbered over the worker's life, and an answer to another one does not count: a
 //!   late `Conflict` would end an attempt whose write is still on its way.
-//! - The store keeps every operation's id for ever. `idempotency_key` shows how they are thrown
+//! - The store keeps every operation's id for ever. `idempotency` shows how they are thrown
 //!   away.
 //!
 //! # Promises

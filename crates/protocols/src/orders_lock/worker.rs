@@ -3,7 +3,7 @@
 use super::{Cause, Config, Context, LockMsg, Locks, Msg, Order, Stage, Step, Timer, View};
 use super::{Op, Ret, lease_config};
 use crate::LeaseLock;
-use crate::lease::Object;
+use crate::lease_lock::Object;
 use node::{Map, NodeId, RequestId, Set};
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -71,11 +71,13 @@
 
 mod holder;
 mod server;
+pub mod shared;
 mod store;
 #[cfg(test)]
 mod tests;
 
-use super::key::{Applied, Config, Durable, Key, Object, Op, Ret, Role, Token, View};
+pub use shared::*;
+
 use holder::Holder;
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId, Set, Step, StepId};

@@ -44,7 +44,7 @@
 //!
 //! - Attempts are numbered over the worker's life, and an answer to another one does not count.
 //! - `BEGIN` goes with the statement that locks.
-//! - The store keeps every operation's id for ever. `idempotency_key` shows how they are thrown
+//! - The store keeps every operation's id for ever. `idempotency` shows how they are thrown
 //!   away.
 //! - A node does not see that a stream has broken or that a machine is gone. What a database learns
 //!   from its sockets the store here learns from a gap in the numbers, and from silence.

@@ -4,7 +4,7 @@ use checkers::models::{FencedOp, FencedRet};
 use explorer::Run;
 use history::{Actor, Event, History, Outcome, What};
 use node::{Node, NodeId};
-use protocols::lease::{Config, Object, Op, Ret};
+use protocols::lease_lock::{Config, Object, Op, Ret};
 use std::time::Duration;
 
 /// A hold in global time: `[begin, end)`.

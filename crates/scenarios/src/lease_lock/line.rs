@@ -2,7 +2,7 @@
 
 use checkers::Verdict;
 use node::{Map, NodeId};
-use protocols::lease::{Lease, View, Waiter};
+use protocols::lease_lock::{Lease, View, Waiter};
 
 /// Who waits at the lock server, and whom they have seen go first since.
 ///
@@ -44,7 +44,7 @@ impl Line {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocols::lease::Object;
+    use protocols::lease_lock::Object;
 
     const X: Object = Object(0);
 

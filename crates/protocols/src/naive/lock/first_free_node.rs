@@ -13,7 +13,7 @@
 //! one owner for each key: the node that a hash of the key names.
 
 use super::{Attempt, Held, Rules};
-use crate::lease::Object;
+use crate::lease_lock::Object;
 use node::NodeId;
 
 /// How many nodes the article's table has.
@@ -36,7 +36,7 @@ impl Rules for FirstFreeNode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lease::Lease;
+    use crate::lease_lock::Lease;
 
     #[test]
     fn one_key_is_locked_three_times_and_another_not_at_all() {

@@ -29,7 +29,9 @@ pub use redis::Redis;
 pub use smallest_id::SmallestId;
 pub use unfenced::Unfenced;
 
-use crate::lease::{Applied, Config, Durable, Hold, Lease, Object, Op, Ret, Role, Stored, View};
+use crate::lease_lock::{
+    Applied, Config, Durable, Hold, Lease, Object, Op, Ret, Role, Stored, View,
+};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId, Step, StepId};
 use serde::Serialize;

@@ -14,7 +14,7 @@
 //! resource, as [`Unfenced`](super::Unfenced) shows).
 
 use super::{Attempt, Held, Rules};
-use crate::lease::Object;
+use crate::lease_lock::Object;
 use node::NodeId;
 
 /// One key for each lock, deleted by whoever says so.
@@ -34,7 +34,7 @@ impl Rules for Redis {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lease::Lease;
+    use crate::lease_lock::Lease;
 
     #[test]
     fn a_late_release_deletes_the_next_holders_key() {

@@ -14,7 +14,7 @@
 //! whose sequence is also the fence.
 
 use super::{Attempt, Held, Rules};
-use crate::lease::Object;
+use crate::lease_lock::Object;
 use node::NodeId;
 
 /// The smallest id of those known is the holder.
@@ -34,7 +34,7 @@ impl Rules for SmallestId {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lease::Lease;
+    use crate::lease_lock::Lease;
 
     #[test]
     fn a_smaller_id_that_comes_later_is_a_second_holder() {

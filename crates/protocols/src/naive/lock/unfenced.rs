@@ -17,7 +17,7 @@
 //! that it has to know the number of the grant (rules 5.8 and 5.9 of the right lock).
 
 use super::{Attempt, Held, Rules};
-use crate::lease::Object;
+use crate::lease_lock::Object;
 use node::NodeId;
 
 /// One lease for each lock, ended by its owner or by its TTL.
@@ -38,7 +38,7 @@ impl Rules for Unfenced {
 mod tests {
     use super::super::{Lock, Timer};
     use super::*;
-    use crate::lease::{Config, Op, Role};
+    use crate::lease_lock::{Config, Op, Role};
     use node::RequestId;
     use node::testing::Cluster;
 

@@ -1,0 +1,69 @@
+//! What a sharded store costs, its trial in small, and what comes of moves that nobody counts.
+
+use crate::{breaks, calm_case, copies_do_no_harm, costs, holds, ms, paid};
+use explorer::judge_recorded;
+use node::NodeId;
+use protocols::sharded_kv::{Config, Op, Range, Role};
+use scenarios::sharded_kv::{sharded, without_epochs};
+use world::case::Case;
+use world::{Call, Origin};
+
+/// An authority, two servers and a router, a message takes 1 ms; the calls come 100 ms apart.
+fn case(ops: &[Op]) -> Case<Op, Config> {
+    let call =
+        |(id, op): (u32, &Op)| Call { id, at: ms(100) * id, client: 0, to: NodeId(3), op: *op };
+    let nodes = [Role::Authority, Role::Server, Role::Server, Role::Router].map(|role| Config {
+        role,
+        authority: NodeId(0),
+        owners: vec![NodeId(1), NodeId(2)],
+        resend: ms(50),
+    });
+    calm_case("sharded_kv", nodes.to_vec(), (0..).zip(ops).map(call).collect())
+}
+
+/// A read takes 2 messages, a write 2 and 1 force, a move 6 and 3; by a map that is one move old it
+/// is 2 messages more.
+#[test]
+fn what_calm_operations_cost() {
+    let (read, write) = (Op::Read { key: 0 }, |value| Op::Write { key: 0, value });
+    let ops = [write(1), read, Op::Move { range: Range(0), to: NodeId(2) }, write(2), read];
+    let (outcome, record) = judge_recorded(&sharded(), &case(&ops));
+    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    assert_eq!(outcome.operations, (5, 5));
+    let of = |call| paid(record.events.iter().filter(|e| e.origin == Some(Origin::Call(call))));
+    let (ask, answer, written) = (("send Ask", 1), ("send Answer", 1), ("force Written", 1));
+    assert_eq!(of(0), costs(&[ask, answer, written]));
+    assert_eq!(of(1), costs(&[ask, answer]));
+    let moved = [
+        ask,
+        answer,
+        ("send Give", 1),
+        ("send Gave", 1),
+        ("send Take", 1),
+        ("send Taken", 1),
+        ("force Assigned", 1),
+        ("force Released", 1),
+        ("force Acquired", 1),
+        ("persist Settled", 1),
+        ("persist HandedOver", 1),
+    ];
+    assert_eq!(of(2), costs(&moved));
+    assert_eq!(of(3), costs(&[("send Ask", 2), ("send Moved", 1), answer, written]));
+    assert_eq!(of(4), costs(&[ask, answer]));
+}
+
+#[test]
+fn a_small_campaign_holds() {
+    holds(&sharded());
+}
+
+#[test]
+fn a_message_that_is_handled_twice_does_no_harm() {
+    copies_do_no_harm(&sharded());
+}
+
+/// A copy of the data that comes late makes a second owner.
+#[test]
+fn moves_that_nobody_counts_make_two_owners() {
+    breaks(&without_epochs(), 1_000, &["ownership / two owners"], (4, 3));
+}

@@ -1,0 +1,329 @@
+//! A sharded key-value store on trial: ranges of keys move from server to server while clients
+//! read and write, and ask by old maps.
+//!
+//! What is judged:
+//!
+//! - **at every step**: one server at most has a range, and only it writes there; who takes a range
+//!   has all that the one before had; a write is on record before its client hears, and once;
+//! - **at the end**: each key's history is linearizable; nothing that was begun is left undone, and
+//!   each range is where the authority wants it.
+
+use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, told_by_trial};
+use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
+use explorer::{CaseFor, Run, Scenario, Shape};
+use history::{Event, What};
+use node::{Map, Node, NodeId, Observe, Set};
+use proptest::prelude::*;
+use protocols::Shards;
+use protocols::naive::ShardsWithoutEpochs;
+use protocols::sharded_kv::{Config, INITIAL, Op, Range, Ret, Role, Step, View};
+use std::time::Duration;
+use world::Scene;
+
+const AUTHORITY: NodeId = NodeId(0);
+
+/// How many ranges there are, and how many keys in all.
+const RANGES: u16 = 2;
+const KEYS: u8 = 4;
+
+/// Reads, writes and moves through routers.
+pub struct KeyValue<N: Node> {
+    /// What it is called, its shape, and its planted bugs.
+    pub trial: Trial<N>,
+}
+
+/// Owners with epochs, who hand over what they have.
+pub fn sharded() -> KeyValue<Shards> {
+    let about = "a sharded key-value store: ranges move while clients write, by maps that are old";
+    let marks = &[
+        "a client came before its range",
+        "a client's map was old",
+        "a move waited for the one before",
+        "a range came again",
+        "a range was to go on before it had come",
+        "a restarted server went on with a move",
+        "a write came again",
+    ];
+    KeyValue { trial: Trial::new("sharded_kv", about, Shape { marks, ..shape() }) }
+}
+
+/// The exhibit that counts no moves.
+pub fn without_epochs() -> KeyValue<ShardsWithoutEpochs> {
+    let about = "ranges move and nobody counts how often: late data makes a second owner";
+    KeyValue::exhibit("naive::shards_without_epochs", about)
+}
+
+impl<N: Node> KeyValue<N> {
+    /// A protocol that is here to be found broken.
+    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
+        Self { trial: Trial::exhibit(name, about, shape()) }
+    }
+}
+
+/// A router may be lost.
+fn shape() -> Shape {
+    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+}
+
+/// The authority, then servers, which share the ranges, then routers.
+fn cluster(servers: u16, routers: u16, resend: Duration) -> Vec<Config> {
+    let owners: Vec<NodeId> = (0..RANGES).map(|range| NodeId(1 + range % servers)).collect();
+    let config = |role| Config { role, authority: AUTHORITY, owners: owners.clone(), resend };
+    let servers = (0..servers).map(|_| Role::Server);
+    let routers = (0..routers).map(|_| Role::Router);
+    [Role::Authority].into_iter().chain(servers).chain(routers).map(config).collect()
+}
+
+/// How many servers and routers there are.
+fn sizes(nodes: &[Config]) -> (u16, u16) {
+    let count = |role| nodes.iter().filter(|config| config.role == role).count() as u16;
+    (count(Role::Server), count(Role::Router))
+}
+
+impl<N> Scenario for KeyValue<N>
+where
+    N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Vec<Step>, View = View>,
+{
+    type Node = N;
+
+    told_by_trial!();
+
+    /// Most are about one key, and its range is the one that moves most.
+    fn op(&self) -> impl Strategy<Value = Op> {
+        let key = prop_oneof![6 => Just(0u8), 1 => 1..KEYS];
+        let written = (key.clone(), 1..=i32::MAX as u32);
+        let write = written.prop_map(|(key, value)| Op::Write { key, value });
+        let range = prop_oneof![4 => Just(Range(0)), 1 => Just(Range(1))];
+        let moved = (range, 1..=3u16).prop_map(|(range, to)| Op::Move { range, to: NodeId(to) });
+        prop_oneof![3 => key.prop_map(|key| Op::Read { key }), 3 => write, 2 => moved]
+    }
+
+    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
+        (2..=3u16, 2..=3u16, 10..=200u64).prop_map(|(servers, routers, resend)| {
+            cluster(servers, routers, Duration::from_millis(resend))
+        })
+    }
+
+    /// A range moves to a server.
+    fn fit(&self, op: &mut Op, nodes: &[Config]) {
+        if let Op::Move { to, .. } = op {
+            to.0 = to.0.clamp(1, sizes(nodes).0);
+        }
+    }
+
+    fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
+        let (servers, routers) = sizes(nodes);
+        (1 + servers..1 + servers + routers).map(NodeId).collect()
+    }
+
+    /// A router knows nothing that is not elsewhere.
+    fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
+        self.entries(nodes, 0)
+    }
+
+    fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
+        let (servers, routers) = sizes(nodes);
+        let (servers, routers) = match nodes.get(node.index())?.role {
+            Role::Server if servers > 1 => (servers - 1, routers),
+            Role::Router if routers > 1 => (servers, routers - 1),
+            _ => return None,
+        };
+        Some(cluster(servers, routers, nodes.first()?.resend))
+    }
+
+    fn role(&self, nodes: &[Config], node: NodeId) -> String {
+        let (servers, _) = sizes(nodes);
+        match nodes.get(node.index()).map(|config| config.role) {
+            Some(Role::Authority) => "authority".to_owned(),
+            Some(Role::Server) => format!("server {}", node.0),
+            Some(Role::Router) => format!("router {}", node.0 - servers),
+            None => node.to_string(),
+        }
+    }
+
+    fn shown(&self, node: &N) -> Option<String> {
+        Some(format!("{:?}", node.view()))
+    }
+
+    fn valid(&self, case: &CaseFor<Self>) -> bool {
+        let (servers, routers) = sizes(&case.nodes);
+        let entries = self.entries(&case.nodes, 0);
+        let Some(first) = case.nodes.first() else { return false };
+        let mut written = Set::from([INITIAL]);
+        let mut fits = |op: Op| match op {
+            Op::Read { key } => key < KEYS,
+            Op::Write { key, value } => key < KEYS && written.insert(value),
+            Op::Move { range, to } => u16::from(range.0) < RANGES && (1..=servers).contains(&to.0),
+        };
+        servers > 0
+            && routers > 0
+            && case.nodes == cluster(servers, routers, first.resend)
+            && case.calls.iter().all(|call| entries.contains(&call.to) && fits(call.op))
+            && (routers > 1 || case.lost().next().is_none())
+    }
+
+    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+        let mut seen = Seen::default();
+        move |scene: &dyn Scene<N>| {
+            let judged = match scene.changed() {
+                Some(node) => seen.look(scene, node),
+                None => Ok(()),
+            };
+            Verdict::from(judged.and_then(|()| seen.hear(&scene.history().events)))
+        }
+    }
+
+    fn progress(&self, run: &Run<N>) -> Verdict {
+        let views: Map<NodeId, View> =
+            run.ids().filter_map(|node| Some((node, run.state(node)?.view()))).collect();
+        let violated = |what, message| Verdict::violated("progress", what, message);
+        for (node, view) in &views {
+            if let Some(request) = view.running.first() {
+                let message = format!("{node} still runs {request:?} at the end");
+                return violated("operation never ends", message);
+            }
+            if let Some(range) = view.moving.first() {
+                let message = format!("{range:?} is still on its way at the end, says {node}");
+                return violated("move never ends", message);
+            }
+        }
+        let wanted = views.get(&AUTHORITY).map(|view| view.owners.clone()).unwrap_or_default();
+        for (range, owner) in &wanted {
+            let serves = views.get(owner).is_some_and(|view| view.owners.get(range) == Some(owner));
+            if !serves {
+                let message = format!("{range:?} is to be at {owner}, which does not serve it");
+                return violated("move never ends", message);
+            }
+        }
+        Verdict::Holds
+    }
+
+    fn check(&self, run: &Run<N>) -> Verdict {
+        linearizable(&Keys, run.history())
+    }
+}
+
+/// What servers have on record, and what clients were told.
+#[derive(Default)]
+struct Seen {
+    /// Who has each range; nobody while it is on its way.
+    owners: Map<Range, Option<NodeId>>,
+    /// What each key holds, whoever has it.
+    cells: Map<u8, u32>,
+    written: Set<u32>,
+    asked: Map<u32, u32>,
+    heard: usize,
+    looked: Looked,
+}
+
+impl Seen {
+    fn look<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+    where
+        N: Node<Config = Config> + Observe<Durable = Vec<Step>>,
+    {
+        if self.owners.is_empty() {
+            let first = scene.config(AUTHORITY).into_iter().flat_map(Config::ranges);
+            self.owners = first.map(|(range, owner)| (range, Some(owner))).collect();
+        }
+        for step in self.looked.news(scene, node) {
+            self.step(node, step)?;
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, node: NodeId, step: Step) -> Judged {
+        match step {
+            Step::Wrote { key, value } => {
+                let range = Range::of(key);
+                self.owned(range, node, "write by another one than the owner")?;
+                self.cells.insert(key, value);
+                if !self.written.insert(value) {
+                    let message = format!("{value} is written to key {key} once more, at {node}");
+                    return violated("double effect", message);
+                }
+            }
+            Step::Gave { range } => {
+                self.owned(range, node, "range given away by another one than the owner")?;
+                self.owners.insert(range, None);
+            }
+            Step::Took { range, cells } => {
+                if let Some(owner) = self.owners.insert(range, Some(node)).flatten() {
+                    let message = format!("{node} takes {range:?}, and {owner} still has it");
+                    return violated("two owners", message);
+                }
+                let here = self.cells.iter().filter(|(key, _)| Range::of(**key) == range);
+                let left: Map<u8, u32> = here.map(|(key, value)| (*key, *value)).collect();
+                if cells != left {
+                    let message = format!("{range:?} had {left:?}, and {node} takes {cells:?}");
+                    return violated("lost write", message);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn owned(&self, range: Range, node: NodeId, what: &'static str) -> Judged {
+        match self.owners.get(&range) {
+            Some(Some(owner)) if *owner == node => Ok(()),
+            owner => violated(what, format!("{node} has {range:?} no more: {owner:?}")),
+        }
+    }
+
+    /// What is acknowledged is on record.
+    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+        for event in &events[self.heard..] {
+            match (&event.what, self.asked.get(&event.op)) {
+                (What::Invoke(Op::Write { value, .. }), _) => {
+                    self.asked.insert(event.op, *value);
+                }
+                (What::Ok(_), Some(value)) if !self.written.contains(value) => {
+                    let message =
+                        format!("{value} is written, its client hears, and no disk has it");
+                    return violated("answer without a record", message);
+                }
+                _ => {}
+            }
+        }
+        self.heard = events.len();
+        Ok(())
+    }
+}
+
+fn violated(what: &'static str, message: String) -> Judged {
+    Err(Box::new(Anomaly::new("ownership", what, message)))
+}
+
+/// What each key is: a register. Moves change none.
+struct Keys;
+
+impl Model for Keys {
+    type Op = Op;
+    type Ret = Ret;
+    type State = u32;
+    /// None for moves.
+    type Key = Option<u8>;
+
+    fn key(&self, op: &Op) -> Option<u8> {
+        match op {
+            Op::Read { key } | Op::Write { key, .. } => Some(*key),
+            Op::Move { .. } => None,
+        }
+    }
+
+    fn initial(&self, _: &Option<u8>) -> u32 {
+        INITIAL
+    }
+
+    fn step(&self, value: &u32, op: &Op, ret: Option<&Ret>) -> Option<u32> {
+        match (op, ret) {
+            (Op::Read { .. }, Some(Ret::Value(read))) => (read == value).then_some(*value),
+            (Op::Write { value, .. }, None | Some(Ret::Written)) => Some(*value),
+            (Op::Read { .. }, None) | (Op::Move { .. }, None | Some(Ret::Moves)) => Some(*value),
+            _ => None,
+        }
+    }
+
+    fn observes(&self, op: &Op, _: Option<&Ret>) -> bool {
+        matches!(op, Op::Read { .. })
+    }
+}
