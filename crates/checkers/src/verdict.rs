@@ -81,8 +81,13 @@ impl Verdict {
 
     /// As [`Verdict::and`], but `other` is only worked out while nothing is violated yet.
     #[must_use]
+    #[inline(always)]
     pub fn and_then(self, other: impl FnOnce() -> Self) -> Self {
-        if self.is_violated() { self } else { self.and(other()) }
+        if self.is_violated() {
+            return self;
+        }
+        let other = other();
+        if self.holds() { other } else { self.and(other) }
     }
 
     /// Whether the property holds.

@@ -235,6 +235,7 @@ impl<N: Node> World<N> {
             timers: 0,
             cx: Cx::default(),
         };
+        world.history.events.reserve(2 * case.calls.len());
         world.schedule(nanos(case.heal_at));
         world
     }

@@ -67,6 +67,9 @@ impl Origins {
     #[cold]
     fn first_message(&mut self, id: OriginId) -> u32 {
         let (block, columns) = (self.counters.len(), usize::from(self.servers) + 1);
+        if block == 0 {
+            self.counters.reserve(self.origins.len().min(32) * columns * columns);
+        }
         self.counters.resize(block + columns * columns, 0);
         self.origins[id.0 as usize].block = block as u32;
         block as u32

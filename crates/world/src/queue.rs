@@ -34,7 +34,7 @@ struct Key {
 const SLOT_BITS: u32 = 24;
 
 /// The length of the sorted row.
-const SOON: usize = 16;
+const SOON: usize = 32;
 
 impl Keys {
     #[inline]

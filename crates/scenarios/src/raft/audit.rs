@@ -100,7 +100,7 @@ impl<C: Clone + Eq> Audit<C> {
                 return verdict;
             }
         }
-        for id in scene.ids() {
+        for id in (0..self.servers.len() as u16).map(NodeId) {
             let Some(view) = scene.state(id).map(Observe::view) else { continue };
             if self.servers[id.index()].view != view {
                 let verdict = self.hear(id, view);
