@@ -1,5 +1,6 @@
 //! Small changes to a case, for the walk. Each stays within what random cases of the scenario have.
 
+use super::needs::ENDS;
 use super::simpler::{simpler, time_mut};
 use super::{drop_call, struck, without_node};
 use crate::engine::Runner;
@@ -7,10 +8,13 @@ use crate::erased::AnyCase;
 use crate::generate::{LATEST, Narrow, in_time, of_seed};
 use crate::scenario::Shape;
 use crate::story::address;
-use node::{Dice, NodeId};
+use node::{Dice, EffectKind, NodeId};
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Direction, Fault, Happening, Kind, Network, Place, Profile, Seed, TraceEvent};
+use world::{
+    Direction, Edge, EffectPattern, Fault, Happening, Kind, Network, Place, Profile, Seed,
+    TraceEvent,
+};
 
 pub(super) struct Moves<'a> {
     runner: Runner<'a>,
@@ -39,6 +43,10 @@ impl<'a> Moves<'a> {
         let mut case = case.clone();
         if (1..=2).contains(&case.faults.len()) && self.below(5) == 0 {
             self.race(&mut case);
+            return case;
+        }
+        if case.faults.len() > 2 && self.below(3) == 0 {
+            self.leap(&mut case);
             return case;
         }
         for _ in 0..[1, 1, 2, 4][self.below(4)] {
@@ -108,6 +116,38 @@ impl<'a> Moves<'a> {
             _ => self.move_fault(case)?,
         }
         Some(())
+    }
+
+    /// Only two of the faults, on one node and early in the run. The others may only have caused an
+    /// election, and a cluster has one anyway when it starts.
+    fn leap(&mut self, case: &mut AnyCase) {
+        while case.faults.len() > 2 {
+            case.faults.remove(self.below(case.faults.len()));
+        }
+        let node = NodeId(self.below(case.nodes.len()) as u16);
+        for fault in &mut case.faults {
+            match &mut fault.kind {
+                Kind::Cut { nodes, direction, .. } => {
+                    (*nodes, *direction) = (vec![node], self.direction());
+                    fault.place = Place::At(self.around(Duration::ZERO).min(case.heal_at));
+                }
+                // Not every node may be lost.
+                Kind::BitRot { permanent: true, .. } => continue,
+                kind if self.runner.engine().is_none() && ENDS.has(kind.kind()) => {
+                    if let [only] = &mut kind.nodes_mut()[..] {
+                        **only = node;
+                    }
+                    let effect = EffectPattern { kind: Some(EffectKind::Force), variant: None };
+                    let nth = 1 + self.below(5) as u32;
+                    fault.place =
+                        Place::Effect { edge: Edge::After, node, effect, origin: None, nth };
+                }
+                _ => continue,
+            }
+            if let Some(time) = time_mut(&mut fault.kind) {
+                *time = (self.span() * 4).min(case.heal_at);
+            }
+        }
     }
 
     /// No fault: all calls come close together, on links whose messages overtake each other.

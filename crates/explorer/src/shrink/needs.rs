@@ -7,12 +7,15 @@ use world::FaultKind::{
 };
 use world::Faults;
 
+/// Faults that end a process, which then starts again.
+pub(super) const ENDS: Faults = Faults::of(&[
+    Crash, Restart, CrashLoop, PowerLoss, TornWrite, BitRot, FailedSync, FullDisk, Reboot,
+]);
+
 /// Faults that do more than change when messages arrive: a node starts again, something comes
 /// twice, a wall clock is wrong.
 const CAUSES: [Faults; 3] = [
-    Faults::of(&[
-        Crash, Restart, CrashLoop, PowerLoss, TornWrite, BitRot, FailedSync, FullDisk, Reboot,
-    ]),
+    ENDS,
     Faults::of(&[Duplicate, Retry, DuplicateRequest]),
     Faults::of(&[WallOffset, WallDrift, WallJump]),
 ];

@@ -12,7 +12,7 @@ use node::Dice;
 use world::parts::STEP_LIMIT;
 use world::{Faults, Kind, Seed};
 
-/// Tries in a row that may bring nothing, for each fault that might go.
+/// Tries in a row that may bring nothing, for each fault or call that might go.
 const PATIENCE: usize = 1_500;
 
 /// Of more faults than these, most are there by chance: they say nothing about the bug.
@@ -49,7 +49,8 @@ impl Shrinker<'_> {
         let mut needs = self.needs(&mut moves);
         let (mut here, mut steps, mut idle) = (self.best.clone(), outcome.steps, 0);
         while !self.is_spent() {
-            let spare = self.best.faults.len().saturating_sub(needs.len()).min(4);
+            let faults = self.best.faults.len().saturating_sub(needs.len());
+            let spare = (faults + self.best.calls.len().saturating_sub(4)).min(4);
             // A run of a few dozen steps costs next to nothing.
             let spare = if steps < 64 { 3 * spare } else { spare };
             if idle >= self.tries(PATIENCE / 3 + PATIENCE * spare) {
@@ -59,7 +60,8 @@ impl Shrinker<'_> {
             let next = moves.near(&here);
             // Most runs hold, and would go on long after the time of the failure.
             let runner = self.runner.within(steps + steps / 2 + 50);
-            if next == here || size(&next) > size(&here) {
+            let lacks = needs.iter().any(|cause| !causes(&next).contains(cause));
+            if lacks || next == here || size(&next) > size(&here) {
                 continue;
             }
             let Some(took) = self.fails(runner, &next) else { continue };
