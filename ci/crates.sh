@@ -3,12 +3,13 @@
 # gallery.tsv. Each bug must be found and shrunk, and each good version must hold. Then it writes the
 # table of docs/found.md. The smallest case of each bug is kept in its package.
 #
-#   ci/crates.sh [--replay] [PATTERN]
+#   ci/crates.sh [--replay | --resume] [PATTERN]
 #
 #   --replay  no campaigns: only build, replay the kept cases, and repeat new bugs without Tribunal
+#   --resume  take the results in target/gallery/results, and run only the campaigns that have none
 #   PATTERN   only packages whose name has this in it
 #
-# With either, the table is left as it is.
+# With --replay or a pattern, the table is left as it is.
 # Ends 0 when each verdict is the expected one · 1 when one is not · 70 when a tool broke.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -16,7 +17,8 @@ export CI="${CI:-true}"
 export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 command -v jq >/dev/null || { echo 'crates: needs jq to read the results' >&2 && exit 70; }
 
-campaigns=true
+campaigns=true resume=false
+[ "${1:-}" = --resume ] && resume=true && shift
 [ "${1:-}" = --replay ] && campaigns=false && shift
 pattern=${1:-}
 gallery=$PWD/examples/crates
@@ -70,6 +72,7 @@ tribunal() (
 # The campaign of this row. Its results are JSON lines in $out.jsonl.
 explore() {
   local code=0
+  if $resume && [ -s "$out.jsonl" ]; then return; fi
   rm -rf "$out" "$out.jsonl"
   tribunal "$package" explore "$scenario" --seeds "$cases" --out "$out.jsonl" --repros "$out" "$@" \
     >"$out.txt" 2>&1 || code=$?
@@ -97,7 +100,7 @@ size() {
 
 must_hold() {
   local except=() verdict
-  [ "$expected" = holds ] || except=(--except "${expected#holds except }")
+  [ "$expected" = holds ] || except=(--except "${expected#holds except }") out+=-except
   explore "${except[@]}"
   verdict=$(jq -r 'select(.kind == "report").verdict' "$out.jsonl")
   echo "  $verdict, $cases cases"

@@ -26,7 +26,8 @@ impl Debug for Sync {
         match Message::decode(&self.0) {
             Ok(message) => {
                 let (heads, need) = (short(&message.heads), short(&message.need));
-                write!(f, "Sync {} bytes, heads [{heads}], need [{need}]", self.0.len())
+                let changes = message.changes.len();
+                write!(f, "Sync heads [{heads}], need [{need}], changes: {changes}")
             }
             Err(error) => write!(f, "{error}"),
         }
@@ -93,6 +94,7 @@ impl Scenario for Converges {
             calls: 40,
             faults: Faults::NONE,
             ordered: true,
+            noise: &["Ok"],
             trouble: Duration::from_secs(1),
             ..Shape::default()
         }
