@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The documents' commands that build for long, as they stand there. The gate and the other scripts run
-# the rest: crates/cli/tests/documents.rs checks that none is missing.
+# Runs the documents' commands that need a long build. The gate and the other scripts run the rest,
+# and crates/cli/tests/documents.rs checks that none is missing.
 #
 # Needs cargo-nextest and GNU parallel: `--install` gets them.
 set -euo pipefail
@@ -38,7 +38,7 @@ step cargo test -p exhibits --test scenarios cost
 step cargo test -p unit
 step cargo doc -p tribunal --no-deps --open
 
-# Shards beside each other: the line of docs/ci.md, with fewer cases.
+# Shards in parallel: the command from docs/ci.md, with fewer cases.
 mkdir "$room/bin"
 ln -s "$tribunal" "$room/bin/tribunal"
 line=$(sed -n 's/^\$ \(parallel .*\)/\1/p' docs/ci.md)

@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
-# The engines beside the heap: every scenario on madsim, in processes, and the same cases on all of
-# them. Their workers take minutes to build, so they are no part of the gate.
+# Tests the engines `madsim` and `real`: every scenario on each, and the same cases on all engines.
+# Their workers take minutes to build, so this is not part of the gate.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CI="${CI:-true}"
 export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 
-# As a user would type it: this command line does not have the engine, and gets it.
+# As a user would type it: the default build lacks this engine, and builds it on demand.
 cargo run --release -- explore register --engine real --seeds 4
 
 cargo test -p tests --features engines --test madsim --test repros
 cargo test -p cli --features real --test real --test engines --test madsim --test documents
 cargo test -p explorer --features real
 
-# Its program by hand, as docs/engines.md says, over what has been built of it.
+# Installs the madsim worker as docs/engines.md says, reusing the build from above.
 room=$(mktemp -d)
 trap 'rm -rf "$room"' EXIT
 CARGO_TARGET_DIR=$PWD/target/madsim

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Mends what a machine can mend of what ci/verify.sh and ci/lint.sh complain about. It writes to the tree.
+# Applies the automatic fixes for ci/verify.sh and ci/lint.sh. It changes source files.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

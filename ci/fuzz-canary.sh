@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Whether the fuzz target `case` sees anything: a build with a planted bug in every protocol must
-# end with a find within a minute.
+# Tests the fuzz target `case`: with a bug planted in every protocol, it must find one in a minute.
 #
 #   ci/fuzz-canary.sh [SECONDS]     60 unless said; building is not counted
 #
-# Ends 0 when the bug was found and its repro reproduces it · 1 when not · 64 on a wrong command
-# line · 70 when the target does not build.
+# Exit codes: 0 the bug was found and its repro replays · 1 it was not · 64 wrong command line · 70
+# the target does not build.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 70
 

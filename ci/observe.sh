@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Real servers on trial: a server of one's own, and every trial that has a name. Their clients take
-# minutes to build, and they need Debian's packages, so they are no part of the gate.
+# Tests `observe` with the example server and with every named trial. The clients take minutes to
+# build and the servers come from Debian packages, so this is not part of the gate.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CI="${CI:-true}"
 export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 
-# Whatever these packages start stays alone: each trial starts its own, on ports of its own.
-# The two for protobuf are for the client of etcd, `strace` for what a power loss takes.
+# Servers that these packages start are not touched: each trial starts its own, on free ports. The
+# etcd client needs the two protobuf packages, and the fault `power_loss` needs `strace`.
 if [ "${1:-}" = --install ]; then
   sudo apt-get update
   sudo apt-get install --yes --no-install-recommends \

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# Packages as users make them: what `tribunal init` writes builds and passes, and so do async services,
-# of published crates too; then all of it from an installed `tribunal`. Each
-# builds Tribunal anew, so they are no part of the gate.
+# Tests users' packages: the templates of `tribunal init` and the example services build and pass,
+# also with an installed `tribunal`. Each builds Tribunal again, so this is not part of the gate.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CI="${CI:-true}"
@@ -13,15 +12,15 @@ cargo run -- init "$room/my-protocol"
 cp Cargo.lock "$room/my-protocol" # the versions that are built here
 (cd "$room/my-protocol" && time cargo test)
 
-# What one of them builds the next one has.
+# The examples share one target folder, so that dependencies are built once.
 export CARGO_TARGET_DIR="$room/target"
 for service in own-service own-service-axum bore sqlite tonic; do
   (cd "examples/$service" && time cargo test)
 done
 unset CARGO_TARGET_DIR
 
-# Installed from a repository, it has all engines and writes packages that build, also when cargo has
-# thrown its clone away.
+# A program installed from git must have all engines and write packages that build, even after cargo
+# has deleted its clone.
 git clone --quiet --bare . "$room/tribunal.git"
 cargo install --git "file://$room/tribunal.git" --locked --root "$room/installed" cli
 installed=$room/installed/bin/tribunal
@@ -32,8 +31,8 @@ rm -rf "$home"/git/checkouts/tribunal-*
 cp Cargo.lock "$room/from-git"
 (cd "$room/from-git" && cargo test)
 
-# So does what was installed from a registry. One of its own stands for crates.io: cargo has packed the
-# crates, and written what an index says of them.
+# The same goes for a program installed from a registry. A local registry stands in for crates.io,
+# with the crates and the index that `cargo package` writes.
 index=$room/index
 commit() {
   git -C "$index" add --all

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The page of a failure: its bundle is what its source makes, and the pages of saved cases, of a
-# history and of a campaign open in Chromium without a request or a complaint. Needs Node and Debian's
+# Tests the HTML pages. The committed bundle must match its source. Pages of saved cases, histories
+# and a campaign must open in Chromium without network requests or errors. Needs Node and Debian's
 # package chromium.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -21,7 +21,7 @@ find tests/repros -name '*.toml' -printf '%P\n' | sort | while read -r case; do
     --out "$room/$(tr / . <<<"${case%.toml}").html" >/dev/null </dev/null
 done
 
-# What they find is wrong, and so they end with 1.
+# These commands find violations, so exit code 1 is expected.
 found() { "$@" >/dev/null || [[ $? == 1 ]]; }
 found target/release/tribunal check crates/check/tests/histories/write-skew.json \
   --txn list-append --isolation serializable --html "$room/history.html"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Writes the crates as they are published into a new folder: under names that are free on the registry,
-# with versions, licences and the examples that `tribunal init` writes. There `cargo publish --workspace`
-# does the rest. A second argument names a registry that is not crates.io.
+# Prepares the crates for publishing, in a new folder. They get names that are free on the registry,
+# versions, licences and the templates of `tribunal init`. Then run `cargo publish --workspace`
+# there. An optional second argument names a registry other than crates.io.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 folder=$1 registry=${2:-}
@@ -20,7 +20,7 @@ sed -i -E "s/^([a-z-]+) = \{ path = (\"crates\/[a-z-]+\")/\1 = { package = \"tri
 for manifest in crates/*/Cargo.toml; do
   cp LICENSE-* "${manifest%/*}"
   name=$(sed -n 's/^name = "\(.*\)"$/\1/p' "$manifest" | head -1)
-  # The names by which code calls them stay.
+  # Keep the library names, which the code uses.
   if [ "$name" != tribunal ]; then
     sed -i "0,/^name = /s/^name = .*/name = \"tribunal-$name\"/" "$manifest"
     grep -q '^\[lib\]$' "$manifest" || printf '\n[lib]\n' >> "$manifest"
@@ -31,7 +31,7 @@ done
 # A program that is installed from a registry is built with its package's profile.
 sed -n '/^\[profile\.release\]$/,/^$/p' Cargo.toml >> crates/cli/Cargo.toml
 
-# A package holds no manifest but its own.
+# Cargo leaves out folders that have their own Cargo.toml, so the templates are copied as .txt.
 for example in own-protocol own-service; do
   find "examples/$example" -type f | while read -r file; do
     mkdir -p "crates/cli/src/$(dirname "$file")"

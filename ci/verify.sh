@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# The one gate, here and in continuous integration. It never writes to the tree: ci/fix.sh does.
-# What is not installed is skipped by name; format and tests never are. Lints check the whole
-# workspace a second time, so they stand apart: ci/lint.sh.
+# The gate, locally and in continuous integration. It changes no source file; ci/fix.sh does. It
+# names and skips tools that are not installed, but always checks the format and runs the tests.
+# Lints compile the workspace a second time, so they have their own script: ci/lint.sh.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Under CI the tests write what they find below target/, and never into tests/repros.
 export CI="${CI:-true}"
-# A clean build is made once: what would speed the next one only fills the disk.
+# CI builds only once, so incremental data would only fill the disk.
 export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 
 skipped=()
