@@ -1,6 +1,6 @@
 //! A fuzzer's bytes as a recorded history, in each of the formats that others write: EDN first of
-//! all, for it has the most to it. A file comes from anywhere, so none may make a reader panic or
-//! run out of stack; it is refused with its line, or read. What was read is put together for a
+//! all, because it has the most to it. A file comes from anywhere, so none may make a reader panic
+//! or run out of stack; it is refused with its line, or read. What was read is put together for a
 //! model too, and must stand on lines of the file.
 //!
 //! ```console

@@ -211,10 +211,10 @@ fn strangers_are_refused() -> Result<(), Failed> {
     for (name, says, why) in [
         ("flag", ours.replace("true", "false"), "without `--cfg madsim`"),
         ("protocol", ours.replace(":1", ":2"), "version 2 of the protocol, expected 1"),
-        ("version", ours.replace(env!("CARGO_PKG_VERSION"), "0.0.9"), "of Tribunal 0.0.9"),
+        ("version", ours.replace(env!("CARGO_PKG_VERSION"), "0.0.9"), "to Tribunal 0.0.9"),
         ("name", ours.replace("engine-", "other-"), "\"other-madsim\", expected"),
-        ("garbage", "hello".to_owned(), "does not say who it is"),
-        ("empty", String::new(), "does not say who it is"),
+        ("garbage", "hello".to_owned(), "did not identify itself"),
+        ("empty", String::new(), "did not identify itself"),
     ] {
         let program = impostor(name, &says, "cat >/dev/null")?;
         match Madsim::with(program, Duration::from_secs(5)) {
@@ -233,7 +233,7 @@ fn a_program_without_its_sources() -> Result<(), Failed> {
     let _before = fs::remove_file(&worker);
     let start = || Madsim::installed(Profile::Network, &bin.join("tribunal"), "/gone".into());
     let said = start().err().ok_or("there is no worker")?.to_string();
-    for expected in ["not at /gone", "cargo install", "--cfg madsim", "installed"] {
+    for expected in ["no longer at /gone", "cargo install", "--cfg madsim", "installed"] {
         if !said.contains(expected) {
             return Err(format!("{expected:?} is not in: {said}").into());
         }
@@ -241,7 +241,7 @@ fn a_program_without_its_sources() -> Result<(), Failed> {
     let other = hello().replace(env!("CARGO_PKG_VERSION"), "0.0.9");
     fs::rename(impostor("older", &other, "cat >/dev/null")?, &worker)?;
     let said = start().err().ok_or("its worker is of another version")?.to_string();
-    if !said.contains("of Tribunal 0.0.9") {
+    if !said.contains("to Tribunal 0.0.9") {
         return Err(said.into());
     }
     fs::copy(engine_madsim::build()?, &worker)?;

@@ -1,4 +1,4 @@
-//! A file as text, whatever an editor, a shell or a log's keeper has made of it.
+//! Reads a history file as text. It may be compressed, and in any encoding.
 
 use crate::Refused;
 use flate2::read::MultiGzDecoder;
@@ -16,8 +16,8 @@ const ZSTD: &[u8] = b"\x28\xb5\x2f\xfd";
 /// What is no text, by how it begins, and where the history is instead.
 const OTHERS: [(&[u8], &str); 3] = [
     (b"JEPSEN", "Jepsen's test.jepsen: expected the history.edn or history.txt beside it"),
-    (b"PK\x03\x04", "a zip archive: expected the history out of it"),
-    (b"\xfd7zXZ\0", "packed by xz: expected it unpacked, or packed by gzip or zstd"),
+    (b"PK\x03\x04", "a zip archive: unpack the history first"),
+    (b"\xfd7zXZ\0", "compressed with xz: unpack it, or use gzip or zstd"),
 ];
 
 /// All of a file, or of standard input.
@@ -29,7 +29,7 @@ pub(crate) fn text(file: &str) -> Result<String, Refused> {
         all(File::open(file).map_err(|error| failed(&error))?, file, failed)?
     };
     let damaged = |error: &io::Error| {
-        Refused::bad_input(format!("{file}: it is packed, and cannot be unpacked: {error}"))
+        Refused::bad_input(format!("{file}: this compressed file cannot be unpacked: {error}"))
     };
     let bytes = if bytes.starts_with(GZIP) {
         all(MultiGzDecoder::new(&*bytes), file, damaged)?

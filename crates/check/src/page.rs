@@ -1,5 +1,4 @@
-//! What is said of a judged history: a page for people, a line of JSON for machines. Operations are
-//! named by the lines of the file on which they stand.
+//! Prints the verdict on a history, as text or JSON. Operations are named by their line numbers.
 
 use super::Checked;
 use crate::recorded::{Evidence, Opinion, Shown};
@@ -84,7 +83,8 @@ fn or(states: &[String]) -> String {
 fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
     let Explanation { culprit, prefix, states, ended_by, core, core_from, states_before, .. } =
         explanation;
-    let mut text = format!("  This has no place:\n    {}\n", told(culprit, evidence));
+    let mut text =
+        format!("  No order explains this operation:\n    {}\n", told(culprit, evidence));
     if let Some(reason) = &explanation.reason {
         text.push_str(&format!("  {reason}.\n"));
     }
@@ -95,7 +95,7 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
         let end = told(end, evidence);
         text.push_str(&format!("  It was possible until this had completed:\n    {end}\n"));
     } else if !states.is_empty() {
-        text.push_str("  There never was a state in which it is possible.\n");
+        text.push_str("  No state ever allowed it.\n");
     }
     // The prefix counts events: the next one is the culprit's completion.
     let end = evidence.line(*prefix as u32);
@@ -110,9 +110,9 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
         let left_out = core.len().saturating_sub(OPERATIONS);
         text.push_str(&match (explanation.minimal, left_out) {
             (true, 0) => {
-                "  Each of these is needed to see it, whatever became of the others:\n".to_owned()
+                "  The violation needs each of these, whatever the others did:\n".to_owned()
             }
-            (true, n) => format!("  Each of these is needed to see it, and {n} before them:\n"),
+            (true, n) => format!("  The violation needs each of these, and {n} before them:\n"),
             (false, 0) => "  These operations are enough to see it:\n".to_owned(),
             (false, n) => format!("  These are enough to see it, with {n} before them:\n"),
         });

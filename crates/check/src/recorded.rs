@@ -294,7 +294,7 @@ pub static MODELS: &[Judge] = &[
     },
     Judge {
         name: "fetch-and-add",
-        about: "fetch-and-add, read: a total that an addition answers with",
+        about: "fetch-and-add, read: a counter whose additions return the previous total",
         judge: |terms, lines| object(terms, lines, |_| FetchAndAdd(terms.number())),
     },
     Judge {
@@ -314,12 +314,12 @@ pub static MODELS: &[Judge] = &[
     },
     Judge {
         name: "fenced-mutex",
-        about: "acquire, release, of a fence: a lock whose grants have growing numbers",
+        about: "acquire, release, with a fence: a lock whose grants have growing numbers",
         judge: |terms, lines| object(terms, lines, |_| FencedMutex),
     },
     Judge {
         name: "reentrant-fenced-mutex",
-        about: "acquire, of a fence or none, release: both",
+        about: "acquire, with or without a fence, release: a reentrant lock with fences",
         judge: locks::reentrant_fenced,
     },
     Judge { name: "set", about: "add, remove, contains, read: a set", judge: sets::judge_lines },
@@ -386,7 +386,8 @@ pub static CHECKERS: &[Judge] = &[
     },
     Judge {
         name: "causal-reverse",
-        about: "write, read: who sees a write sees all that was done before it began",
+        about: "write, read: a read that sees a write sees all writes that ended before that one \
+             began",
         judge: |terms, lines| rule(terms, lines, "delivery", causal_reverse::<Scalar>),
     },
     Judge {
@@ -517,7 +518,7 @@ fn tally<Op, Ret>(
 
 /// A value that is no collection.
 fn scalar(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Scalar, Problem> {
-    let expected = "one value that is no collection";
+    let expected = "a single value, not a collection";
     value.scalar().ok_or_else(|| Problem::shape(recorded, expected))
 }
 

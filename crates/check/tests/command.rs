@@ -145,7 +145,10 @@ fn what_constrains_nothing_is_unknown() {
 #[test]
 fn usage() {
     for (arguments, words) in [
-        ("overwritten.edn", &["These know its operations: --model cas-register."][..]),
+        (
+            "overwritten.edn",
+            &["These flags fit the history's operations: --model cas-register."][..],
+        ),
         ("overwritten.edn --model cas-regster", &["\"cas-register\"", "multi-register"]),
         ("overwritten.edn --checker bnk", &["\"bank\"", "long-fork"]),
         ("overwritten.edn --txn list-apend", &["\"list-append\"", "rw-register"]),
@@ -174,7 +177,7 @@ fn bad_histories() {
         (OK.to_owned(), "", "line 1: process 0 ends an operation, expected its invocation"),
         (WRITE.repeat(2), "", "line 2: process 0 begins an operation, but the one of line 1"),
         (WRITE.replace("write", "wrote"), "", "line 1: :f \"wrote\": expected read, write or"),
-        (WRITE.replace('4', "[[1] 2]"), "", "line 1: write of [[1] 2]: expected one value"),
+        (WRITE.replace('4', "[[1] 2]"), "", "line 1: write of [[1] 2]: expected a single value"),
         (WRITE.to_owned() + "{\"type\":\"ok\"}", "", "line 2: "),
         ([WRITE, &info, WRITE].concat(), "", "line 3: process 0 goes on"),
         (WRITE.to_owned() + &OK.replace("write", "read"), "", "line 2: process 0 ends read"),
@@ -220,7 +223,7 @@ fn sessions_tell_nothing_of_time() {
     assert!(said.contains("holds    strong-session-snapshot-isolation, serializable"), "{said}");
     check(&format!("{path} --isolation snapshot-isolation"), 0);
     let said = check(&format!("{path} --isolation strict-serializable"), 64);
-    assert!(said.contains("the order of time"), "{said}");
+    assert!(said.contains("needs times"), "{said}");
 }
 
 /// What a transaction wrote that aborted stands under -1.

@@ -129,7 +129,7 @@ const ROWS: &[Row] = &[
             "1 ok acquire",
         ],
         &["0 invoke acquire", "0 ok acquire", "1 invoke release", "1 ok release"],
-        (&["-1 invoke acquire"], "line 1: acquire of nil: expected a :process from 0 on"),
+        (&["-1 invoke acquire"], "line 1: acquire of nil: expected a :process of 0 or more"),
     ),
     (
         MODELS,
@@ -145,7 +145,7 @@ const ROWS: &[Row] = &[
             "1 invoke acquire",
             "1 ok acquire",
         ],
-        (&["-1 invoke acquire"], "line 1: acquire of nil: expected a :process from 0 on"),
+        (&["-1 invoke acquire"], "line 1: acquire of nil: expected a :process of 0 or more"),
     ),
     (
         MODELS,
@@ -166,7 +166,7 @@ const ROWS: &[Row] = &[
         ],
         (
             &["0 invoke acquire", "0 ok acquire -1"],
-            "line 2: acquire of -1: expected a fence from 0",
+            "line 2: acquire of -1: expected a fence of 0 or more",
         ),
     ),
     (
@@ -190,7 +190,7 @@ const ROWS: &[Row] = &[
         ],
         (
             &["0 invoke acquire", "0 ok acquire -1"],
-            "line 2: acquire of -1: expected a fence from 0 on",
+            "line 2: acquire of -1: expected a fence of 0 or more",
         ),
     ),
     (
@@ -267,7 +267,7 @@ const ROWS: &[Row] = &[
             "1 ok read :end",
         ],
         &["0 invoke append :a", "0 ok append 0", "1 invoke append :b", "1 ok append 0"],
-        (&["0 invoke read -1"], "line 1: read of -1: expected an offset from 0 on"),
+        (&["0 invoke read -1"], "line 1: read of -1: expected an offset of 0 or more"),
     ),
     (
         CHECKERS,

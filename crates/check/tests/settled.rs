@@ -184,5 +184,5 @@ fn a_drain_takes_all_there_is() {
         &[&enqueued[..], &["2 invoke drain", "2 ok drain []", "1 ok drain [1]"]].concat(),
     );
     let refused = opinion(queue, &drained("1 info drain nil")).unwrap_err();
-    assert!(refused.contains("nobody knows what it took"), "{refused}");
+    assert!(refused.contains("which says what it took"), "{refused}");
 }

@@ -6,8 +6,8 @@
 //! - **AC1 agreement**: nobody commits what another one, or the coordinator, aborts.
 //! - **AC2 validity**: commit only if every writer has voted Yes, and nobody No.
 //! - **AC3 stability**: an outcome on record never changes.
-//! - **AC4 no trivial aborts**: what nothing hinders commits. Whether nothing did is for the caller
-//!   to say, for it takes timers and faults to know.
+//! - **AC4 no trivial aborts**: a transaction commits if nothing hinders it. The caller decides
+//!   whether anything did, because that depends on timers and faults.
 //! - **AC5 termination** is a matter of the progress checker.
 //! - **applied twice**: an operation changes a party's data at most once.
 //! - **client verdict**: an operation told ok is applied at every writer, one told failed at none;

@@ -1,4 +1,4 @@
-//! Conservation: what is moved is neither made nor lost.
+//! Checks that quantities such as money or stock are neither created nor lost.
 //!
 //! - [`Ledger`]: balances never fall below a floor, every snapshot sums to what there was at the
 //!   start, and each balance ends as its changes make it. Money, stock.
@@ -7,7 +7,7 @@
 //! - [`bank`]: Jepsen's workload of the same name, over a recorded history of transfers and reads.
 //! - [`counter`]: Jepsen's counter: a read lies between what must have been added and what may.
 //!
-//! It takes no look at who saw what when: a snapshot that is old, but whole, is conserved.
+//! These checks ignore who saw what when: an old snapshot passes if its sum is right.
 
 mod bank;
 mod counter;
@@ -52,12 +52,12 @@ impl<A: Ord + Debug> Ledger<A> {
         Self { floor: Some(0), accounts: balances.len(), balances, total, snapshots: 0 }
     }
 
-    /// What all accounts hold together: at the start, and ever after.
+    /// The sum of all accounts, which must never change.
     pub fn total(&self) -> i128 {
         self.total
     }
 
-    /// An account has durably changed by so much.
+    /// Records a durable change of an account's balance.
     ///
     /// # Errors
     ///
@@ -73,7 +73,7 @@ impl<A: Ord + Debug> Ledger<A> {
         judged
     }
 
-    /// An account has this balance, as far as its keeper's record goes.
+    /// Checks a balance that a node has stored.
     ///
     /// # Errors
     ///
@@ -85,11 +85,11 @@ impl<A: Ord + Debug> Ledger<A> {
         Ok(())
     }
 
-    /// An account ends with this balance.
+    /// Checks an account's final balance.
     ///
     /// # Errors
     ///
-    /// `lost update` if its changes make another one.
+    /// `lost update` if the recorded changes add up to a different balance.
     pub fn ends(&self, account: &A, balance: i64) -> Judged {
         let expected = self.balances.get(account).copied().unwrap_or(0);
         if balance != expected {
@@ -99,7 +99,7 @@ impl<A: Ord + Debug> Ledger<A> {
         Ok(())
     }
 
-    /// Somebody read every account there was at the start, at one moment.
+    /// Checks a read of all initial accounts at one moment.
     ///
     /// # Errors
     ///
@@ -156,7 +156,7 @@ impl<I: Ord + Debug> Reservations<I> {
         Self { open: Map::new() }
     }
 
-    /// So much is set aside, or charged, under this name.
+    /// Records that an amount is reserved, or charged, under this name.
     ///
     /// # Errors
     ///
@@ -175,16 +175,16 @@ impl<I: Ord + Debug> Reservations<I> {
         Ok(())
     }
 
-    /// So much of it is kept for good: sold, earned.
+    /// Records that an amount of a reservation is kept for good: sold or earned.
     ///
     /// # Errors
     ///
-    /// `more than reserved` if that and what went before is more than was set aside.
+    /// `more than reserved` if the amounts kept and given back exceed the reservation.
     pub fn kept(&mut self, id: I, amount: i64) -> Judged {
         self.settle(id, amount, 0)
     }
 
-    /// So much of it goes back: released, refunded.
+    /// Records that an amount of a reservation is released or refunded.
     ///
     /// # Errors
     ///
@@ -210,7 +210,7 @@ impl<I: Ord + Debug> Reservations<I> {
         Ok(())
     }
 
-    /// Everything is over.
+    /// Checks the state at the end of the run.
     ///
     /// # Errors
     ///

@@ -1,5 +1,4 @@
-//! Convergence: replicas that exchange what they know end up with the same, and with everything
-//! that was acknowledged.
+//! Checks that replicas end in the same state, which includes every acknowledged write.
 //!
 //! Every write of a key makes a version, and versions are ordered: a counter with a writer's
 //! number, a hybrid logical clock. The rule is that of anti-entropy with the greatest version
@@ -44,8 +43,8 @@ pub struct Convergence<N, K, V> {
 }
 
 impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Convergence<N, K, V> {
-    /// These must agree in the end; a replica that is lost for good is not among them. They have
-    /// nothing yet.
+    /// Starts with empty replicas that must agree in the end. Leave out those that are lost for
+    /// good.
     pub fn new(replicas: impl IntoIterator<Item = N>) -> Self {
         Self {
             replicas: replicas.into_iter().collect(),
@@ -68,8 +67,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
         }
     }
 
-    /// A replica has come to store this version. Those of other nodes than the constructor named
-    /// are passed over.
+    /// Records that a replica stored this version. Nodes that `new` was not given are ignored.
     ///
     /// # Errors
     ///
@@ -95,7 +93,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
         Ok(())
     }
 
-    /// The network has healed, and nothing goes on any more.
+    /// Checks the final state, after the network has healed and all activity has stopped.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! What a decision procedure of a model's own says of one object's operations.
+//! The result of a model's own decision procedure for one object.
 
 /// The answer of [`Model::decide`](crate::Model::decide), about a slice of operations: numbers are
 /// places in that slice.

@@ -1,5 +1,5 @@
-//! Delivery: what was sent and acknowledged arrives, once where that is promised, in order where
-//! that is, and nothing else does; and a reply is the one to its request.
+//! Checks message delivery. Acknowledged messages arrive, exactly once and in order if that is
+//! promised. Nothing else arrives, and each reply matches its request.
 //!
 //! - **lost**: acknowledged to its sender, and in the end neither delivered nor among the dead
 //!   letters (acknowledged ⊆ delivered).
@@ -33,7 +33,7 @@ use crate::{Anomaly, Judged, Verdict};
 use node::Map;
 use std::fmt::Debug;
 
-/// Messages `M` in lanes `L`; their `Debug` is what messages to a person call them.
+/// Tracks messages `M` in lanes `L`. Verdicts name them by their `Debug` text.
 ///
 /// ```
 /// use checkers::delivery::Delivery;
@@ -94,7 +94,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         Self { once: false, messages: Map::new(), lanes: Map::new(), deliveries: 0 }
     }
 
-    /// A message is delivered once: its effect, that is.
+    /// Each message must take effect exactly once.
     pub fn exactly_once() -> Self {
         Self { once: true, ..Self::at_least_once() }
     }
@@ -103,8 +103,8 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         self.messages.entry(message.clone()).or_default()
     }
 
-    /// A message begins to be sent, behind all others of its lane if order is promised there. That
-    /// it is sent again changes nothing.
+    /// Records that a message is sent. With a lane, it must arrive after that lane's earlier
+    /// messages. Sending it again changes nothing.
     pub fn sent(&mut self, message: M, lane: Option<L>) {
         if self.messages.get(&message).is_some_and(|known| known.sent) {
             return;
@@ -123,11 +123,11 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         self.message(&message).acknowledged = true;
     }
 
-    /// Its sender is told that it never is.
+    /// Records that the sender was told that the message will never be delivered.
     ///
     /// # Errors
     ///
-    /// `phantom` if it has been.
+    /// `phantom` if it was delivered already.
     pub fn failed(&mut self, message: M) -> Judged {
         let known = self.message(&message);
         known.failed = true;
@@ -176,7 +176,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         self.message(&message).buried = true;
     }
 
-    /// The caller of `request` took a reply for its own that was made for `made_for`.
+    /// Records that the caller of `request` accepted a reply that was made for `made_for`.
     ///
     /// # Errors
     ///
@@ -193,11 +193,11 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         Ok(())
     }
 
-    /// Everything is over: what will ever be delivered has been.
+    /// Checks the state at the end of the run, when no more messages will arrive.
     ///
     /// # Errors
     ///
-    /// `lost` if an acknowledged message is not.
+    /// `lost` if an acknowledged message was not delivered.
     pub fn end(&self) -> Judged {
         let lost = |m: &Message<L>| m.acknowledged && m.delivered == 0 && !m.buried;
         match self.messages.iter().find(|(_, message)| lost(message)) {

@@ -1,8 +1,8 @@
 //! Idempotency keys: however often a request is sent, it takes effect once and has one answer.
 //!
 //! The rules are those of the IETF draft *The Idempotency-Key HTTP Header Field* and of Stripe's
-//! API. A key stands for an intent: who makes a new key for every attempt has the intent's effects
-//! counted all the same, if the caller feeds intents.
+//! API. A key stands for an intent. If the caller passes intents, their effects are counted even
+//! when a client makes a new key for every attempt.
 //!
 //! - **double effect**: two effects under one key; **phantom effect**, **phantom reply**: one that
 //!   nobody asked for.

@@ -1,4 +1,4 @@
-//! Isolation: whether transactions kept apart as their level promises.
+//! Checks transactions against isolation levels.
 //!
 //! A history of transactions on lists ([`list_append`]) or registers ([`rw_register`]) becomes a
 //! graph of dependencies: who overwrote whom (ww), who read from whom (wr), who missed whose write

@@ -36,9 +36,9 @@ use numbered::Numbered;
 use part::{Part, Span};
 use std::fmt::Debug;
 
-/// How many steps of the model [`linearizable`] takes, whatever the history; what is remembered
-/// of a dead end counts as [`DEAD_END`] of them. That is half a second or so; with many operations
-/// of unknown outcome it can be a few, for then each step is compared with more that is kept.
+/// The most model steps that [`linearizable`] takes. Storing a dead end counts as [`DEAD_END`]
+/// steps. The limit is about half a second, or a few seconds if many operations have unknown
+/// outcomes, because each step is then compared with more stored states.
 pub const STEPS: u64 = 10_000_000;
 
 /// How many steps a dead end counts as, for remembering and looking it up.
@@ -47,7 +47,7 @@ pub const DEAD_END: u64 = 16;
 /// How many steps more for every operation, so that a long and easy history is judged to its end.
 const STEPS_PER_OPERATION: u64 = 256;
 
-/// Judges a history against a model: the short way to [`check`].
+/// Checks a history against a model. [`check`] does the same with options.
 ///
 /// `Holds` if an order exists, `Violated` if none does: then the message names the first operation
 /// to complete with an answer that no order explains. `Unknown` if neither was found within
@@ -56,7 +56,7 @@ pub fn linearizable<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> Ve
     linearizable_within(steps(history), model, history)
 }
 
-/// As [`linearizable`], in at most so many steps, counted as for [`STEPS`].
+/// Like [`linearizable`], with your own limit instead of [`STEPS`].
 pub fn linearizable_within<M: Model>(
     steps: u64,
     model: &M,
@@ -67,8 +67,8 @@ pub fn linearizable_within<M: Model>(
     numbered::judge(&objects, &numbered::lines(history), steps, &|line| words(history, line))
 }
 
-/// Judges a history against a model and says how that was done, within a budget, on as many
-/// threads as wanted, with orders and explanations if wanted: see [`Options`].
+/// Checks a history against a model, and reports the methods used. [`Options`] sets the budget and
+/// the threads, and asks for orders and explanations.
 pub fn check<M>(model: &M, history: &History<M::Op, M::Ret>, options: &Options) -> Report
 where
     M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync,

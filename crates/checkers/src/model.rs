@@ -1,4 +1,4 @@
-//! What a sequential object is: the specification that a history is held against.
+//! Models: the sequential specifications that histories are checked against.
 
 use crate::Decision;
 use history::{Operation, Outcome};
@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::marker::PhantomData;
 
-/// A sequential object: what it may answer when nobody else uses it.
+/// A sequential object: it defines the right answers when operations run one at a time.
 ///
 /// One function does the work: [`Model::step`] says whether an operation, with the answer that was
 /// seen, is possible in a state, and which state it leaves. A semaphore of three permits, for
@@ -51,15 +51,14 @@ use std::marker::PhantomData;
 /// );
 /// ```
 pub trait Model {
-    /// What is asked of it.
+    /// The operations.
     type Op: Debug + 'static;
-    /// What it answers.
+    /// The answers.
     type Ret: Debug + 'static;
-    /// What it remembers. The smaller the cheaper: it is copied, compared and hashed in the inner
-    /// loop of a search.
+    /// The state. Keep it small: the search copies, compares and hashes it in its inner loop.
     type State: Clone + Eq + Hash + Debug;
     /// Which of many independent objects an operation belongs to; `()` where there is one. Each is
-    /// judged alone, for a history is linearizable if its part of every object is.
+    /// judged alone, because a history is linearizable if its part of every object is.
     type Key: Ord;
 
     /// The object that `op` belongs to.
@@ -98,12 +97,11 @@ pub trait Model {
         false
     }
 
-    /// A procedure of this object's own, in polynomial time, for the histories that it knows how
-    /// to judge, such as those of a register whose written values all differ; `None` for others,
-    /// which a search judges. `operations` are those of one object in the order of invocation;
-    /// failed ones are not among them. They are put together as they are asked for, so a procedure
-    /// keeps of them what it needs and no more. Of a long history it is shown the first few before,
-    /// and not asked again where it has no answer for these.
+    /// An optional polynomial-time check for special histories, such as those of a register whose
+    /// written values all differ. Return `None` to leave a history to the search. `operations`
+    /// yields one object's operations in order of invocation, without failed ones. They are built
+    /// lazily, so keep only what you need. For a long history this is first called with a short
+    /// prefix, and is not called again if that gives `None`.
     fn decide<'a>(
         &self,
         _key: &Self::Key,
@@ -112,7 +110,7 @@ pub trait Model {
         None
     }
 
-    /// A state in the words of the message that a person reads: "the state could only be …".
+    /// Formats a state for the message "the state could only be …".
     fn show(&self, state: &Self::State) -> String {
         format!("{state:?}")
     }

@@ -1,11 +1,11 @@
-//! Sequential objects ready to hold a history against.
+//! Ready-made models to check a history against.
 //!
 //! A protocol has operations and answers of its own. Either its scenario implements
 //! [`Model`](crate::Model) over them, in about fifteen lines, or it cuts the history of the object
 //! out of the run's with [`History::project`](history::History::project) and takes one of these.
 //!
-//! Recorded histories mean different things by the same words. Whoever reads them says it in the
-//! history, and the model stays one:
+//! Recorded histories use the same words with different meanings. The code that reads a history
+//! translates them, so one model serves all:
 //!
 //! | what was recorded | what it is here |
 //! |---|---|

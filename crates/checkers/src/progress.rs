@@ -1,4 +1,4 @@
-//! Progress: what must come true does so by a deadline that has a name.
+//! Checks progress: each expected event happens by its deadline.
 //!
 //! A safety rule is broken at a step, a progress rule only at the end of a wait; so each wait says
 //! until when it may last. After heal (links work, nodes run) that is a bound of the protocol's own
@@ -48,13 +48,13 @@ impl<W: Ord + Clone + Debug> Progress<W> {
         Self::default()
     }
 
-    /// A wait begins, and must be over by then (time of the run). If it goes on already, its first
-    /// deadline stands.
+    /// Starts a wait that must end by this time of the run. A wait that has already started keeps
+    /// its first deadline.
     pub fn due(&mut self, class: &'static str, what: W, by: Duration) {
         self.open.entry((class, what)).or_insert(by);
     }
 
-    /// A wait is over. One that nobody has named may be over at any time.
+    /// Ends a wait. A wait that was never started is ignored.
     ///
     /// # Errors
     ///
@@ -74,7 +74,7 @@ impl<W: Ord + Clone + Debug> Progress<W> {
     ///
     /// # Errors
     ///
-    /// The class of the wait whose deadline passed first, if any goes on past its own.
+    /// If any wait is overdue: the class of the one whose deadline passed first.
     pub fn end(&self, now: Duration) -> Judged {
         let overdue = self.open.iter().filter(|(_, by)| **by < now);
         match overdue.min_by_key(|(_, by)| **by) {

@@ -10,7 +10,7 @@ use std::fmt;
 pub enum Verdict {
     /// The property holds.
     Holds,
-    /// What was seen does not decide it, and why.
+    /// The run neither shows nor refutes the property. The text says why.
     Unknown(String),
     /// The property is broken.
     Violated(Anomaly),
@@ -20,7 +20,7 @@ pub enum Verdict {
 /// seed, time or node number, so that one bug has one signature.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Anomaly {
-    /// Who found it: `commit`, `linearizable`, `progress`.
+    /// The checker that found it: `commit`, `linearizable`, `progress`.
     pub checker: Cow<'static, str>,
     /// What kind it is: `AC1 agreement`, `lost update`.
     pub class: Cow<'static, str>,
@@ -117,8 +117,8 @@ impl Verdict {
     }
 }
 
-/// What a checker that is fed fact by fact says of each: nothing, or what the fact broke. Boxed,
-/// because it travels with every fact and an anomaly is almost never there; `?` passes it on.
+/// The result of giving one fact to a checker: `Ok`, or the anomaly that the fact shows. The
+/// anomaly is boxed to keep the common result small.
 pub type Judged = Result<(), Box<Anomaly>>;
 
 impl From<Judged> for Verdict {

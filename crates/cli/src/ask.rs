@@ -5,7 +5,7 @@ use crate::{Registry, find, serve};
 use clap::Args;
 use std::path::{Path, PathBuf};
 
-/// Send an operation to a cluster that `serve` runs: ends 0 done, 1 refused, 2 no answer
+/// Send an operation to a cluster that `serve` runs (exit code 0: done, 1: refused, 2: no answer)
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
     tribunal ask register '{ Read = { key = 0 } }' --data /var/tmp/register\n  \
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 pub(crate) struct Arguments {
     /// The scenario, by name
     scenario: String,
-    /// The operation in TOML or JSON, as `serve` prints an example
+    /// The operation in TOML or JSON; `serve` prints an example
     operation: String,
     /// The folder that `serve` was given
     #[arg(long, value_name = "DIR", required_unless_present = "config")]
@@ -21,7 +21,7 @@ pub(crate) struct Arguments {
     /// The file that describes the cluster, in place of --data
     #[arg(long, value_name = "FILE", conflicts_with = "data")]
     config: Option<PathBuf>,
-    /// The node that is asked first: 0 is the first [default: the scenario's choice]
+    /// The node to ask first, counted from 0 [default: the scenario's choice]
     #[arg(long, value_name = "I")]
     node: Option<u16>,
 }
@@ -64,9 +64,10 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let (code, text) = match answered {
         Answered::Ok(ret) => (exit::HOLDS, format!("ok {ret}")),
         Answered::Fail(reason) => (exit::VIOLATED, format!("fail {reason}")),
-        Answered::Unknown => {
-            (exit::UNKNOWN, "no answer: it may take effect, now or later, or never".to_owned())
-        }
+        Answered::Unknown => (
+            exit::UNKNOWN,
+            "no answer: the operation may take effect now, later or never".to_owned(),
+        ),
     };
     say(text)?;
     Ok(code)

@@ -29,7 +29,7 @@ mod absent {
     use clap::Args;
     use std::ffi::OsString;
 
-    /// Judge a recorded history: only a command line with tribunal's default features can
+    /// Check a recorded history (not in this build: needs tribunal's feature "recorded")
     #[derive(Args)]
     pub(crate) struct Arguments {
         #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
@@ -56,9 +56,8 @@ mod absent {
     }
 
     pub(crate) fn run(_: &Arguments) -> Result<Said, Refused> {
-        let message = "this command line judges no recorded histories: leave out \
-                       `default-features = false` behind tribunal in Cargo.toml, or take an \
-                       installed `tribunal`";
+        let message = "this build cannot check recorded histories: add the feature \"recorded\" \
+                       to tribunal in Cargo.toml, or use an installed `tribunal`";
         Err(Refused { code: USAGE, message: message.to_owned() })
     }
 

@@ -12,7 +12,7 @@ use crate::results::say;
 use clap::Args;
 use std::path::{Path, PathBuf};
 
-/// Look for what breaks the trial of an async service: ends 0 nothing found, 1 something
+/// Find code in an async service that cannot be simulated (exit code 0: none, 1: some)
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal doctor\n  tribunal doctor my-service")]
 pub(crate) struct Arguments {
@@ -50,7 +50,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     }
     say(match broken {
         0 => format!("{}: nothing that breaks a trial", shown(folder)),
-        some => format!("{}: {some} that break a trial", shown(folder)),
+        some => format!("{}: problems that break a trial: {some}", shown(folder)),
     })?;
     Ok(if broken == 0 { exit::HOLDS } else { exit::VIOLATED })
 }

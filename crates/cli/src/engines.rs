@@ -31,7 +31,7 @@ type Entry = (&'static str, &'static str, Faults);
 
 /// Every engine.
 pub(crate) fn engines() -> Vec<Entry> {
-    [vec![("heap", "the protocol alone, and fast", Faults::ALL)], others()].concat()
+    [vec![("heap", "a fast simulation of the protocol alone", Faults::ALL)], others()].concat()
 }
 
 /// Whether there is an engine of that name beside the heap engine.
@@ -55,7 +55,7 @@ pub(crate) fn named(
         let names: Vec<String> = engines().iter().map(|(name, ..)| format!("{name:?}")).collect();
         let nearest = proposal(engines().iter().map(|(name, ..)| *name), name);
         let names = names.join(", ");
-        Failure::usage(format!("no engine {name:?}{nearest}; there is {names}"))
+        Failure::usage(format!("no engine {name:?}{nearest}; the engines are {names}"))
     })
 }
 

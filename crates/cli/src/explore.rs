@@ -23,59 +23,59 @@ use world::{FaultKind, Faults, Mutant, Seed};
 
 /// Cases of a scenario when nothing is said.
 const DEFAULT_SEEDS: u64 = 20_000;
-/// Cases of all scenarios together when nothing is said: who tries many waits about a minute.
+/// The default number of cases for all scenarios together: about a minute's work.
 const ALL_SEEDS: u64 = 200_000;
 
-/// Put scenarios on trial; no name: every one in turn, in one table
+/// Search scenarios for failures; without a name, search all of them
 #[derive(Args, Clone, Default)]
 #[command(after_help = "Examples:\n  tribunal explore bank --seeds 100000\n  \
     tribunal explore two_phase_commit --mutant send_before_force")]
 pub(crate) struct Arguments {
     /// Scenarios by name; `tribunal list` shows them
     scenarios: Vec<String>,
-    /// How many cases of each [default: 20000, or fewer where many scenarios are tried]
+    /// How many cases to run per scenario [default: 20000, or fewer if there are many scenarios]
     #[arg(long, allow_negative_numbers = true, value_name = "N")]
     seeds: Option<u64>,
-    /// How long for each, such as 30s or 5m
+    /// How long to search each scenario, such as 30s or 1h30m
     #[arg(long, value_name = "TIME", conflicts_with = "seeds", value_parser = duration)]
     budget: Option<Duration>,
-    /// Run exactly this one case, such as 0x29
+    /// Run only the case of this seed, such as 0x29
     #[arg(long, value_name = "S", conflicts_with_all = ["seeds", "budget"])]
     seed: Option<Seed>,
-    /// At most so many faults a case, all of them placed; no random fates
+    /// Allow at most N faults per case, and no random message faults on top of them
     #[arg(long, allow_negative_numbers = true, value_name = "N")]
     max_faults: Option<u16>,
-    /// Only these kinds of faults, separated by commas; `none` for calm runs
+    /// Allow only these kinds of faults, separated by commas, or `none`
     #[arg(long, value_name = "KINDS", value_parser = faults)]
     faults: Option<Faults>,
-    /// Where cases run [default: heap]
+    /// The engine that runs the cases; `tribunal list` shows them [default: heap]
     #[arg(long, value_name = "ENGINE")]
     engine: Option<String>,
     /// Plant a bug; `tribunal list` shows them
     #[arg(long, value_name = "ID")]
     mutant: Option<Mutant>,
-    /// Name another stream of seeds: a number, 0x… or decimal
+    /// Try a different set of cases: any number, decimal or 0x…
     #[arg(long, value_name = "C")]
     campaign: Option<Seed>,
-    /// Worker threads; the result does not depend on it
+    /// How many threads to use; the result is the same for any number
     #[arg(long, allow_negative_numbers = true, value_name = "J")]
     jobs: Option<NonZero<usize>>,
-    /// How cases are chosen: random; guided (on from what was rare); aimed (faults that belong
-    /// together); lanes (slow links); reacting (to the run); portfolio (all of these); or sweep
-    /// (every single fault, then pairs) [default: portfolio]
+    /// How to choose cases: random; guided (continue from rare events); aimed (related faults);
+    /// lanes (slow links); reacting (faults in response to the run); portfolio (all of these); or
+    /// sweep (every single fault, then pairs) [default: portfolio]
     #[arg(long, value_name = "S", conflicts_with_all = ["engine", "max_faults", "seed"])]
     strategy: Option<Strategy>,
     /// End each scenario at its first violation
     #[arg(long)]
     first: bool,
-    /// Set a known finding aside, so that the next one shows; may be given several times
+    /// Ignore failures with this signature, such as a known bug; can be repeated
     #[arg(long, value_name = "SIGNATURE")]
     except: Vec<String>,
-    /// Run one of several shards, such as 2/7, so that as many machines divide the cases; `merge`
-    /// makes one result of their --out files
+    /// Run part I of N, such as 2/7, to divide a search among machines; `merge` combines their
+    /// --out files
     #[arg(long, value_name = "I/N", conflicts_with_all = ["budget", "seed", "report"])]
     shard: Option<Shard>,
-    /// What shards came to: then nothing is run.
+    /// The shards' results, when merging. No case is run then.
     #[arg(skip)]
     shares: Option<Arc<Shares>>,
     #[command(flatten)]
@@ -85,7 +85,7 @@ pub(crate) struct Arguments {
 /// What becomes of a campaign's result.
 #[derive(Args, Clone, Default)]
 pub(crate) struct Output {
-    /// Leave failing cases as large as they are
+    /// Do not shrink failing cases
     #[arg(long)]
     no_shrink: bool,
     /// Print JSON lines instead of tables and stories
@@ -94,10 +94,10 @@ pub(crate) struct Output {
     /// Write the JSON lines to a file too
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Write the campaign's page into a folder, with a page for each failure
+    /// Write an HTML report into this folder, with a page for each failure
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
-    /// Where repros are saved [default: tests/repros; in CI, and of planted bugs,
+    /// Where to save failing cases [default: tests/repros; in CI or with --mutant,
     /// target/tribunal/repros]
     #[arg(long, value_name = "DIR")]
     repros: Option<PathBuf>,
@@ -112,7 +112,7 @@ struct Asked {
 }
 
 impl Arguments {
-    /// Where repros go. A planted bug is nobody's to mend: its cases are kept if somebody says so.
+    /// Where repros go. Those of planted bugs stay out of the source tree, unless `--repros` asks.
     fn root(&self) -> PathBuf {
         match (&self.output.repros, &self.mutant) {
             (None, Some(_)) => PathBuf::from(repros::TEMPORARY),
@@ -143,10 +143,13 @@ impl Arguments {
     }
 }
 
-/// Says what shards have come to, as if one machine had run the campaign.
+/// Reports the shards' results, as if one machine had run the campaign.
 pub(crate) fn merged(registry: &Registry, shares: Shares, output: Output) -> Result<u8, Failure> {
     let Asked { arguments } = Asked::try_parse_from(shares.asked()).map_err(|_| {
-        Failure::bad_input(format!("no arguments of explore: {:?}", shares.asked()))
+        Failure::bad_input(format!(
+            "the shards record arguments that explore does not accept: {:?}",
+            shares.asked()
+        ))
     })?;
     run(registry, &Arguments { shares: Some(Arc::new(shares)), output, ..arguments })
 }
@@ -193,7 +196,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     let Output { json, out, report, .. } = &arguments.output;
     if arguments.shard.is_some() && !json && out.is_none() {
-        let message = "nobody would have the result of a shard: add --out FILE, for `merge`";
+        let message = "a shard must save its result for `merge`: add --out FILE";
         return Err(Failure::usage(message));
     }
     // Unless time decides.
@@ -241,7 +244,8 @@ fn leave_out_bounded(
 ) -> Result<(), Failure> {
     for scenario in chosen.extract_if(.., |scenario| scenario.shape().synchronous) {
         let name = scenario.name();
-        let why = format!("{name} rests on a bound for every message, and {engine} keeps none");
+        let why =
+            format!("{name} needs a bound on message delays, and {engine} does not guarantee one");
         if named {
             return Err(Failure::usage(format!("{why}: the heap engine does")));
         }
@@ -258,7 +262,7 @@ fn planted(
 ) -> Result<(), Failure> {
     let Some(Mutant::Own(asked)) = mutant else { return Ok(()) };
     if let Some(name) = engine.filter(|engine| engines::is_another(engine)) {
-        return Err(Failure::usage(format!("{name} has no mutant {asked:?}: the heap engine has")));
+        return Err(Failure::usage(format!("{name} has no mutant {asked:?}: use the heap engine")));
     }
     let own = scenario.mutants().into_iter().map(|(id, _)| id);
     if own.clone().any(|id| id == asked) {
@@ -325,7 +329,7 @@ fn campaigns(
         code = worse(code, if is_whole { judge(&report, named) } else { partly(&report, named) });
     }
     for signature in unseen {
-        eprintln!("tribunal: no case failed with {signature:?}, which was to be set aside");
+        eprintln!("tribunal: no case failed with {signature:?}, which --except names");
     }
     Ok(code)
 }
@@ -374,7 +378,7 @@ fn narrow(arguments: &Arguments, engine: On<'_>) -> Narrow {
     }
 }
 
-/// Runs a campaign, or a shard of it, which is for `merge`; or takes it from what shards came to.
+/// Runs a campaign, or a shard of it, which is for `merge`; or merges the shards' results.
 fn campaign(
     scenario: &dyn AnyScenario,
     arguments: &Arguments,
@@ -434,12 +438,10 @@ fn show_failures(
         let Some(exhibit) = exhibit else {
             if engine.is_some_and(|engine| !engine.is_deterministic()) {
                 let (seed, anomaly) = (finding.seed, &finding.anomaly);
-                say(format!(
-                    "  seed {seed} failed, and not again when it was run again: {anomaly}"
-                ))?;
+                say(format!("  seed {seed} failed once, but not on a second run: {anomaly}"))?;
                 continue;
             }
-            let event = format!("it failed ({}), and then it did not", finding.anomaly);
+            let event = format!("it failed ({}), but not on a second run", finding.anomaly);
             let seed = finding.seed;
             return Err(unfit(report, &Broken::Nondeterminism { seed, event }));
         };

@@ -7,7 +7,7 @@ use crate::sources::Source;
 use clap::Args;
 use std::path::{Path, PathBuf};
 
-/// Start a first test of your own protocol, or of your async service, in a new folder
+/// Create a package with a first test of your own protocol or async service
 #[derive(Args)]
 #[command(
     after_help = "Examples:\n  tribunal init my-protocol && cd my-protocol && cargo test\n  \
@@ -17,11 +17,11 @@ pub(crate) struct Arguments {
     /// The folder; it must not exist, or be empty
     #[arg(default_value = "my-protocol")]
     folder: PathBuf,
-    /// Not a state machine: a service on tokio's sockets, as it is
+    /// Start from a tokio service instead of a state machine
     #[arg(long)]
     service: bool,
-    /// Where it finds Tribunal: a clone, a repository's address or a version
-    /// [default: where this program comes from]
+    /// Where the package gets Tribunal: a clone's path, a git URL or a version [default: the source
+    /// of this program]
     #[arg(long, value_name = "SOURCE", value_parser = Source::typed)]
     tribunal: Option<Source>,
 }
@@ -65,7 +65,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let shown = folder.display();
     let used = std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
     if used || folder.is_file() {
-        return Err(Failure::usage(format!("{shown}: is there already: expected an empty folder")));
+        return Err(Failure::usage(format!(
+            "{shown} already exists: expected a new or empty folder"
+        )));
     }
     let tribunal = arguments.tribunal.clone().map_or_else(Source::own, Ok)?;
     let example = if arguments.service { SERVICE } else { PROTOCOL };

@@ -15,7 +15,7 @@ use world::{FaultKind, Faults};
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal list\n  tribunal list --names")]
 pub(crate) struct Arguments {
-    /// Only the scenarios' names, one a line
+    /// Print only the scenarios' names, one per line
     #[arg(long)]
     names: bool,
 }
@@ -58,7 +58,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     say("\nengines")?;
     for (name, about, kinds) in engines() {
         let here = match name == REAL && cfg!(not(any(feature = "real", feature = "built-in"))) {
-            true => "; not in this build: it is with the feature \"real\" of the crate tribunal",
+            true => "; not in this build: enable the feature \"real\" of the crate tribunal",
             false => "",
         };
         say(entry(&format!("  {name:<40}"), &format!("{about}; {}{here}", has(kinds))))?;

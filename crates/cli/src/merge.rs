@@ -1,4 +1,4 @@
-//! `tribunal merge`: one result out of what several machines found, each with its shard.
+//! `tribunal merge`: combines the results of a campaign's shards.
 
 use crate::exit::Failure;
 use crate::output::JSON_VERSION;
@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// Make one result of a campaign that several machines have divided
+/// Combine the results of a search that was divided with --shard
 #[derive(Args)]
 #[command(
     after_help = "Examples:\n  tribunal explore bank --seeds 1000000 --shard 1/2 --out 1.jsonl\n  \
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
     tribunal merge 1.jsonl 2.jsonl"
 )]
 pub(crate) struct Arguments {
-    /// What `explore --shard I/N --out FILE` has written, of every shard
+    /// The file of every shard, from `explore --shard I/N --out FILE`
     #[arg(required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -86,7 +86,7 @@ impl Shares {
         for (nth, text) in text.lines().enumerate() {
             let bad = |why: String| Failure::bad_input(format!("{shown}:{}: {why}", nth + 1));
             let line: Value = serde_json::from_str(text)
-                .map_err(|error| bad(format!("no line of JSON: {error}")))?;
+                .map_err(|error| bad(format!("not valid JSON: {error}")))?;
             if line["kind"] != KIND {
                 continue;
             }
@@ -95,27 +95,29 @@ impl Shares {
                 return Err(bad(format!("written by Tribunal {version}, and this is {ours}")));
             }
             let line: Line = serde_json::from_value(line)
-                .map_err(|error| bad(format!("no share of a campaign: {error}")))?;
+                .map_err(|error| bad(format!("not a shard's result: {error}")))?;
             if self.of.is_empty() {
                 self.asked = line.asked;
             } else if self.asked != line.asked {
                 let (one, other) = (command(&self.asked), command(&line.asked));
-                return Err(bad(format!("a share of `{other}`, and the others are of `{one}`")));
+                return Err(bad(format!("this shard ran `{other}`, but the others ran `{one}`")));
             }
             let others = self.of.entry(line.scenario).or_default();
             let of = line.share.shard.of();
             if let Some(other) = others.first().filter(|other| other.shard.of() != of) {
                 let (one, other) = (line.share.shard, other.shard);
-                return Err(bad(format!("shard {one}, and another file has shard {other}")));
+                return Err(bad(format!(
+                    "this is shard {one}, but another file has shard {other}"
+                )));
             }
             others.push(line.share);
             found = true;
         }
-        let expected = "expected what `explore --shard I/N --out FILE` has written";
+        let expected = "expected a file from `explore --shard I/N --out FILE`";
         if found {
             Ok(())
         } else {
-            Err(Failure::bad_input(format!("{shown}: has no share of a campaign: {expected}")))
+            Err(Failure::bad_input(format!("{shown}: contains no shard's result: {expected}")))
         }
     }
 
@@ -141,7 +143,7 @@ impl Shares {
         let names = names.join(", ");
         let again = format!("{} --shard {first} --out FILE", command(&self.asked));
         Err(Failure::bad_input(format!(
-            "no whole result of shard{plural} {names}{more}: run `{again}`{others}"
+            "no complete result of shard{plural} {names}{more}: run `{again}`{others}"
         )))
     }
 

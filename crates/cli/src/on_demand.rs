@@ -1,7 +1,6 @@
-//! What the first command does not need is not built by it. The copies with planted bugs, and a
-//! server and a client for every scenario, take minutes: whoever asks for them gets this command
-//! line once more, with them in it and for the scenarios asked for alone, and goes on as that. The
-//! clients of real servers are in a program of their own, each built when it is asked for.
+//! Builds slow parts only when a command needs them. Planted bugs and real processes take minutes
+//! to compile. For these, the command line rebuilds itself for the named scenarios and runs the new
+//! program. The clients of real servers are built the same way, in a separate program.
 
 use crate::{Failure, engines};
 use explorer::AnyScenario;
@@ -35,10 +34,10 @@ impl Part {
 
     fn about(self) -> &'static str {
         match self {
-            Self::Real => "what runs nodes as processes",
-            Self::Copies => "the copies with planted bugs",
+            Self::Real => "support for real processes",
+            Self::Copies => "the planted bugs",
             #[cfg(feature = "built-in")]
-            Self::Client(_) => "what asks a real server",
+            Self::Client(_) => "the client of a real server",
         }
     }
 }
@@ -77,7 +76,7 @@ pub(crate) fn demand(
 pub(crate) fn go_on_with(part: Part, _: &[&dyn AnyScenario]) -> Result<Infallible, Failure> {
     let (feature, about) = (part.feature(), part.about());
     Err(Failure::usage(format!(
-        "{about}: not in this build; it is with the feature {feature:?} of the crate tribunal"
+        "{about}: not in this build; enable the feature {feature:?} of the crate tribunal"
     )))
 }
 
@@ -177,7 +176,7 @@ mod built_in {
             let root = root.filter(|root| root.join("Cargo.lock").is_file()).ok_or_else(|| {
                 let (about, shown) = (part.about(), here.display());
                 Failure::file(format!(
-                    "{about}: built from Tribunal's sources, which are gone: {shown}"
+                    "cannot build {about}: Tribunal's sources are no longer at {shown}"
                 ))
             })?;
             let (target, profile) = surroundings(&root);

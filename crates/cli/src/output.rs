@@ -68,8 +68,8 @@ impl Table {
     }
 }
 
-/// Whether a verdict is the expected one. That a protocol bears every message twice is what it is
-/// there for: a bug that is none there need not be found.
+/// Whether a verdict is the expected one. `handle_twice` need not be found: a correct protocol
+/// tolerates duplicate messages.
 pub(crate) fn is_expected(report: &Report) -> bool {
     report.is_expected() || bears_it(report)
 }
@@ -104,11 +104,12 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     text.push_str(&format!("  digest {}{cases}\n", repro::hex(report.digest)));
     if let Some(bound) = report.bound() {
         let cases = match report.strategy.drawn_at_random(report.cases) {
-            all if all == report.cases => all.to_string(),
-            some => format!("{some} drawn at random"),
+            all if all == report.cases => format!("{all} cases"),
+            some => format!("{some} random cases"),
         };
         text.push_str(&format!(
-            "  no case of {cases} fails: fewer than 1 in {bound} do, at 95 % confidence\n"
+            "  none of {cases} failed: the failure rate is below 1 in {bound}, at 95 % \
+             confidence\n"
         ));
     }
     if let Some((shown, swept)) = report.shown_by_sweep().zip(report.swept) {
@@ -117,21 +118,21 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
         text.push_str(&format!("  {shown}\n"));
     }
     text.push_str(&wrapped("rare marks, in fewer than 1 of 1000 cases", &report.rare()));
-    let late = "first reached in the last tenth: more cases may reach more";
+    let late = "marks first reached in the last tenth of the cases (try more cases)";
     text.push_str(&wrapped(late, &report.late));
     if report.interrupted {
         let of = seeds.map(|seeds| format!(" of {seeds}")).unwrap_or_default();
         text.push_str(&format!("  interrupted after {}{of} cases\n", report.cases));
     }
     if bears_it(report) {
-        text.push_str("  as expected of a protocol that bears it when messages come twice\n");
+        text.push_str("  as expected: a correct protocol tolerates duplicate messages\n");
     }
     for reason in &report.vacuous {
         text.push_str(&format!("  {reason}\n"));
     }
     for Finding { anomaly, count, .. } in &report.known {
         let signature = anomaly.signature();
-        text.push_str(&format!("  known and set aside: {signature}, in {count} cases\n"));
+        text.push_str(&format!("  ignored by --except: {signature}, in {count} cases\n"));
     }
     if let Some(reason) = &report.reason {
         text.push_str(&format!("  {} cases undecided: {reason}\n", report.unknown));
@@ -142,7 +143,7 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
 /// What an engine's faults have come to, in every campaign so far.
 pub(crate) fn totals(totals: &[(&'static str, u64)]) -> String {
     let totals: Vec<String> = totals.iter().map(|(what, n)| format!("{n} {what}")).collect();
-    format!("  with effect, in all so far: {}\n", totals.join(", "))
+    format!("  faults with an effect so far: {}\n", totals.join(", "))
 }
 
 fn wrapped(head: &str, items: &[String]) -> String {

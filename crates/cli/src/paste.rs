@@ -1,4 +1,4 @@
-//! Lines to paste: this program as it was called, with words that a shell takes as they are.
+//! Formats commands that a user can paste into a shell.
 
 use crate::repros;
 use std::path::{Path, PathBuf};

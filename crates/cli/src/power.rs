@@ -1,4 +1,4 @@
-//! `tribunal power`: what searching is worth, measured by bugs that were planted.
+//! `tribunal power`: measures how fast each strategy finds planted bugs.
 
 mod measured;
 mod table;
@@ -26,19 +26,18 @@ use world::Mutant;
 #[command(after_help = "Examples:\n  tribunal power login product_page\n  \
     tribunal power raft_register --mutants C2,C5 --strategies aimed --campaigns 10")]
 pub(crate) struct Arguments {
-    /// Scenarios by name; none: all that must hold
+    /// Scenarios by name [default: all that are expected to hold]
     scenarios: Vec<String>,
-    /// Only these planted bugs, separated by commas; otherwise the scenario's own, or where it has
-    /// none, those that fit every protocol
+    /// Planted bugs, separated by commas [default: the scenario's own, or else the generic ones]
     #[arg(long, value_name = "IDS", value_delimiter = ',')]
     mutants: Vec<String>,
     /// Strategies, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "random,portfolio")]
     strategies: Vec<Strategy>,
-    /// How many campaigns against each bug; what must stay green gets one
+    /// How many campaigns to run per bug; a version that should hold gets one
     #[arg(long, value_name = "N", default_value = "3")]
     campaigns: NonZero<u32>,
-    /// At most so many cases a campaign
+    /// The maximum number of cases per campaign
     #[arg(long, value_name = "N", default_value_t = 60_000)]
     seeds: u64,
     /// Print JSON lines instead of a table

@@ -11,12 +11,12 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
 use world::{Happening, TraceEvent};
 
-/// Run a saved case again: ends 1 it fails as saved, 0 it passes, 2 it does something else
+/// Run a saved case again (exit code 1: fails as saved, 0: passes, 2: behaves differently)
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal replay 4f1c\n  \
     RUST_LOG=tribunal=debug tribunal replay tests/repros/bank/4f1c2a90.toml --until 120")]
 pub(crate) struct Arguments {
-    /// A path, or the first letters of an id
+    /// A saved case: its path, or the first letters of its file name
     pub(crate) repro: String,
     /// Print every event, not only the story
     #[arg(long)]
@@ -24,7 +24,7 @@ pub(crate) struct Arguments {
     /// Print every event up to the one with this number
     #[arg(long, value_name = "EVENT")]
     until: Option<usize>,
-    /// Name the first event that differs from another repro's
+    /// Compare with another saved case, and print the first event that differs
     #[arg(long, value_name = "OTHER")]
     diff: Option<String>,
 }
@@ -106,7 +106,7 @@ fn difference(one: &Replay, other: &Replay) -> String {
     }
     match one.events.len().abs_diff(other.events.len()) {
         0 => "no event differs\n".to_owned(),
-        more => format!("alike as far as both go; one has {more} events more\n"),
+        more => format!("the runs match until one ends; the other has {more} more events\n"),
     }
 }
 
@@ -148,7 +148,7 @@ fn is_logging() -> bool {
 fn asked() -> Targets {
     let Ok(text) = std::env::var("RUST_LOG") else { return Targets::new() };
     text.parse().unwrap_or_else(|error| {
-        eprintln!("RUST_LOG={text:?}: {error}: expected such as tribunal=debug");
+        eprintln!("RUST_LOG={text:?}: {error}: expected a filter such as tribunal=debug");
         Targets::new()
     })
 }

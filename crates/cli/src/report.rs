@@ -27,9 +27,7 @@ impl Pages {
     pub(crate) fn open(folder: &Path) -> Result<Self, Failure> {
         if folder.exists() && !folder.is_dir() {
             let shown = folder.display();
-            return Err(Failure::file(format!(
-                "{shown}: is no folder: expected one for the pages"
-            )));
+            return Err(Failure::file(format!("{shown} is not a folder: --report needs one")));
         }
         let made = std::fs::create_dir_all(folder);
         made.map_err(|error| Failure::file(format!("{}: {error}", folder.display())))?;

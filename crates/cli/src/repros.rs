@@ -42,7 +42,7 @@ pub(crate) fn scenario<'a>(
                 let words: Vec<String> = std::env::args().skip(1).collect();
                 let words = words.iter().map(|word| paste::quoted(word)).collect::<Vec<_>>();
                 format!(
-                    "{shown}: the scenario {name:?} is of another program: in {}, type \
+                    "{shown}: the scenario {name:?} belongs to another package: in {}, type \
                      `cargo run -- {}`",
                     folder.display(),
                     words.join(" ")

@@ -1,4 +1,4 @@
-//! Where what a command says goes: standard output, and a file of JSON lines.
+//! Writes a command's results to standard output and to a file of JSON lines.
 
 use crate::exit::Failure;
 use crate::output::JSON_VERSION;
@@ -15,7 +15,7 @@ pub(crate) fn say(text: impl AsRef<str>) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     let written = out.write_all(text.as_bytes()).and_then(|()| out.write_all(end.as_bytes()));
     written.and_then(|()| out.flush()).map_err(|error| match error.kind() {
-        // Who reads has gone away, as `head` does: there is nobody to tell.
+        // The reader has closed the pipe, as `head` does. That needs no message.
         io::ErrorKind::BrokenPipe => Failure::file(""),
         _ => Failure::file(format!("standard output: {error}")),
     })

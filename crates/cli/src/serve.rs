@@ -27,11 +27,11 @@ pub(crate) struct Arguments {
     /// The file that describes the cluster: `cluster.toml` in its folder
     #[arg(long, value_name = "FILE", requires = "node")]
     config: Option<PathBuf>,
-    /// The folder for the cluster's data; called again, the cluster goes on with what is there
-    /// [default: a new folder, which is deleted at the end]
+    /// The folder for the cluster's data; a cluster that is already there is restarted [default: a
+    /// temporary folder]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Draw another new cluster than the default one, such as 0x29
+    /// The seed that chooses a new cluster's configuration, such as 0x29
     #[arg(long, value_name = "S", conflicts_with = "node")]
     seed: Option<Seed>,
     /// A new file that tells an engine what the node does

@@ -1,5 +1,5 @@
-//! Saved cases of async services. Only their package's own test program knows them, and it has the
-//! same verbs: this process goes on as that.
+//! Saved cases of async services. Only the package's test program can run them, so this process
+//! hands the command over to that program.
 
 use crate::exit::Failure;
 use crate::{Registry, Verb, find, repros};
@@ -41,7 +41,7 @@ fn go_on(repro: &Path, scenario: &str) -> Result<Infallible, Failure> {
     let package = place.ancestors().find(|folder| folder.join("Cargo.toml").is_file());
     let package = package.ok_or_else(|| {
         Failure::file(format!(
-            "{shown}: {scenario} is a test: expected its package around the file"
+            "{shown}: {scenario} is a service's test: move the file into that service's package"
         ))
     })?;
     let (program, test) = scenario.split_once("::").unwrap_or((scenario, ""));

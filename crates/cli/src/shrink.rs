@@ -12,12 +12,12 @@ use std::time::Duration;
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal shrink 4f1c\n  tribunal shrink --refit 4f1c")]
 pub(crate) struct Arguments {
-    /// A path, or the first letters of an id
+    /// A saved case: its path, or the first letters of its file name
     pub(crate) repro: String,
-    /// First place faults again that find no event
+    /// First move faults whose events no longer happen, such as after a change of the protocol
     #[arg(long)]
     refit: bool,
-    /// How long it may take, such as 30s or 5m
+    /// The time limit, such as 30s or 5m
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = explore::duration)]
     budget: Duration,
     /// Print a test that runs the result
@@ -42,7 +42,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             Replayed::Reproduces => text = again,
             Replayed::Passes => return placed(&path, &again, arguments),
             Replayed::Drifted(why) => {
-                say(format!("  refit    found no place that brings it back: {why}"))?;
+                say(format!("  refit    moving the faults did not restore the case: {why}"))?;
                 return Ok(exit::UNKNOWN);
             }
         }

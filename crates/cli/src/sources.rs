@@ -28,8 +28,7 @@ impl Source {
             Some(source) => Ok(source),
             None => Self::in_folder(Path::new(CHECKOUT)).ok_or_else(|| {
                 Failure::file(format!(
-                    "{CHECKOUT}: the sources of this program are gone: say where others are by \
-                     --tribunal SOURCE"
+                    "{CHECKOUT}: Tribunal's sources are no longer here: give --tribunal SOURCE"
                 ))
             }),
         }

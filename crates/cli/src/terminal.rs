@@ -1,4 +1,4 @@
-//! Tables that fit the terminal. Where there is none they are as wide as they like.
+//! Fits tables to the terminal's width. Without a terminal there is no limit.
 
 /// How many columns there are.
 #[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]

@@ -1,4 +1,4 @@
-//! What is wrong with a command line, in words of ours where the parser speaks of its insides.
+//! Rewords the argument parser's errors where they expose its internals.
 
 use crate::{Arguments, nearest};
 use clap::error::{ContextKind, Error, ErrorKind};

@@ -26,25 +26,25 @@ const FOLDER: &str = "tribunal/view";
 #[command(after_help = "Examples:\n  tribunal view 4f1c --as mermaid\n  \
     tribunal view history.edn --model cas-register --out failure.html")]
 pub(crate) struct Arguments {
-    /// A saved case: a path, or the first letters of an id; or a recorded history
+    /// A saved case (its path, or the first letters of its file name), or a recorded history
     #[arg(value_name = "REPRO|HISTORY")]
     pub(crate) shown: String,
-    /// What is written
+    /// The output format
     #[arg(long = "as", value_name = "FORMAT", default_value = "html")]
     format: Written,
-    /// Where it is written [default: below target/tribunal/view]
+    /// The output file [default: below target/tribunal/view]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    #[command(flatten, next_help_heading = "Of a recorded history")]
+    #[command(flatten, next_help_heading = "For a recorded history")]
     against: Against,
 }
 
 /// What a run can be written as.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 enum Written {
-    /// One page that shows it
+    /// A self-contained HTML page
     Html,
-    /// The story, as replay tells it
+    /// The story that `replay` prints
     Story,
     /// A trace that Perfetto and Chrome open
     Perfetto,
@@ -52,7 +52,7 @@ enum Written {
     Shiviz,
     /// A sequence diagram for an issue, of at most 60 arrows
     Mermaid,
-    /// What the page has
+    /// All data of the HTML page
     Json,
 }
 
@@ -88,8 +88,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         if arguments.against.is_named() {
             let shown = path.display();
             return Err(Failure::usage(format!(
-                "{shown} is a saved case, and its scenario judges it: expected no --model, \
-                 --txn or --checker"
+                "{shown} is a saved case, which its scenario checks: leave out --model, --txn and \
+                 --checker"
             )));
         }
         let text = case(registry, arguments, &path)?;

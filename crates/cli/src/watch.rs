@@ -1,6 +1,5 @@
-//! What is seen while a campaign runs and while a case is made small: one bar, or a plain line
-//! every 10 s where nobody watches. A failure is saved and told when it is found, not when all is
-//! done.
+//! Shows progress during a campaign or shrinking: a bar on a terminal, and otherwise a line every
+//! 10 s. A failure is saved and printed as soon as it is found.
 
 use crate::Failure;
 use explorer::story::size;
@@ -38,7 +37,7 @@ pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
 pub(crate) fn building<T>(what: &str, work: impl FnOnce() -> T) -> T {
     let tell = |looks| {
         if looks == TOLD {
-            eprintln!("building {what}: a minute or more");
+            eprintln!("building {what}: this can take a minute or more");
         }
     };
     watched(tell, work)
@@ -81,7 +80,7 @@ fn tell(name: &str, progress: &Progress, drafts: &Drafts, told: usize, bar: &Pro
     for finding in found.iter().skip(told) {
         let (seed, anomaly) = (finding.seed, &finding.anomaly);
         let saved = match drafts.save(finding) {
-            Ok(path) => format!("saved    {}, to be made small", path.display()),
+            Ok(path) => format!("saved    {}, not shrunk yet", path.display()),
             Err(error) => format!("unsaved  {error}"),
         };
         bar.suspend(|| eprintln!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));

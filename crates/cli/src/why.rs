@@ -9,12 +9,12 @@ use clap::Args;
 use explorer::why::{Part, Why, Without};
 use explorer::{repro, story};
 
-/// Say why a saved case fails: what it needs, and the step after which nothing saves it
+/// Explain a saved failure: the operations and faults it needs, and its point of no return
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal why 4f1c\n  \
     tribunal why tests/repros/bank/4f1c2a90.toml")]
 pub(crate) struct Arguments {
-    /// A path, or the first letters of an id
+    /// A saved case: its path, or the first letters of its file name
     repro: String,
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     if let Some(engine) = &header.engine {
         let shown = path.display();
         return Err(Failure::usage(format!(
-            "{shown} runs on {engine}: why is known of cases on the heap engine alone"
+            "{shown} runs on {engine}: `why` works only for cases on the heap engine"
         )));
     }
     let scenario = repros::scenario(registry, &header.case.scenario, &path)?;
@@ -67,7 +67,7 @@ pub(crate) fn tell(why: &Why) -> Vec<String> {
     }
     match &why.turning {
         None if why.futures.is_empty() => {
-            let why = "the run is too long to repeat it with other luck";
+            let why = "the run is too long to repeat with other random choices";
             lines.push(format!("  sealed   not known: {why}"));
         }
         None => lines.push("  sealed   little by little: no single step decides it".into()),
@@ -76,8 +76,8 @@ pub(crate) fn tell(why: &Why) -> Vec<String> {
             let events = why.events.get(before.events..after.events).unwrap_or_default();
             let at = events.first().map_or(String::new(), |event| story::time(event.at));
             lines.push(format!(
-                "  sealed   at {at}: of {} runs with other luck {} fail the same way from before \
-                 it, and {} from after",
+                "  sealed   at {at}: of {} random continuations, {} fail the same way if they \
+                 start before this step, and {} if they start after it",
                 after.tried, before.failed, after.failed
             ));
             lines.extend(

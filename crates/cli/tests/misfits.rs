@@ -131,7 +131,7 @@ fn two_runs_that_differ_end_75() {
 fn an_op_that_its_file_changes_ends_64() {
     tribunal("forgets", &["explore", "forgets", "--seeds", "50"]).ends(64).complains(&[
         "forgets: seed 0x",
-        "does not survive its file: calls: id ",
+        "read back unchanged: calls: id ",
         "note: 0",
     ]);
 }
@@ -150,6 +150,6 @@ fn a_panic_outside_of_nodes_ends_70() {
         let arguments = ["explore", "refuses", "--seeds", "200", "--jobs", jobs];
         tribunal("refuses", &arguments)
             .ends(70)
-            .mentions(&["this scenario makes no operations", "tribunal: a bug of "]);
+            .mentions(&["this scenario makes no operations", "tribunal: a bug in "]);
     }
 }

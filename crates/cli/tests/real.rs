@@ -314,7 +314,7 @@ fn a_damaged_cluster_is_refused_or_whole() {
         }
     }
     copy(&good, &bad);
-    serve(&["--seed", "0x77"]).ends(64).complains(&["is there already", "--seed"]);
+    serve(&["--seed", "0x77"]).ends(64).complains(&["leave out --seed", "--seed"]);
     fs::write(bad.join("cluster.toml.1-0.part"), "scen").expect("a file");
     run_once(&bad, "{ Read = { key = 0 } }");
     assert!(!bad.join("cluster.toml.1-0.part").exists(), "half a file is left");

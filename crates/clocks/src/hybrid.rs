@@ -10,7 +10,7 @@
 //! - Upon an event here or a send: l becomes the higher of l and the wall clock; c counts up if l
 //!   has stayed, else it is 0.
 //! - Upon a receive: l becomes the highest of l, the message's and the wall clock; c counts up from
-//!   that of whoever's l it is, from the higher one if both have it, else it is 0.
+//!   the c that came with that l, from the higher one if both have it, else it is 0.
 //!
 //! # Deviations
 //!

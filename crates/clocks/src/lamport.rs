@@ -6,8 +6,8 @@
 //! # The rules
 //!
 //! - IR1: a node counts up between any two events.
-//! - IR2: a message carries its stamp; who receives it counts on from there, or from its own count
-//!   if that is higher.
+//! - IR2: a message carries its stamp; the receiver counts on from there, or from its own count if
+//!   that is higher.
 //! - Equal counts are ordered by the nodes' ids, so that the order is total.
 //!
 //! # Deviations

@@ -1,4 +1,4 @@
-//! Messages and records as bytes that notice when they were damaged.
+//! Encodes messages and records as bytes, with a checksum that detects damage.
 //!
 //! ```text
 //! version: 1 byte | the value in postcard | crc32c of all before it: 4 bytes, little-endian

@@ -21,8 +21,8 @@ const DEADLINE: Duration = Duration::from_secs(60);
 pub enum StartError {
     /// The worker is built from sources, and none was installed either.
     #[error(
-        "the madsim engine builds its worker from Tribunal's sources, which are not at {} any \
-         more, and there is none at {}. In a clone of version {}, this installs it there: {}",
+        "cannot build the madsim worker: Tribunal's sources are no longer at {}, and no worker is \
+         installed at {}. To install one, run this in a clone of version {}: {}",
         .sources.display(), .installed.display(), env!("CARGO_PKG_VERSION"), install(.installed)
     )]
     NoWorker {
@@ -41,7 +41,7 @@ pub enum StartError {
     #[error("the worker of the madsim engine: {0}")]
     Build(#[from] BuildError),
     /// Something that is no worker for us.
-    #[error("{} is no worker of the madsim engine: {reason}", .program.display())]
+    #[error("{} is not a worker of the madsim engine: {reason}", .program.display())]
     Worker {
         /// Where it is.
         program: PathBuf,

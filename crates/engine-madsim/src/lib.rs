@@ -86,8 +86,8 @@ impl Profile {
     /// What it runs, in one line.
     pub const fn about(self) -> &'static str {
         match self {
-            Self::Network => "the tokio shell around it, simulated",
-            Self::Tcp => "the shell with its connections, over madsim's TCP",
+            Self::Network => "the protocol inside its tokio server, simulated",
+            Self::Tcp => "the same with its connections, over madsim's TCP",
         }
     }
 

@@ -5,7 +5,7 @@
 fn main() -> std::process::ExitCode {
     use std::io::Write as _;
     let advice = "engine-madsim was built without `--cfg madsim`, so it cannot simulate anything. \
-                  `tribunal explore --engine madsim` builds it as it must be.";
+         `tribunal explore --engine madsim` builds it with that flag.";
     let _told = writeln!(std::io::stderr(), "{advice}");
     std::process::ExitCode::from(70)
 }

@@ -1,6 +1,6 @@
-//! The articles' own versions on trial, under the rules of the right protocols: they are here to be
-//! found broken. A crate of its own, for they are half of all scenarios and nobody runs one for
-//! long, so profiles build them with less care. Behind them stands the list of all scenarios.
+//! Scenarios for the articles' flawed protocols, with the same checks as the correct ones. They are
+//! half of all scenarios and fail quickly, so they have their own crate with less optimisation. The
+//! list of all scenarios is here too.
 
 use explorer::AnyScenario;
 use scenarios::{

@@ -34,18 +34,18 @@ pub trait AnyScenario: Send + Sync {
     fn shape(&self) -> Shape;
     /// The ids of its own planted bugs, with one line about each.
     fn mutants(&self) -> Vec<(&'static str, &str)>;
-    /// Whether this build can run a planted bug of its own: one may know it by name alone.
+    /// Whether this build can run one of the scenario's own planted bugs, or only list it.
     fn is_built(&self, mutant: &str) -> bool;
     /// What a campaign must show, with this planted bug or without one.
     fn expected(&self, mutant: Option<&Mutant>) -> Expected {
         crate::planted::expected(self.erased(), mutant)
     }
-    /// Puts it on trial.
+    /// Runs a campaign.
     fn explore(&self, budget: &Budget, progress: &Progress) -> Report;
-    /// Runs one seed, makes its failure small and tells it; `None` if it does not fail.
+    /// Runs one seed, and shrinks and describes its failure. `None` if it does not fail.
     fn exhibit(&self, seed: Seed, narrow: &Narrow, shrinking: bool) -> Option<Exhibit>;
-    /// As [`AnyScenario::exhibit`], of what a campaign with this `narrow` found: its case is
-    /// neither drawn nor looked for again.
+    /// Like [`AnyScenario::exhibit`], but starts from the case that a campaign with this `narrow`
+    /// found.
     fn exhibit_finding(
         &self,
         finding: &Finding,
@@ -79,7 +79,7 @@ pub trait AnyScenario: Send + Sync {
         path: &Path,
         text: &str,
     ) -> Result<Option<Exhibit>, ReproError>;
-    /// As [`AnyScenario::shrink`], with so much effort.
+    /// Like [`AnyScenario::shrink`], within the limits of `effort`.
     ///
     /// # Errors
     /// If its text is not a repro of this scenario.
@@ -90,7 +90,7 @@ pub trait AnyScenario: Send + Sync {
         text: &str,
         effort: &Effort,
     ) -> Result<Option<Exhibit>, ReproError>;
-    /// The text of a repro whose faults that find no event are placed again, near where they were.
+    /// Moves faults whose events no longer happen to nearby events, and returns the new repro text.
     ///
     /// # Errors
     /// If its text is not a repro of this scenario.
@@ -105,12 +105,12 @@ pub trait AnyScenario: Send + Sync {
     /// # Errors
     /// If its text is not a repro of this scenario.
     fn look(&self, path: &Path, text: &str) -> Result<Vec<Seen>, ReproError>;
-    /// Runs the case that bytes spell.
+    /// Decodes a case from a fuzzer's bytes, and runs it.
     fn fuzz(&self, bytes: &[u8], narrow: &Narrow) -> Outcome;
-    /// Runs the case that bytes spell, makes its failure small and tells it; `None` if it does not
-    /// fail. Bytes mean something else with every change of the generator; the repro stays.
+    /// Decodes a case from bytes, runs it, and shrinks and describes its failure. `None` if it does
+    /// not fail. The repro stays valid when the generator changes; the bytes do not.
     fn exhibit_bytes(&self, bytes: &[u8], narrow: &Narrow) -> Option<Exhibit>;
-    /// The text of the case that bytes spell.
+    /// The text of the case that these bytes decode to.
     ///
     /// # Errors
     /// If the engine or the scenario does not accept the case: a bug of the generator, or of a
@@ -217,7 +217,7 @@ impl<S: Scenario> AnyScenario for S {
         let case = of_bytes(self, bytes, narrow);
         case.check()?;
         if !Erased::valid(self, &case) {
-            return Err("the scenario does not speak of this case".into());
+            return Err("the scenario does not accept this case".into());
         }
         text::of(&case)
     }
@@ -231,7 +231,7 @@ impl<S: Scenario> AnyScenario for S {
     }
 }
 
-/// Makes a failing case small and tells it; `None` if it does not fail.
+/// Shrinks and describes a failing case. `None` if it does not fail.
 pub fn exhibit<S: Scenario>(scenario: &S, case: CaseFor<S>, shrinking: bool) -> Option<Exhibit> {
     exhibit_on(
         Runner::new(scenario, None),

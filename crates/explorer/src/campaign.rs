@@ -1,4 +1,4 @@
-//! A campaign: many seeds, all cores, one report that does not depend on how many there were.
+//! Campaigns: many cases, run on all cores. The report is the same for any number of cores.
 
 mod share;
 mod stats;
@@ -26,33 +26,33 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use world::{Seed, TraceEvent};
 
-/// How much to try, and of what.
+/// How many cases a campaign runs, and which.
 #[derive(Clone, Debug)]
 pub struct Budget {
-    /// At most so many cases.
+    /// The maximum number of cases.
     pub seeds: u64,
-    /// At most so long.
+    /// The time limit.
     pub time: Option<Duration>,
     /// Exactly this case and no other.
     pub only: Option<Seed>,
     /// Names the stream of seeds; a hash of the scenario's name if absent.
     pub campaign: Option<u64>,
-    /// Which cases.
+    /// Restrictions on the cases, and the planted bug.
     pub narrow: Narrow,
-    /// Worker threads; if absent as many as the engine likes, one per core on the heap engine. The
+    /// The number of threads. By default the engine chooses: one per core on the heap engine. The
     /// report does not depend on it.
     pub jobs: Option<NonZero<usize>>,
     /// End at the first violation.
     pub first: bool,
     /// How cases are proposed.
     pub strategy: Strategy,
-    /// Signatures of findings that are known: cases that show one count as neither violated nor
-    /// first, and [`Report::known`] has them, so that the next finding shows.
+    /// Signatures of known failures to ignore. Such a failure neither changes the verdict nor stops
+    /// the campaign. It is listed in [`Report::known`].
     pub except: Vec<String>,
 }
 
 impl Budget {
-    /// So many seeds of the scenario's own stream, on every core.
+    /// This many random cases, the same ones each time, on all cores.
     pub fn seeds(seeds: u64) -> Self {
         Self {
             seeds,
@@ -73,19 +73,19 @@ impl Budget {
     }
 }
 
-/// What others may watch while a campaign runs, and how they end it early.
+/// Lets another thread watch a running campaign, and stop it.
 #[derive(Debug, Default)]
 pub struct Progress {
     /// Cases done.
     pub cases: AtomicU64,
     /// Engine steps done.
     pub steps: AtomicU64,
-    /// Violations seen, the same one over again included.
+    /// Violations so far, including repeats.
     pub violations: AtomicU64,
-    /// A case of each signature, as soon as somebody has seen one: not always the first, and in no
-    /// order.
+    /// One case per signature, added as soon as a thread finds it. It may not be the earliest case,
+    /// and the list is unordered.
     pub found: Mutex<Vec<Finding>>,
-    /// Set it, and the campaign ends with what it has.
+    /// Set this to stop the campaign. It still reports its results so far.
     pub stop: AtomicBool,
 }
 
@@ -126,7 +126,7 @@ pub struct Finding {
     pub case: String,
 }
 
-/// A case that ran differently when it ran again, or an operation that its file changes.
+/// A defect of the scenario that makes its cases impossible to replay.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Broken {
     /// Two runs of one case differ.
@@ -136,7 +136,7 @@ pub enum Broken {
         /// The first event that differs.
         event: String,
     },
-    /// A case does not survive its own file.
+    /// A case cannot be saved and read back unchanged.
     File {
         /// The case.
         seed: Seed,
@@ -150,22 +150,22 @@ impl fmt::Display for Broken {
         match self {
             Self::Nondeterminism { seed, event } => write!(
                 f,
-                "seed {seed} runs differently when run again: {event}; take a BTreeMap for a \
-                 HashMap, and clocks and dice from `cx`"
+                "seed {seed} runs differently when run again: {event}; use BTreeMap instead of \
+                 HashMap, and take time and random numbers from `cx`"
             ),
             Self::File { seed, reason } => {
-                write!(f, "seed {seed}: a case does not survive its file: {reason}")
+                write!(f, "seed {seed}: the case cannot be saved and read back unchanged: {reason}")
             }
         }
     }
 }
 
-/// What a campaign came to.
+/// The result of a campaign.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// The scenario.
     pub scenario: String,
-    /// The planted bug, if one was.
+    /// The planted bug, if any.
     pub mutant: Option<String>,
     /// The stream of seeds.
     pub campaign: u64,
@@ -173,7 +173,7 @@ pub struct Report {
     pub strategy: Strategy,
     /// Cases judged.
     pub cases: u64,
-    /// Of all cases' digests, in the order of the seeds; of one case, its own.
+    /// A hash of all cases' digests, in seed order. With a single case, that case's digest.
     pub digest: u64,
     /// Engine steps.
     pub steps: u64,
@@ -185,16 +185,16 @@ pub struct Report {
     pub faults: BTreeMap<&'static str, Tally>,
     /// Marks, with the cases that reached them. The scenario's own are there even if never reached.
     pub marks: BTreeMap<String, u64>,
-    /// Marks that were first reached in the last tenth of the cases: a campaign that still reaches
-    /// new ones has not seen all that there is. Nothing of fewer than 100 cases.
+    /// Marks first reached in the last tenth of the cases, which suggests that more cases would
+    /// reach more. Empty below 100 cases.
     pub late: Vec<String>,
     /// What its sweep consists of, if it is one.
     pub swept: Option<Swept>,
-    /// What runs were measured by.
+    /// The measurements, by name.
     pub metrics: BTreeMap<Cow<'static, str>, Metric>,
     /// Cases whose verdict is unknown.
     pub unknown: u64,
-    /// A reason of one of them.
+    /// Why one of those cases is unknown.
     pub reason: Option<String>,
     /// One of each signature, in the order of their first cases.
     pub findings: Vec<Finding>,
@@ -208,7 +208,7 @@ pub struct Report {
     pub interrupted: bool,
     /// Real time. Nothing else in here depends on it.
     pub elapsed: Duration,
-    /// What it must show: a planted bug is to be found, unless it is a control.
+    /// The expected verdict. A planted bug must be found, unless it is a harmless control.
     pub expected: Expected,
 }
 
@@ -239,9 +239,8 @@ impl Report {
         }
     }
 
-    /// What holding means: of cases drawn like these fewer than one in so many fail, at 95 %
-    /// confidence. Cases that a strategy chose do not count. Nothing where one failed or was not
-    /// decided, or of fewer than 30.
+    /// Returns `n` such that fewer than 1 in `n` random cases fail, at 95 % confidence. Cases that
+    /// a strategy chose do not count. `None` if a case failed or was undecided, or below 30 cases.
     pub fn bound(&self) -> Option<u64> {
         let green = self.verdict().holds() && self.known.is_empty();
         // Of `n` cases none fails in one campaign of twenty, if one in `n / 3` does.
@@ -249,29 +248,29 @@ impl Report {
         (green && drawn >= 30).then_some(drawn / 3)
     }
 
-    /// Marks that fewer than one case in a thousand reached: little was tried behind them.
+    /// Marks that fewer than 1 case in 1,000 reached. What follows them is barely tested.
     pub fn rare(&self) -> Vec<String> {
         let rare =
             self.marks.iter().filter(|(_, cases)| (1..self.cases.div_ceil(1000)).contains(cases));
         rare.map(|(mark, _)| mark.clone()).collect()
     }
 
-    /// What a sweep has shown, in a sentence. Nothing where a case failed or was not decided.
+    /// What a sweep has shown, in a sentence. `None` if a case failed or was not decided.
     pub fn shown_by_sweep(&self) -> Option<String> {
         let green = self.verdict().holds() && self.known.is_empty();
         self.swept.filter(|_| green).map(|swept| swept.shown(self.cases))
     }
 
-    /// Cases per second of real time; 0 where nobody knows how long it took.
+    /// Cases per second of real time, or 0 if the time is unknown.
     pub fn cases_per_second(&self) -> u64 {
         let cases = u128::from(self.cases) * 1_000_000;
         cases.checked_div(self.elapsed.as_micros()).unwrap_or_default() as u64
     }
 
-    /// Passes over a report whose scenario holds.
+    /// Asserts that the scenario holds.
     ///
     /// # Panics
-    /// With the findings, if the verdict is anything else: the way for a test to fail.
+    /// On any other verdict. The message lists the findings.
     pub fn assert_holds(&self) {
         let verdict = self.verdict();
         assert!(verdict.holds() && self.broken.is_none(), "{}: {verdict}", self.scenario);
@@ -288,7 +287,7 @@ pub fn seed_of(campaign: u64, index: u64) -> Seed {
     Seed(mix(campaign, index))
 }
 
-/// Puts a scenario on trial.
+/// Runs a campaign: searches a scenario for failures.
 pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) -> Report {
     run(scenario, budget, progress)
 }

@@ -1,5 +1,5 @@
-//! A failing case is saved as soon as it is found, large as it is: whoever ends the search, or the
-//! shrinking that follows, has it. The small one then takes its place.
+//! Saves a failing case as soon as it is found, so that an interrupt does not lose it. The shrunk
+//! case replaces it later.
 
 use crate::campaign::Finding;
 use crate::engine::Engine;
@@ -22,7 +22,7 @@ pub struct Drafts {
 }
 
 impl Drafts {
-    /// Of a campaign over such cases of a scenario, whose repros stand below `root`.
+    /// Drafts for one campaign, whose repros are saved below `root`.
     pub fn new(root: &Path, scenario: &str, narrow: &Narrow) -> Self {
         let mutant = narrow.mutant.as_ref().map(ToString::to_string);
         Self {
@@ -37,7 +37,7 @@ impl Drafts {
         self.saved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Saves a finding, unless a case of its signature stands there already; says where it does.
+    /// Saves a finding, unless a case with its signature is already saved. Returns the path.
     ///
     /// # Errors
     /// If it cannot be written.
@@ -53,7 +53,7 @@ impl Drafts {
         Ok(kept)
     }
 
-    /// Saves the small case in the place of the large one; without that, as [`repro::keep`] does.
+    /// Replaces the draft by the shrunk case. Without a draft, works like [`repro::keep`].
     ///
     /// # Errors
     /// If it cannot be written: then the large one stays.
@@ -68,7 +68,7 @@ impl Drafts {
         Ok(saved)
     }
 
-    /// Leaves none behind of which no small one was made.
+    /// Deletes the drafts that no shrunk case has replaced.
     pub fn clear(&self) {
         std::mem::take(&mut *self.saved()).values().for_each(|draft| self.remove(draft));
     }

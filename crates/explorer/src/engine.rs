@@ -1,5 +1,5 @@
-//! Where cases run: on the heap engine, in this process, or on another engine, which is handed a
-//! case as text and says what came of it.
+//! Engines. The heap engine runs cases in this process. Any other engine takes a case as text and
+//! returns its outcome.
 
 use crate::AnyScenario;
 use crate::erased::{AnyCase, Erased};
@@ -34,7 +34,7 @@ pub const REAL_KINDS: Faults = Faults::of(&[
     FaultKind::ClientCrash,
 ]);
 
-/// An engine other than the heap. Everything that it is told and tells is data, for it may stand in
+/// An engine other than `heap`. Its inputs and outputs are plain data, because it may run in
 /// another process.
 pub trait Engine: Debug + Send + Sync {
     /// Its name in commands and repros: `madsim`, `real`.
@@ -46,31 +46,29 @@ pub trait Engine: Debug + Send + Sync {
     /// Whether one case always runs the same there.
     fn is_deterministic(&self) -> bool;
 
-    /// Whether faults can be placed at an effect, or on a message, there. Where they cannot, cases
-    /// have them at a time.
+    /// Whether faults can be placed at effects and messages. If not, they are placed at times.
     fn sees_effects(&self) -> bool {
         true
     }
 
-    /// What a scenario's shape becomes there: where a fault meets something less often, there may
-    /// be more of them.
+    /// Adapts a scenario's shape to this engine, for example with more faults if they hit less
+    /// often.
     fn shape(&self, shape: Shape) -> Shape {
         shape
     }
 
-    /// How many cases are best run side by side, if that is not one a core.
+    /// How many cases to run at once, if not one per core.
     fn jobs(&self) -> Option<NonZero<usize>> {
         None
     }
 
-    /// What its faults have come to since it was started, for tables: those that had an effect,
-    /// each counted.
+    /// How many faults of each sort had an effect since the engine started.
     fn totals(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
 
-    /// Runs and judges a case, which is TOML, of the scenario of that name. Only when `recording`
-    /// need the record hold anything. Whatever goes wrong with the run is a verdict on it.
+    /// Runs and checks a case, given as TOML, of the named scenario. The record may be empty unless
+    /// `recording` is set. Any error in the run is reported as a verdict.
     fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record);
 
     /// As [`Engine::judge`], for an engine that needs the scenario itself and not its name.
@@ -199,7 +197,7 @@ impl<'a> Runner<'a> {
     fn elsewhere(&self, engine: &dyn Engine, case: &AnyCase, recording: bool) -> (Outcome, Record) {
         // Another engine knows no copies: it would run the right protocol instead.
         if let Some(Mutant::Own(id)) = &case.mutant {
-            let reason = format!("{} has no mutant {id:?}: the heap engine has", engine.name());
+            let reason = format!("{} has no mutant {id:?}: use the heap engine", engine.name());
             return (Outcome::unknown(reason), Record::default());
         }
         match text::of(case) {

@@ -26,10 +26,10 @@ use toml::Value;
 use world::Seed;
 use world::{Call, Case, CaseOf, Profile};
 
-/// A case of whichever scenario.
+/// A case of any scenario.
 pub type AnyCase = Case<AnyOp, AnyConfig>;
 
-/// An operation of whichever type.
+/// An operation of any type.
 #[derive(Clone)]
 pub struct AnyOp(Rc<dyn Plain>);
 
@@ -86,7 +86,7 @@ impl Debug for AnyOp {
     }
 }
 
-/// A node's configuration of whichever type: a place in the cluster's, which all of them share.
+/// A node's configuration of any type: an index into the cluster's shared list.
 #[derive(Clone)]
 pub struct AnyConfig {
     all: Rc<dyn Configs>,
@@ -217,7 +217,7 @@ pub(crate) fn erase<N: node::Node>(case: &CaseOf<N>) -> AnyCase {
 /// Draws values of a strategy.
 pub type Draw<'a, T> = Box<dyn Fn(&mut TestRunner) -> Result<T, Reason> + 'a>;
 
-/// A scenario as all that works on cases sees it. Every [`Scenario`] is one.
+/// A scenario without its types, for code that works on cases. Every [`Scenario`] implements it.
 pub trait Erased: Send + Sync {
     /// [`Scenario::name`]
     fn name(&self) -> String;
@@ -248,14 +248,14 @@ pub trait Erased: Send + Sync {
     /// An operation out of a file.
     ///
     /// # Errors
-    /// If it is none of this scenario.
+    /// If it is not an operation of this scenario.
     fn read_op(&self, op: Value) -> Result<AnyOp, value::Error>;
     /// A cluster out of a file.
     ///
     /// # Errors
-    /// If one is none of this scenario: which, and why.
+    /// The index of a configuration that does not fit this scenario, and the reason.
     fn read_nodes(&self, nodes: Vec<Value>) -> Result<Vec<AnyConfig>, (usize, value::Error)>;
-    /// A cluster of nodes that have nothing to configure; `None` if they have.
+    /// A cluster of nodes without configuration. `None` if the nodes need one.
     fn plain_nodes(&self, count: usize) -> Option<Vec<AnyConfig>>;
     /// The scenario, as others see it.
     fn named(&self) -> &dyn AnyScenario;

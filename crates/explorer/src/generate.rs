@@ -1,5 +1,5 @@
-//! Cases out of choices. A seed's choices come from a random stream, a fuzzer's from its bytes: the
-//! decoder is the same, and every outcome of every choice is a valid case.
+//! Generates cases from a sequence of choices, which come from a seed or from a fuzzer's bytes.
+//! Every sequence gives a valid case.
 
 mod faults;
 
@@ -19,15 +19,15 @@ use world::{Call, Case, Fault, FaultKind, Faults, Kind, Mutant, Network, Seed};
 pub struct Narrow {
     /// Only these kinds.
     pub faults: Option<Faults>,
-    /// At most so many faults, all of them placed: no random fates.
+    /// The most faults per case. Setting it also turns off random message faults.
     pub max_faults: Option<u16>,
-    /// At most so many calls.
+    /// The most calls per case.
     pub max_calls: Option<u16>,
     /// The planted bug.
     pub mutant: Option<Mutant>,
-    /// What this checker finds is overlooked, to learn what the others see; on the heap engine.
+    /// Ignores this checker's findings, to see what the others find. Only on the heap engine.
     pub deaf_to: Option<String>,
-    /// Where they run, if not on the heap engine: they have only the faults that it has.
+    /// The engine, if not `heap`. Cases get only the faults that it supports.
     pub engine: Option<Arc<dyn Engine>>,
 }
 
@@ -158,7 +158,7 @@ pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &Narrow) -> C
     typed::<S>(&of_seed(scenario, seed, narrow))
 }
 
-/// The case that bytes spell. Every input is a valid case.
+/// Decodes a case from bytes. Every input gives a valid case.
 pub fn case_of_bytes<S: Scenario>(scenario: &S, bytes: &[u8], narrow: &Narrow) -> CaseFor<S> {
     typed::<S>(&of_bytes(scenario, bytes, narrow))
 }

@@ -19,10 +19,10 @@ use world::{
     Drawn, End, Fault, Faults, Misuse, Network, Outline, Scene, TraceEvent, Uses, Went, World,
 };
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Outcome {
-    /// What the scenario says of it.
+    /// The scenario's verdict.
     pub verdict: Verdict,
     /// The digest of its trace.
     pub digest: u64,
@@ -39,7 +39,7 @@ pub struct Outcome {
     pub errors: Vec<(String, u32)>,
     /// Fault kinds that changed what happened.
     pub effective: Faults,
-    /// What was worth counting.
+    /// The marks that were reached, with their counts.
     pub marks: Vec<(Cow<'static, str>, u32)>,
     /// What nodes made use of.
     pub uses: Uses,
@@ -48,12 +48,12 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Of a case that was not run.
+    /// The outcome of a case that was not run.
     pub fn unknown(reason: String) -> Self {
         Self::of(Verdict::Unknown(reason))
     }
 
-    /// That of a run of which nothing is known but that it is a finding.
+    /// The outcome of a failed run for which there are no statistics.
     pub fn violated(
         checker: &'static str,
         class: &'static str,
@@ -80,7 +80,7 @@ impl Outcome {
     }
 }
 
-/// What a run left for a person to look at.
+/// The details of a run, for stories and pages.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Record {
     /// Every event.
@@ -101,7 +101,7 @@ pub fn judge_recorded<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> (Outcome,
     watched(scenario, case, Watch { record: true, ..Watch::default() })
 }
 
-/// What is wanted of a run beside its outcome.
+/// What to collect from a run besides its outcome.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Watch<'a> {
@@ -123,7 +123,7 @@ pub struct Watch<'a> {
     pub(crate) look: Option<&'a Mutex<Vec<Seen>>>,
 }
 
-/// Where a run leaves its case, and what happens to it instead.
+/// The step at which a run departs from its case, and how it continues.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Turn {
@@ -140,7 +140,7 @@ pub struct Turn {
 /// What somebody does between two steps of a run.
 pub(crate) type React = dyn FnMut(&mut dyn world::Stage) + Send;
 
-/// Somebody who watches a run and acts in it.
+/// An observer that can intervene in a run.
 #[doc(hidden)]
 pub struct Live {
     pub(crate) react: Box<React>,
@@ -291,8 +291,8 @@ fn marks(counted: &[(&'static str, u32)]) -> Vec<(Cow<'static, str>, u32)> {
     counted.iter().map(|(mark, times)| (Cow::Borrowed(*mark), *times)).collect()
 }
 
-/// What a scenario says of a run in which nothing was wrong so far, and what it measured. `hear` is
-/// what is left of each verdict.
+/// Runs the scenario's final checks and measurements on a run that has not failed so far. `hear`
+/// filters each verdict.
 pub fn conclude<S: Scenario>(
     scenario: &S,
     run: &Run<S::Node>,
@@ -313,22 +313,23 @@ fn ended_by(end: End, misuse: Option<Misuse>) -> Verdict {
     }
 }
 
-/// The verdict on a node that did what no engine can do for it.
+/// The verdict on a node that asked for an impossible effect.
 pub fn no_such_way(message: String) -> Verdict {
     Verdict::violated("engine", "no such way", message)
 }
 
-/// What the end of a run says by itself.
+/// The verdict that follows from how a run ended.
 pub fn ended(end: End) -> Verdict {
     match end {
         End::Running | End::Quiet | End::Time => Verdict::Holds,
         End::Steps => Verdict::violated(
             "progress",
             "livelock",
-            "the run takes more steps than any honest run does and makes no end",
+            "the run does not end: it exceeds the limit on steps or waiting events",
         ),
         End::Misuse(node) => no_such_way(format!(
-            "{node} answers a request that no client has sent, or sends to what is no node"
+            "{node} answers a request that no client has sent, or sends to a node that does not \
+             exist"
         )),
     }
 }
@@ -347,7 +348,7 @@ thread_local! {
     static CAUGHT: RefCell<Option<Panic>> = const { RefCell::new(None) };
 }
 
-/// Runs `f` and catches a panic in it, in silence: it will be told as a finding.
+/// Runs `f` and catches a panic without printing it. It is reported as a finding later.
 ///
 /// # Errors
 /// The panic.

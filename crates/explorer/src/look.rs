@@ -1,4 +1,4 @@
-//! What nodes believed and what they had written, step by step: kept while a run is looked at.
+//! Records each node's state and log after every step, for the page of a run.
 
 use crate::scenario::Scenario;
 use node::NodeId;
@@ -17,13 +17,13 @@ pub struct Seen {
     pub events: Range<usize>,
     /// Which node.
     pub node: NodeId,
-    /// What it believes, if its scenario tells ([`Scenario::shown`]) and it runs.
+    /// The node's state, if it is running and the scenario implements [`Scenario::shown`].
     pub state: Option<String>,
     /// Whether it runs.
     pub is_up: bool,
     /// How many records of its log before this step are still there.
     pub kept: usize,
-    /// Those that no power loss can take any more since this step.
+    /// The records that became durable in this step.
     pub added: Vec<String>,
 }
 

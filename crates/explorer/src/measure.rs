@@ -1,5 +1,4 @@
-//! What runs are measured by, beside their verdicts: samples in virtual time, and a histogram of
-//! each kind over a campaign.
+//! Measurements: samples in virtual time, and a histogram per metric over a campaign.
 
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
@@ -12,18 +11,18 @@ use std::time::Duration;
 pub enum Unit {
     /// Nanoseconds of virtual time; of real time on the real engine.
     Nanoseconds,
-    /// So many in a second of that time.
+    /// A count per second of that time.
     PerSecond,
 }
 
 /// One measured value.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Sample {
-    /// Of what: a metric's name, such as `lock_hold`.
+    /// The metric's name, such as `lock_hold`.
     pub metric: Cow<'static, str>,
-    /// In what.
+    /// The unit.
     pub unit: Unit,
-    /// How much.
+    /// The value.
     pub value: u64,
 }
 
@@ -98,13 +97,12 @@ impl Metric {
         self.histogram.len()
     }
 
-    /// What so many percent of the samples do not exceed.
+    /// The given percentile of the samples.
     pub fn percentile(&self, percent: u8) -> u64 {
         self.histogram.value_at_percentile(percent.into())
     }
 
-    /// How many samples there are up to each of some values, beyond those up to the one before:
-    /// each value is twice the last one.
+    /// The histogram, as upper bounds with their counts. Each bound is twice the previous one.
     pub fn buckets(&self) -> Vec<(u64, u64)> {
         let buckets = self.histogram.iter_log(1, 2.0);
         let buckets = buckets.map(|it| (it.value_iterated_to(), it.count_since_last_iteration()));

@@ -1,4 +1,4 @@
-//! What an operator watches: work that should end soon, and how long it does not.
+//! Measures how long work stays pending that should end soon.
 
 use crate::measure::Sample;
 use node::Map;
@@ -19,7 +19,7 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// One of this metric, which `what` tells from others.
+    /// A pending item of this metric, identified by `what`.
     pub fn new(metric: &'static str, what: impl Hash) -> Self {
         let mut id = FxHasher::default();
         what.hash(&mut id);

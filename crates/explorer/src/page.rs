@@ -1,4 +1,4 @@
-//! What the page of a run is given: the run, and what its events do not tell.
+//! Collects the data for the HTML page of a run.
 
 mod cut;
 mod sources;
@@ -25,7 +25,7 @@ pub struct Run<'a> {
     pub names: &'a [String],
     /// All that happened.
     pub events: &'a [TraceEvent],
-    /// What that does not tell.
+    /// The explanation of the failure, and the nodes' states and logs.
     pub inside: &'a Inside,
 }
 
@@ -37,8 +37,8 @@ pub struct Inside {
 }
 
 impl Inside {
-    /// Looks into a saved case, of which `path` is only told. On the heap engine: of another one
-    /// nothing more is known.
+    /// Analyses a saved case; `path` is used only in messages. The result is empty unless the case
+    /// runs on the heap engine.
     pub fn of(scenario: &dyn AnyScenario, path: &Path, text: &str) -> Self {
         if repro::header(path, text).is_ok_and(|header| header.engine.is_some()) {
             return Self::default();
@@ -51,7 +51,7 @@ impl Inside {
 }
 
 impl Run<'_> {
-    /// As `data.ts` of the page has it.
+    /// The page's data, in the format that `crates/page` reads.
     pub fn data(&self) -> Value {
         let (verdict, message) = match self.verdict {
             Verdict::Holds => ("holds", "every property holds".to_owned()),
@@ -154,8 +154,7 @@ fn beside<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a [TraceEven
     &passes[..by_then.clamp(LEAST, MOST).min(passes.len())]
 }
 
-/// Writes the page of a failure into a folder, with what was seen inside the run, and says where it
-/// is. `command` is what shows it again.
+/// Writes a failure's page into a folder, and returns its path. `command` replays the failure.
 ///
 /// # Errors
 /// If it cannot be written.

@@ -23,8 +23,8 @@ pub struct Planted<Op, Config> {
 type Run<Op, Config> = Box<dyn Fn(&Case<Op, Config>, Watch<'_>) -> (Outcome, Record) + Send + Sync>;
 
 impl<Op: 'static, Config: 'static> Planted<Op, Config> {
-    /// The bug of the nodes that `make` makes. Of `scenario` only `invariant`, `progress`,
-    /// `check` and `measure` are asked: cases are the right one's.
+    /// A planted bug whose nodes `make` creates. Only `invariant`, `progress`, `check` and
+    /// `measure` of `scenario` are used; the cases come from the correct scenario.
     pub fn new<S, N>(
         id: &'static str,
         about: String,
@@ -56,7 +56,7 @@ impl<Op: 'static, Config: 'static> Planted<Op, Config> {
         match &self.run {
             Some(run) => run(case, watch),
             None => {
-                let reason = format!("this build has no copy with {}", self.id);
+                let reason = format!("this build does not include the planted bug {}", self.id);
                 (Outcome::unknown(reason), Record::default())
             }
         }

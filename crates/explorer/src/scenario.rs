@@ -29,23 +29,23 @@ pub enum Expected {
     Violated,
 }
 
-/// How large cases are, what may go wrong in them, and what is promised then. A plain struct: say
-/// what differs, and `..Shape::default()`.
+/// The size of cases, their faults and their deadlines. Set the fields that you need, and add
+/// `..Shape::default()`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Shape {
     /// How many nodes, for the scenario's own [`Scenario::cluster`].
     pub nodes: u16,
-    /// The most clients.
+    /// The maximum number of clients.
     pub clients: u16,
-    /// The most calls, one at least.
+    /// The maximum number of calls; at least 1.
     pub calls: u16,
-    /// The most faults that are placed at a time or an effect, one at least. Wrong clocks, nodes
-    /// that are lost as all others heal, and clients' faults come on top.
+    /// The maximum number of faults placed at a time or an effect; at least 1. Clock faults, client
+    /// faults and nodes lost at heal are not counted.
     pub plan: u16,
-    /// The kinds of faults under which the promise is made.
+    /// The kinds of faults that the protocol must survive.
     pub faults: Faults,
-    /// Random cases have [`FaultKind::Reboot`] too. Those that other strategies propose always
-    /// have, where `faults` allows it.
+    /// Whether random cases include [`FaultKind::Reboot`]. Other strategies always use it if
+    /// `faults` allows it.
     pub reboots: bool,
     /// Links may be streams.
     pub streams: bool,
@@ -60,16 +60,16 @@ pub struct Shape {
     pub trouble: Duration,
     /// After heal, what is promised must come true within this time.
     pub deadline: Duration,
-    /// A client's patience.
+    /// How long a client waits for an answer.
     pub give_up: Duration,
     /// Servers deduplicate requests: a Fail is final for every copy.
     pub deduplicated: bool,
-    /// The promise rests on a bound for the time that a message takes, syncs and waiting included:
-    /// the heap engine keeps one, and `explore` does not ask the others.
+    /// The protocol needs a bound on message delays, including syncs and waiting. Only the heap
+    /// engine guarantees one, so `explore` refuses the others.
     pub synchronous: bool,
-    /// What a campaign of at least 1,000 cases must have reached to mean anything.
+    /// Marks that a campaign of 1,000 cases or more must reach. Otherwise its verdict is unknown.
     pub marks: &'static [&'static str],
-    /// Messages that say little, heartbeats say, by their first words: stories leave them out
+    /// The first words of unimportant messages, such as heartbeats. Long stories leave them out
     /// first.
     pub noise: &'static [&'static str],
     /// What the campaign must show.
@@ -110,10 +110,9 @@ impl Shape {
     }
 }
 
-/// What to try and what must hold. Only the node, a name, operations, a cluster and a check have to
-/// be said.
+/// What to test and what must hold. Only `Node`, `name`, `op`, `cluster` and `check` are required.
 pub trait Scenario: Send + Sync + 'static {
-    /// What is on trial.
+    /// The protocol under test.
     type Node: Node;
 
     /// The name in commands, files and tables.
@@ -129,12 +128,12 @@ pub trait Scenario: Send + Sync + 'static {
         Shape::default()
     }
 
-    /// What clients ask.
+    /// Generates the clients' operations, as a proptest strategy.
     fn op(&self) -> impl Strategy<Value = OpOf<Self>>
     where
         Self: Sized;
 
-    /// One configuration a node.
+    /// Generates the cluster, as a proptest strategy: one configuration per node.
     fn cluster(&self, shape: &Shape) -> impl Strategy<Value = Vec<ConfigOf<Self>>>
     where
         Self: Sized;
@@ -153,7 +152,8 @@ pub trait Scenario: Send + Sync + 'static {
         (0..nodes.len() as u16).map(NodeId).collect()
     }
 
-    /// The cluster without one node, if it is still one: node numbers above it have moved down.
+    /// Removes a node, for shrinking; higher node numbers move down. `None` if the rest is not a
+    /// valid cluster.
     fn without_node(
         &self,
         _nodes: &[ConfigOf<Self>],
@@ -167,13 +167,13 @@ pub trait Scenario: Send + Sync + 'static {
         node.to_string()
     }
 
-    /// What pages show of a running node: what it believes, in a line. Its log is shown anyway.
+    /// A node's state in one line, for the page of a failure. The page always shows its log.
     fn shown(&self, _node: &Self::Node) -> Option<String> {
         None
     }
 
-    /// Whether a case is one that the scenario speaks of. The shrinker asks before every run, and a
-    /// saved case that is none is refused.
+    /// Whether the scenario accepts this case. The shrinker asks before every run, and a saved case
+    /// that is not valid is refused.
     fn valid(&self, _case: &CaseFor<Self>) -> bool {
         true
     }
@@ -183,7 +183,7 @@ pub trait Scenario: Send + Sync + 'static {
         &[]
     }
 
-    /// Made anew for each run and asked after every step: it may keep state.
+    /// Creates a check that runs after every step. Each run gets a new one, so it may keep state.
     fn invariant(&self) -> impl FnMut(&dyn Scene<Self::Node>) -> Verdict
     where
         Self: Sized,
@@ -199,12 +199,12 @@ pub trait Scenario: Send + Sync + 'static {
         0
     }
 
-    /// After the run: what must have come true since heal.
+    /// Checks, after the run, that the cluster has recovered since the faults ended.
     fn progress(&self, _run: &Run<Self::Node>) -> Verdict {
         Verdict::Holds
     }
 
-    /// After a run that holds: what a campaign keeps histograms of.
+    /// Takes measurements from a run that holds. The campaign collects them in histograms.
     fn measure(&self, _run: &Run<Self::Node>) -> Vec<Sample> {
         Vec::new()
     }
@@ -216,7 +216,7 @@ pub trait Scenario: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// After the run: what clients saw, and what is left.
+    /// Checks, after the run, the clients' history and the final state.
     fn check(&self, run: &Run<Self::Node>) -> Verdict;
 }
 
@@ -224,7 +224,7 @@ pub trait Scenario: Send + Sync + 'static {
 pub struct Run<'a, N: Node> {
     /// What was tried.
     pub case: &'a CaseOf<N>,
-    /// What is left.
+    /// The cluster's final state.
     pub scene: &'a dyn Scene<N>,
 }
 

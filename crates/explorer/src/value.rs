@@ -16,7 +16,7 @@ use toml::{Table, Value};
 pub struct Error {
     /// What was found, and what was expected.
     pub message: String,
-    /// The way to it, from within.
+    /// The path to the value, innermost step first.
     pub place: Vec<Step>,
 }
 

@@ -26,10 +26,10 @@ pub struct Why {
     pub anomaly: Anomaly,
     /// Each of its operations and faults.
     pub parts: Vec<Part>,
-    /// Of the runs that pass with the same operations, the one that is like this one for longest;
-    /// where there is none, one that lacks an operation.
+    /// The passing run with the same operations that matches this one longest. If there is none, a
+    /// passing run with one operation removed.
     pub nearest: Option<Nearest>,
-    /// For some steps of the run, in order: how many of its other futures fail alike.
+    /// For some steps, in order: how many random continuations fail the same way.
     pub futures: Vec<Futures>,
     /// Where that share rises most.
     pub turning: Option<Turning>,
@@ -48,7 +48,7 @@ pub struct Part {
     pub without: Without,
 }
 
-/// How a run ends that lacks a part of its case.
+/// How the run ends when one part of its case is removed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Without {
     /// Nothing is wrong.
@@ -72,10 +72,10 @@ pub struct Nearest {
     pub events: Vec<TraceEvent>,
 }
 
-/// The other futures of a run from one of its steps.
+/// Random continuations of a run from one step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Futures {
-    /// After so many steps.
+    /// The number of steps before they start.
     pub step: u64,
     /// How many events had happened by then.
     pub events: usize,

@@ -1,4 +1,4 @@
-//! Histories as files: ours, Jepsen's, spreadsheets. Who only judges what he has run needs none.
+//! File formats of histories: Tribunal's, Jepsen's and tables. Simulated runs need none of them.
 
 mod calls;
 mod clock;

@@ -174,7 +174,7 @@ fn bad_input_is_refused_with_its_line() {
     ];
     let json: &[(&str, &str)] = &[
         ("[{\"type\":\"invoke\",\n", "line 1: cut short"),
-        ("[{\"type\":\"invoke\",\n\"f\" 1}]", "line 2: 1: expected a colon, for this is JSON"),
+        ("[{\"type\":\"invoke\",\n\"f\" 1}]", "line 2: 1: expected a colon, as JSON requires"),
         ("{:type :invoke}", "line 1: :type: expected a key in quotes"),
         ("[{\"type\":\"invoke\"}] x", "line 1: expected nothing after"),
     ];

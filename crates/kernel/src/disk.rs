@@ -1,5 +1,5 @@
-//! Disks. A node's files are this machine's, so that every program can use them in every way. What
-//! is kept here is what a disk would have of them: what was synced, and what was written since.
+//! Simulated disks. A node's files are real files, so every file operation works. This module
+//! tracks what was synced and what was written since.
 //!
 //! A power loss puts the folder into a state that the disk could be in: everything that was synced,
 //! and some of what came later. A system writes each page of a file when it likes, so any of the

@@ -1,4 +1,4 @@
-//! Machines: what stands for one, and what can be done to it from outside.
+//! Simulated machines, and the operations that control them from outside.
 
 use crate::disk::Disk;
 use crate::threads::{Held, Inside, Kernel};

@@ -1,4 +1,4 @@
-//! `epoll`: who wants to know what of which socket.
+//! `epoll`: tracks interest in the events of sockets.
 
 use crate::net::Kind;
 use crate::stream::{ERR, HUP};

@@ -1,5 +1,5 @@
-//! Threads of a simulation: one runs at a time, until it waits. Who is next, and when, depends on
-//! what has happened and on nothing else. When nobody can go on, the clock moves to the next event.
+//! Simulated threads. One runs at a time, until it waits, and the schedule is deterministic. When
+//! all threads wait, the clock moves to the next event.
 
 use crate::Config;
 use crate::calls::{self, files::Opened};

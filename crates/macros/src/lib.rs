@@ -1,6 +1,6 @@
-//! `#[tribunal::test]`. What it makes is an ordinary `#[test]` that hands the function, and what is
-//! known of its package at compile time, to `tribunal::service::test`. And the protocols' own
-//! `#[derive(Deserialize)]`.
+//! Two macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
+//! its package's details to `tribunal::service::test`. `#[derive(Deserialize)]` is a derive for the
+//! protocols that compiles fast.
 
 mod reading;
 
@@ -12,13 +12,13 @@ use syn::{DeriveInput, Error, ItemFn, LitBool, LitInt, LitStr, parse_macro_input
 /// Puts an async service on trial: `async fn name(trial: Trial)` is run once for each case, in a
 /// simulation that crashes, cuts and pauses its nodes. See `tribunal::service`.
 ///
-/// - `seeds = 200`: how many cases are tried (200 if not said)
-/// - `faults = "crash,cut,pause"`: what goes wrong in them (whatever can be had, if not said)
-/// - `calls = 20`: the most calls of a case (20 if not said)
-/// - `deadline_s = 20`: how long a case may take in real time, in seconds (20 if not said)
+/// - `seeds = 200`: how many cases to run (default: 200)
+/// - `faults = "crash,cut,pause"`: the kinds of faults (default: all supported ones but `reboot`)
+/// - `calls = 20`: the most calls per case (default: 20)
+/// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)
 /// - `expected = "violated"`: passes if a violation is found, and fails if not
-/// - `shrink = false`: a failing case is not made small
-/// - `features = "a,b"`: no longer needed, for a trial is built with the test itself
+/// - `shrink = false`: do not shrink a failing case
+/// - `features = "a,b"`: accepted but not needed, because a trial is built with the test itself
 #[proc_macro_attribute]
 pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let mut asked = Arguments::default();

@@ -1,6 +1,6 @@
-//! Functions' bodies told apart from what stands around them. Most patches change bodies alone:
-//! one copy of a protocol has all of these, and asks at each such function which bug is on. A copy
-//! for each of them took most of the time of a build.
+//! Separates function bodies from the code around them. Most patches change only bodies. One copy
+//! of a protocol holds all of these and selects the bug at run time, which builds much faster than
+//! a copy per patch.
 
 /// A file's text, cut before and after each body. It is laid out as rustfmt does it: a head ends
 /// with a brace, and the body with one below the head's first letter.

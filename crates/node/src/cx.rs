@@ -1,10 +1,10 @@
-//! The context of a handler: what it may know, and where its effects go.
+//! The context of a handler: its node, its clocks and the effects that it asks for.
 
 use crate::{Answer, Dice, Effect, Incarnation, Node, NodeId, Reason, RequestId, Step, StepId};
 use std::panic::Location;
 use std::time::Duration;
 
-/// What an engine tells a handler about here and now.
+/// The values that an engine sets before it calls a handler.
 #[derive(Clone, Debug)]
 pub struct Context {
     /// The node.
@@ -15,7 +15,7 @@ pub struct Context {
     pub now_nanos: u64,
     /// Its wall clock, in nanoseconds since the Unix epoch.
     pub wall_nanos: u64,
-    /// Draws of this handler call.
+    /// The random numbers of this handler call.
     pub dice: Dice,
     /// The number of the next step of this life.
     pub next_step: u32,
@@ -42,7 +42,7 @@ impl Default for Context {
 
 /// A handler's view of its machine. It collects effects; nothing happens before the handler ends.
 pub struct Cx<N: Node> {
-    /// Here and now, as the engine set it.
+    /// The values that the engine set for this call.
     pub context: Context,
     effects: Vec<(Effect<N>, &'static Location<'static>)>,
 }
@@ -69,8 +69,8 @@ impl<N: Node> Cx<N> {
         self.context.incarnation
     }
 
-    /// The node's own monotonic clock: it goes on through crashes and pauses, at its own rate, and
-    /// begins anew when its machine does. So a time of it is worth nothing in a log.
+    /// The node's monotonic clock. It runs at its own rate, continues through crashes and pauses,
+    /// and restarts from 0 at a reboot. So do not store its times in the log.
     pub fn now(&mut self) -> Duration {
         self.context.read_now = true;
         Duration::from_nanos(self.context.now_nanos)
@@ -111,13 +111,15 @@ impl<N: Node> Cx<N> {
         self.push(Effect::Send(to, msg));
     }
 
-    /// Sets a timer that belongs to what caused this handler call.
+    /// Calls `on_timer` after this time. An equal timer that is already set starts again. The timer
+    /// has the same origin as the current event, such as a client's operation.
     #[track_caller]
     pub fn set_timer(&mut self, after: Duration, timer: N::Timer) {
         self.push(Effect::SetTimer { after, timer, background: false });
     }
 
-    /// Sets a timer that serves many operations and belongs to the boot.
+    /// Sets a timer that serves many operations, such as a heartbeat. Its origin is the node's
+    /// start.
     #[track_caller]
     pub fn set_background_timer(&mut self, after: Duration, timer: N::Timer) {
         self.push(Effect::SetTimer { after, timer, background: true });
@@ -129,7 +131,8 @@ impl<N: Node> Cx<N> {
         self.push(Effect::CancelTimer(timer));
     }
 
-    /// Tells a client that its operation took effect.
+    /// Tells a client that its operation took effect. Any node may answer, not only the one that
+    /// was asked: pass the [`RequestId`] along in a message.
     #[track_caller]
     pub fn reply(&mut self, request: RequestId, ret: N::Ret) {
         self.push(Effect::Reply(request, Answer::Ok(ret)));
@@ -147,7 +150,7 @@ impl<N: Node> Cx<N> {
         self.push(Effect::Reply(request, Answer::Retry(hint)));
     }
 
-    /// Records the begin of a role's own step.
+    /// Records in the history that this node begins an operation of its own.
     #[track_caller]
     pub fn invoke(&mut self, op: N::Op) -> StepId {
         let step = StepId { incarnation: self.context.incarnation, nth: self.context.next_step };
@@ -156,19 +159,19 @@ impl<N: Node> Cx<N> {
         step
     }
 
-    /// Records how a role's own step ended.
+    /// Records how an operation begun with [`Cx::invoke`] ended.
     #[track_caller]
     pub fn complete(&mut self, step: StepId, outcome: Step<N::Ret>) {
         self.push(Effect::Complete(step, outcome));
     }
 
-    /// Counts something that a campaign must have seen to mean anything.
+    /// Counts a situation that a good search should reach. `Shape::marks` makes it required.
     #[track_caller]
     pub fn mark(&mut self, label: &'static str) {
         self.push(Effect::Mark(label));
     }
 
-    /// The effects so far, for a unit test: they stay.
+    /// A copy of the effects so far, for a unit test.
     pub fn effects(&self) -> Vec<Effect<N>> {
         self.effects.iter().map(|(effect, _)| effect.clone()).collect()
     }

@@ -1,4 +1,4 @@
-//! The only randomness: draws that are keyed by an address, not taken from a stream.
+//! The only source of randomness. Each draw depends on an address, not on earlier draws elsewhere.
 
 /// Mixes two words into one that depends on every bit of both (the finaliser of SplitMix64,
 /// Steele, Lea and Flood 2014, over a keyed sum).
@@ -11,8 +11,8 @@ pub const fn mix(key: u64, address: u64) -> u64 {
     x ^ (x >> 31)
 }
 
-/// Draws of one handler call: keyed by the run, the node and what caused the call, so that what
-/// other causes draw never changes them.
+/// The random numbers of one handler call. They depend on the run, the node and the call's cause,
+/// so draws made for other causes never change them.
 #[derive(Clone, Debug)]
 pub struct Dice {
     key: u64,
@@ -49,7 +49,7 @@ impl Dice {
         (wide >> 64) as u64
     }
 
-    /// Whether an event of this many per mille happens.
+    /// Returns true with a probability of `chance` in 1,000.
     pub fn per_mille(&mut self, chance: u16) -> bool {
         self.below(1000) < u64::from(chance)
     }

@@ -18,8 +18,8 @@ pub enum Answer<Ret> {
     /// It never takes effect. The harness records that only while no other copy of the request
     /// can still take effect.
     Fail(Reason),
-    /// Not here: the client sends the same request to the hint, or to the next node. Nothing is
-    /// recorded.
+    /// Redirects the client: it sends the same request to the given node, or else to the next one.
+    /// The history records nothing.
     Retry(Option<NodeId>),
 }
 
@@ -38,10 +38,10 @@ pub enum Step<Ret> {
 /// the handler has run to its end.
 #[derive_where(Clone, PartialEq, Eq, Debug)]
 pub enum Effect<N: Node> {
-    /// Append to the log, without a sync: a power loss may take it.
+    /// Append to the log without a sync. A power loss may lose the record.
     Persist(N::Record),
-    /// Append and sync, with everything before it, before any later effect. A sync that fails
-    /// crashes the node.
+    /// Append to the log and sync all of it, before any later effect. A failed sync crashes the
+    /// node.
     Force(N::Record),
     /// Replace the whole log atomically, and sync.
     Snapshot(Vec<N::Record>),
@@ -52,7 +52,7 @@ pub enum Effect<N: Node> {
     SetTimer {
         /// How long, on the node's own clock.
         after: Duration,
-        /// What to be told.
+        /// The value that `on_timer` receives.
         timer: N::Timer,
         /// It serves many operations (a heartbeat, a retry loop) and belongs to the boot, not to
         /// the operation whose handler set it.
@@ -112,7 +112,7 @@ impl<N: Node> Effect<N> {
         }
     }
 
-    /// The one value of the protocol's that it carries, if it carries one.
+    /// The protocol's value inside the effect, if it has one.
     pub fn carried(&self) -> Option<&dyn fmt::Debug> {
         match self {
             Self::Persist(record) | Self::Force(record) => Some(record),

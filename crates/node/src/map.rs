@@ -1,9 +1,9 @@
 //! Maps and sets for what a node remembers: a sorted vector, with the interface of `BTreeMap`.
 //!
-//! They are there for the build. A protocol has a dozen maps, each of types of its own, and a
-//! `BTreeMap` of each is 5,000 lines of machine code to make, where this takes a tenth. Both go
-//! through their keys in the same order, and are written alike. A new key in the middle moves those
-//! behind it: where a hundred thousand come in any order, a `BTreeMap` is faster.
+//! They save build time. A protocol has a dozen maps of different types, and each `BTreeMap`
+//! compiles to 5,000 lines of machine code; these need a tenth of that. Both iterate in the same
+//! order and are written out alike. An insert moves all later keys, so `BTreeMap` is faster for a
+//! hundred thousand keys in random order.
 
 mod set;
 
@@ -21,14 +21,14 @@ use std::{iter, slice, vec};
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Map<K, V>(Vec<(K, V)>);
 
-/// What a borrowed map goes through.
+/// An iterator over a map's entries.
 pub type Iter<'a, K, V> = iter::Map<slice::Iter<'a, (K, V)>, fn(&'a (K, V)) -> (&'a K, &'a V)>;
-/// What a map goes through that is borrowed to be changed.
+/// An iterator over a map's entries, with mutable values.
 pub type IterMut<'a, K, V> =
     iter::Map<slice::IterMut<'a, (K, V)>, fn(&'a mut (K, V)) -> (&'a K, &'a mut V)>;
 
 impl<K, V> Map<K, V> {
-    /// Nothing yet.
+    /// An empty map.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
@@ -38,12 +38,12 @@ impl<K, V> Map<K, V> {
         self.0.len()
     }
 
-    /// Whether there is none.
+    /// Whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Forgets all of them.
+    /// Removes all entries.
     pub fn clear(&mut self) {
         self.0.clear();
     }
@@ -53,7 +53,7 @@ impl<K, V> Map<K, V> {
         self.0.iter().map(|(key, value)| (key, value))
     }
 
-    /// The same, to change the values.
+    /// Every key with its mutable value.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
         self.0.iter_mut().map(|(key, value)| (&*key, value))
     }
@@ -68,22 +68,22 @@ impl<K, V> Map<K, V> {
         self.0.iter().map(|(_, value)| value)
     }
 
-    /// The same, to change them.
+    /// Every value, mutable.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> + ExactSizeIterator {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    /// Every key, without the map.
+    /// Consumes the map and yields its keys.
     pub fn into_keys(self) -> impl DoubleEndedIterator<Item = K> + ExactSizeIterator {
         self.0.into_iter().map(|(key, _)| key)
     }
 
-    /// Every value, without the map.
+    /// Consumes the map and yields its values.
     pub fn into_values(self) -> impl DoubleEndedIterator<Item = V> + ExactSizeIterator {
         self.0.into_iter().map(|(_, value)| value)
     }
 
-    /// Forgets all but these.
+    /// Keeps only the entries for which `keeps` returns true.
     pub fn retain(&mut self, mut keeps: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain_mut(|(key, value)| keeps(key, value));
     }
@@ -106,7 +106,7 @@ impl<K: Ord, V> Map<K, V> {
         self.place(key).ok().map(|at| &self.0[at].1)
     }
 
-    /// The same, to change it.
+    /// The mutable value of a key.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -122,7 +122,7 @@ impl<K: Ord, V> Map<K, V> {
         self.place(key).is_ok()
     }
 
-    /// Gives a key its value, and the one that it had.
+    /// Sets a key's value, and returns the previous one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.place(&key) {
             Ok(at) => Some(std::mem::replace(&mut self.0[at].1, value)),
@@ -175,12 +175,12 @@ pub struct Entry<'m, K, V> {
 }
 
 impl<'m, K, V> Entry<'m, K, V> {
-    /// Its value: this one, if it had none.
+    /// Inserts `value` if the key has none, and returns the key's value.
     pub fn or_insert(self, value: V) -> &'m mut V {
         self.or_insert_with(|| value)
     }
 
-    /// Its value: the type's default, if it had none.
+    /// Inserts the default if the key has no value, and returns the key's value.
     pub fn or_default(self) -> &'m mut V
     where
         V: Default,
@@ -188,7 +188,7 @@ impl<'m, K, V> Entry<'m, K, V> {
         self.or_insert_with(V::default)
     }
 
-    /// Its value: what this makes, if it had none.
+    /// Inserts the result of `value` if the key has none, and returns the key's value.
     pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'m mut V {
         let at = self.place.unwrap_or_else(|at| {
             self.map.insert(at, (self.key, value()));

@@ -1,5 +1,5 @@
-//! Generic planted bugs: what a careless author forgets, done to any [`Node`] between its handlers
-//! and its effects. No line of the protocol changes.
+//! Generic planted bugs: common mistakes, applied to the events and effects of any [`Node`]. The
+//! protocol's code does not change.
 
 use crate::effect::name;
 use crate::{Cx, Effect, EffectKind, Node, NodeId, RequestId};
@@ -14,7 +14,7 @@ pub enum MutationKind {
     DropForce,
     /// A `Force` becomes a `Persist`: written, but not synced.
     PersistInsteadOfForce,
-    /// What a `Force` must come before (sends and replies) leaves first.
+    /// Messages and replies leave before the `Force` that they should wait for.
     SendBeforeForce,
     /// A timer is never set.
     ForgetTimer,

@@ -12,10 +12,10 @@ use std::marker::PhantomData;
 /// Names of fields or variants.
 pub type Names = &'static [&'static str];
 
-/// Reads a struct: its fields one in the other, `(first, (second, ()))`.
+/// Reads a struct's fields as nested pairs: `(first, (second, ()))`.
 ///
 /// # Errors
-/// What is no such struct.
+/// If the input is not such a struct.
 pub fn record<'de, D: Deserializer<'de>, F: Fields<'de>>(
     from: D,
     name: &'static str,
@@ -27,7 +27,7 @@ pub fn record<'de, D: Deserializer<'de>, F: Fields<'de>>(
 /// Reads a struct whose fields have no names.
 ///
 /// # Errors
-/// What is no such struct.
+/// If the input is not such a struct.
 pub fn tuple<'de, D: Deserializer<'de>, F: Fields<'de>>(
     from: D,
     name: &'static str,
@@ -38,7 +38,7 @@ pub fn tuple<'de, D: Deserializer<'de>, F: Fields<'de>>(
 /// Reads a struct of one field that has no name, as what the field is.
 ///
 /// # Errors
-/// What the field cannot have.
+/// If the input does not fit the field.
 pub fn newtype<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
     name: &'static str,
@@ -49,7 +49,7 @@ pub fn newtype<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
 /// Reads a struct without fields.
 ///
 /// # Errors
-/// What is no such struct.
+/// If the input is not such a struct.
 pub fn unit<'de, D: Deserializer<'de>>(from: D, name: &'static str) -> Result<(), D::Error> {
     from.deserialize_unit_struct(name, Unit(name))
 }
@@ -57,7 +57,7 @@ pub fn unit<'de, D: Deserializer<'de>>(from: D, name: &'static str) -> Result<()
 /// Reads an enum.
 ///
 /// # Errors
-/// What is no such enum.
+/// If the input is not such an enum.
 pub fn choice<'de, D: Deserializer<'de>, T: Choice<'de>>(from: D) -> Result<T, D::Error> {
     from.deserialize_enum(T::NAME, T::VARIANTS, Chosen(PhantomData))
 }
@@ -72,14 +72,14 @@ pub trait Choice<'de>: Sized {
     /// Reads what the variant of this number carries.
     ///
     /// # Errors
-    /// What that variant cannot have.
+    /// If the input does not fit the variant.
     fn read<A: VariantAccess<'de>>(number: usize, variant: A) -> Result<Self, A::Error>;
 }
 
 /// The named fields of a variant.
 ///
 /// # Errors
-/// What that variant cannot have.
+/// If the input does not fit the variant.
 pub fn record_variant<'de, A: VariantAccess<'de>, F: Fields<'de>>(
     variant: A,
     name: &'static str,
@@ -91,7 +91,7 @@ pub fn record_variant<'de, A: VariantAccess<'de>, F: Fields<'de>>(
 /// The fields of a variant that have no names.
 ///
 /// # Errors
-/// What that variant cannot have.
+/// If the input does not fit the variant.
 pub fn tuple_variant<'de, A: VariantAccess<'de>, F: Fields<'de>>(
     variant: A,
     name: &'static str,
@@ -99,7 +99,7 @@ pub fn tuple_variant<'de, A: VariantAccess<'de>, F: Fields<'de>>(
     variant.tuple_variant(F::COUNT, Whole::new("tuple variant", name, None))
 }
 
-/// Fields one in the other: `(first, (second, ()))`.
+/// Fields as nested pairs: `(first, (second, ()))`.
 pub trait Fields<'de>: Sized {
     /// How many there are.
     const COUNT: usize;
@@ -109,7 +109,7 @@ pub trait Fields<'de>: Sized {
     /// Reads them in order, this one as the number `at`.
     ///
     /// # Errors
-    /// What a field cannot have, or an end before the last one.
+    /// If a value does not fit its field, or the input ends early.
     fn in_order<A: SeqAccess<'de>>(
         from: &mut A,
         at: usize,
@@ -119,7 +119,7 @@ pub trait Fields<'de>: Sized {
     /// Reads the field of this number, or passes over one that is not known.
     ///
     /// # Errors
-    /// What the field cannot have, or a field that was there before.
+    /// If the value does not fit the field, or the field is repeated.
     fn by_name<A: MapAccess<'de>>(
         read: &mut Self::Read,
         number: usize,
@@ -130,7 +130,7 @@ pub trait Fields<'de>: Sized {
     /// All of them.
     ///
     /// # Errors
-    /// One that is missing. An `Option` may be.
+    /// If a field is missing that is not an `Option`.
     fn all<E: Error>(read: Self::Read, names: Names) -> Result<Self, E>;
 }
 

@@ -1,4 +1,4 @@
-//! What a run is made of, and the arguments that say so.
+//! The settings of a run, as command-line arguments.
 
 use clap::Args;
 use std::fmt;
@@ -9,21 +9,21 @@ use std::time::Duration;
 /// What a run is made of.
 #[derive(Clone, PartialEq, Eq, Debug, Args)]
 pub struct Plan {
-    /// How long faults strike; a calm end is added
+    /// How long to inject faults; a short period without faults follows
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
     pub time: Duration,
-    /// How many clients ask at a time
+    /// How many clients run at once
     #[arg(long, value_name = "N", default_value_t = 5)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=100))]
     pub clients: u16,
-    /// How many operations each client begins in a second, at most
+    /// The maximum number of operations per client and second
     #[arg(long, value_name = "N", default_value_t = 100)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     pub rate: u32,
-    /// Chooses operations and faults; what comes of them differs from run to run
+    /// The seed for operations and faults; results still differ from run to run
     #[arg(long, value_name = "S", default_value = "0x29", value_parser = seed)]
     pub seed: u64,
-    /// Only these kinds of faults, with commas; none for a calm run [default: the trial's]
+    /// Allow only these kinds of faults, separated by commas, or `none` [default: the trial's]
     #[arg(long, value_name = "KINDS", value_parser = faults)]
     pub faults: Option<Faults>,
     /// Where the history is written [default: below target/tribunal/observe]

@@ -1,4 +1,4 @@
-//! The servers of a run, where they stand, and the ways to them.
+//! The servers of a run, their folders and their proxies.
 
 use crate::process::Process;
 use crate::proxy::Way;

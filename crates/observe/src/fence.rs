@@ -1,5 +1,4 @@
-//! What a lock guards: a total that stands elsewhere, as behind most locks, and with a fence, if it
-//! is told to look at it.
+//! The resource that a lock guards: a total outside the server, which can check fences.
 
 use crate::{Failure, Value, json};
 use std::cell::Cell;

@@ -1,4 +1,4 @@
-//! The verb `observe` as a program of its own: `tribunal observe` builds it, and goes on as it.
+//! `observe` as a separate program, which `tribunal observe` builds and runs.
 
 fn main() -> std::process::ExitCode {
     observe::program()

@@ -1,4 +1,4 @@
-//! Who kills, stops and cuts, one fault after the other.
+//! Injects faults one after the other: kills, pauses and cuts.
 
 use crate::cluster::Cluster;
 use crate::recorder::Recorder;

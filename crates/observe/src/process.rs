@@ -1,4 +1,4 @@
-//! A server's process, and how it ends: with us, whatever happens to us.
+//! A server's process. It always ends when this process does.
 
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsStr;

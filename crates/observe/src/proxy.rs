@@ -1,4 +1,4 @@
-//! A way to a server that can be cut.
+//! A proxy in front of a server, whose connections can be cut.
 //!
 //! The real engine's proxy carries frames of the shell and draws a fate for each. These servers
 //! speak what they like, so this one carries bytes, and knows only whether they pass.

@@ -56,7 +56,7 @@ pub enum Error {
         source: WriteError,
     },
     /// A server does not come up.
-    #[error("server {server} does not answer: {why}; it has said: {said}")]
+    #[error("server {server} does not answer: {why}; its output: {said}")]
     Silent {
         /// Its number.
         server: usize,

@@ -1,5 +1,4 @@
-//! A server on trial: how it is started, how a client asks it, and what its history is held
-//! against.
+//! The trait for a server under test: how to start it, call it and check its history.
 
 use crate::workload::Operation;
 use crate::{Fault, Value};
@@ -143,6 +142,8 @@ pub trait Service {
     /// Takes from a killed server's folder what it had not synced, and says what that was; see
     /// [`Fault::PowerLoss`].
     fn lose_power(&self, _place: &Place) -> impl Future<Output = io::Result<String>> {
-        async { Err(io::Error::other("power_loss: nobody knows what this server has synced")) }
+        async {
+            Err(io::Error::other("power_loss: Tribunal cannot tell what this server has synced"))
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! The trials that have names: which server, what is done, and what its manual says of that.
+//! The named trials: each has a server, a workload and the promise from the server's manual.
 
 use crate::{Fault, Plan};
 use clap::Args;
@@ -124,7 +124,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "redis_lock",
         server: Server::Redis,
-        about: "a counter elsewhere, under SET NX PX with a token",
+        about: "an external counter, locked by SET NX PX with a token",
         faults: &[Crash, Pause, Cut, Stall],
         manual: "the lock runs out, whatever its holder is doing",
         holds: false,
@@ -132,7 +132,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "redis_fenced_lock",
         server: Server::Redis,
-        about: "the same lock with INCR as fence, which the counter looks at",
+        about: "the same lock with INCR as fence, which the counter checks",
         faults: &[Crash, Pause, Cut, Stall],
         manual: "INCR never answers with the same number twice",
         holds: true,
@@ -140,7 +140,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "redis_lock_fail_over",
         server: Server::Redis,
-        about: "a counter elsewhere, under the lock, with a replica",
+        about: "an external counter under that lock, with a replica",
         faults: &[FailOver],
         manual: "the replica may not know of the lock: two clients hold it",
         holds: false,
@@ -196,7 +196,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "postgres_advisory_lock",
         server: Server::Postgres,
-        about: "a counter elsewhere, under pg_advisory_lock",
+        about: "an external counter, locked by pg_advisory_lock",
         faults: &[Crash],
         manual: "the lock ends with its session, whatever its holder is doing",
         holds: false,
@@ -220,7 +220,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "etcd_lock",
         server: Server::Etcd,
-        about: "a counter elsewhere, under etcd's lock",
+        about: "an external counter under etcd's lock",
         faults: &[Stall],
         manual: "the lock ends with its lease, whatever its holder is doing",
         holds: false,
@@ -228,7 +228,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "etcd_fenced_lock",
         server: Server::Etcd,
-        about: "the same with the revision as fence, which the counter looks at",
+        about: "the same with the revision as fence, which the counter checks",
         faults: &[Crash, Pause, Cut, Stall],
         manual: "revisions only grow",
         holds: true,
@@ -236,7 +236,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "zookeeper_read",
         server: Server::Zookeeper,
-        about: "a register on three servers, read where the client is",
+        about: "a register on three servers; each client reads from its own server",
         faults: &[Pause],
         manual: "a server may be behind",
         holds: false,
@@ -252,7 +252,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "zookeeper_lock",
         server: Server::Zookeeper,
-        about: "a counter elsewhere, under the recipe's lock",
+        about: "an external counter under ZooKeeper's lock recipe",
         faults: &[Stall],
         manual: "the lock ends with its session, whatever its holder is doing",
         holds: false,
@@ -260,7 +260,7 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "zookeeper_fenced_lock",
         server: Server::Zookeeper,
-        about: "the same with the node's zxid as fence, which the counter looks at",
+        about: "the same with the node's zxid as fence, which the counter checks",
         faults: &[Crash, Cut, Stall],
         manual: "zxids only grow",
         holds: true,
@@ -282,7 +282,7 @@ pub fn trial(name: &str) -> Result<&'static Trial, String> {
     })
 }
 
-/// Put a real server on trial: Redis, PostgreSQL, etcd, ZooKeeper; without a name, list the trials
+/// Test a real Redis, PostgreSQL, etcd or ZooKeeper under faults; without a name, list the trials
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal observe redis_fail_over\n  \
     tribunal observe redis_always --time 2m --faults crash --out history.jsonl")]

@@ -113,9 +113,9 @@ fn text(observed: &Observed, trial: Option<&Trial>, version: &str, idle: &[Fault
     }
     let all = tally.operations();
     line("asked", &format!("{all} operations: {ok} ok, {failed} failed, {unknown} unknown"));
-    let faults = faults.iter().map(|(kind, (struck, felt))| {
-        format!("{struck} {kind} ({felt} while something was asked)")
-    });
+    let faults = faults
+        .iter()
+        .map(|(kind, (struck, felt))| format!("{struck} {kind} ({felt} during an operation)"));
     line("struck", &faults.collect::<Vec<_>>().join(", "));
     for ended in ended {
         line("ended", ended);
@@ -124,7 +124,7 @@ fn text(observed: &Observed, trial: Option<&Trial>, version: &str, idle: &[Fault
         line("but", "it was interrupted: this is what was seen so far");
     } else if let [_, ..] = idle {
         let idle: Vec<&str> = idle.iter().map(|kind| kind.name()).collect();
-        line("but", &format!("{} struck nobody: nothing is shown of that", idle.join(", ")));
+        line("but", &format!("{} never hit an operation, and so was not tested", idle.join(", ")));
     }
     line("check", &format!("tribunal check {} {judge}", history.display()));
     line("view", &format!("tribunal view {} {judge}", history.display()));

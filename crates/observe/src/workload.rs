@@ -1,5 +1,4 @@
-//! What clients do, and what their history is held against: operations as `tribunal check` reads
-//! them.
+//! Workloads: operations in the format of `tribunal check`, and how to check them.
 
 use node::Dice;
 use serde::Serialize;

@@ -1,5 +1,4 @@
-//! Texts of events that come again stand once in a page: timers and retries say the same for as
-//! long as a run goes on.
+//! Stores each repeated event text once per page. Timers and retries repeat a lot.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

@@ -4,8 +4,8 @@
 //! What is judged:
 //!
 //! - **at the store, at every step**: fences never go back, and who writes has read what is there;
-//! - **at the service, at every step**: no lock node outlives its session; who holds an item has
-//!   the lowest of its nodes, and who waits does so for the one before its own, so that a release
+//! - **at the service, at every step**: no lock node outlives its session; an item's holder has the
+//!   lowest of its nodes, and each other worker waits for the one before its own, so that a release
 //!   wakes one;
 //! - **at the end**: items and decisions are linearizable; nobody waits, and no lock is left.
 

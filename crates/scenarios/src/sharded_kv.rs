@@ -3,8 +3,9 @@
 //!
 //! What is judged:
 //!
-//! - **at every step**: one server at most has a range, and only it writes there; who takes a range
-//!   has all that the one before had; a write is on record before its client hears, and once;
+//! - **at every step**: one server at most has a range, and only it writes there; a server that
+//!   takes a range has all that the one before had; a write is on record before its client hears,
+//!   and once;
 //! - **at the end**: each key's history is linearizable; nothing that was begun is left undone, and
 //!   each range is where the authority wants it.
 

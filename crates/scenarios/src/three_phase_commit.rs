@@ -5,8 +5,8 @@
 //! within Δ of its sending, syncs and whatever waits before it included, and all timers are
 //! multiples of Δ. As data:
 //!
-//! - Nodes are *lost for good* (`retire`), in the middle of a broadcast or a sync too: who has
-//!   crashed stays down, as the paper has it. Most, but not all of them.
+//! - Nodes are *lost for good* (`retire`), in the middle of a broadcast or a sync too: a crashed
+//!   node stays down, as the paper has it. Most, but not all of them.
 //! - Messages take what the network needs and no longer, are reordered within that, and may arrive
 //!   *twice*: a copy is late for nobody. Nothing is lost, corrupt, delayed or cut off; nobody
 //!   pauses, no sync and no link is slow, no clock's rate is off: each of these makes a live node

@@ -1,5 +1,5 @@
-//! What every scenario is besides its rules: the same rules are for the right protocol, for its
-//! copies with a planted bug, and for the article's own version.
+//! A scenario's name, shape and planted bugs. Its checks are shared by the correct protocol, its
+//! mutants and the article's version.
 
 use explorer::{Expected, Planted, Shape};
 use node::{Map, Node, NodeId, Observe};

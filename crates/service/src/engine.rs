@@ -1,5 +1,5 @@
-//! The trial's program: it knows what the test's body declares, makes cases of that, and runs each
-//! in a process of its own, which is itself in another role.
+//! The engine for services. It generates cases from what the test's body declares, and runs each in
+//! a new process of the same program.
 
 use crate::roles::{BEFORE, CASE, open, role};
 use crate::scenario::ServiceCase;

@@ -55,19 +55,19 @@ pub const KINDS: Faults = Faults::of(&[
     FaultKind::Reboot,
 ]);
 
-/// What no trial of a service exercises, in words.
+/// The things that a service's trial never tests, as text for its report.
 pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: one runs until it waits, so races between instructions are not found",
-    "a file that grows out of order: of what is appended to it, a power loss keeps the beginning",
-    "what does not ask the system through the C library: other processes, `rustix`, memory maps",
+    "appends that reach the disk out of order: a power loss always keeps a prefix of them",
+    "code that bypasses the C library: other processes, `rustix`, memory maps",
     "bad bits: disks and connections deliver what was written",
 ];
 
-/// The kinds that a list names: `crash,cut,pause`. An empty one names every kind but `reboot`, for
-/// with it a seed would draw other cases than before.
+/// Parses a list such as `crash,cut,pause`. An empty list means every kind but `reboot`, because
+/// adding that would change the case of every seed.
 ///
 /// # Errors
-/// Names the kind that there is not, or that a service cannot have, and those that it can.
+/// If a kind is unknown or not available for services. The message lists the available ones.
 pub fn kinds(list: &str) -> Result<Faults, String> {
     let mut kinds = Faults::NONE;
     let names: Vec<&str> = KINDS.iter().map(FaultKind::name).collect();
@@ -78,7 +78,7 @@ pub fn kinds(list: &str) -> Result<Faults, String> {
             .map_err(|_| format!("no fault kind {name:?}: a service can have {there}"))?;
         if !KINDS.has(kind) {
             return Err(format!(
-                "fault kind {name:?} cannot be had for a service: it can have {there}"
+                "fault kind {name:?} is not available for a service: it can have {there}"
             ));
         }
         kinds.add(kind);

@@ -1,5 +1,4 @@
-//! What is simulated is Linux with the GNU C library. Elsewhere there is no stage: nobody can make
-//! one, and what is said to it compiles and never runs.
+//! Stubs for systems other than Linux with the GNU C library. Trials compile there, but cannot run.
 
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Life, Lines, Trial, Workload};
@@ -9,7 +8,7 @@ use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-const WHY: &str = "services are put on trial on Linux with glibc: take a container";
+const WHY: &str = "trials of services need Linux with glibc: use a container";
 
 pub(crate) fn declare<F, Fut>(_: &str, _: &F, _: &Path) -> Result<Service, String>
 where

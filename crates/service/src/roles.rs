@@ -107,7 +107,9 @@ pub fn trial(name: &str, manifest: &str) -> Result<Told, String> {
     let mut trial = Worker::start(&mut command).map_err(|error| wrong(error.to_string()))?;
     trial.greet(TRIAL, false, BEFORE).map_err(wrong)?;
     trial.line(PATIENCE).map_err(|silence| match silence {
-        Silence::Ended(how) => wrong(format!("it ends before it tells its outcome ({how})")),
+        Silence::Ended(how) => {
+            wrong(format!("the process ended before it reported an outcome ({how})"))
+        }
         Silence::Nonsense(what) => wrong(format!("it says {what}")),
         Silence::Deadline(time) => wrong(format!("it has said nothing for {time:?}")),
     })

@@ -21,8 +21,8 @@ use world::case::MAX_CLIENTS;
 
 /// A run of one case: its nodes, its clients, and the end of its faults.
 ///
-/// The function that has it is run once for each case, so it starts from nothing each time. It
-/// starts nodes, lets clients work, heals, and says what must hold.
+/// The test function runs once per case, each time from scratch. It starts nodes, runs clients,
+/// waits for the faults to end, and checks the result.
 #[derive(Clone)]
 pub struct Trial {
     stage: Stage,
@@ -35,7 +35,7 @@ pub struct Machine {
     id: NodeId,
 }
 
-/// Who asks, and whom.
+/// A client, and the servers that it can ask.
 #[derive(Clone, Debug)]
 pub struct Client {
     /// Its number, from 0.
@@ -46,8 +46,8 @@ pub struct Client {
     pub servers: Vec<SocketAddr>,
 }
 
-/// Why an operation has no answer. Every error becomes [`Failure::Info`], so that `?` is right; say
-/// [`Failure::Fail`] only of what cannot have had, and never will have, an effect.
+/// Why an operation has no answer. `?` turns any error into [`Failure::Info`], which is always
+/// safe. Return [`Failure::Fail`] only if the operation had no effect and never will.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Failure {
     /// It never takes effect, and why.
@@ -99,7 +99,7 @@ impl Ending for Never {
     }
 }
 
-/// What a test's body may end with: a verdict, or nothing, which is that what it asserted holds.
+/// The return type of a test's body: a verdict, or `()` if it uses assertions.
 pub trait Judgement {
     /// The verdict.
     fn verdict(self) -> Verdict;
@@ -171,16 +171,16 @@ impl Trial {
         ids.map(|id| Machine { stage: self.stage.clone(), id }).collect()
     }
 
-    /// Lets up to so many clients, each on a machine of its own, ask what the case says, and waits
-    /// until they have ended. Call it once.
+    /// Runs the case's operations and waits for them to end. There are up to the given number of
+    /// clients, each on its own machine. Call this once.
     ///
-    /// `ops` makes the strategy of operations: `|| any::<Op>()`, or a function of yours. Operations
-    /// stand in case files: no floats, no units. `ask` asks for one: an answer that it returns is
-    /// recorded as ok, an error as info, and so is a client that is not told in time.
+    /// `ops` returns the strategy for operations, such as `|| any::<Op>()`. Operations are saved in
+    /// case files, so they must not contain floats or unit types. `ask` performs one operation. Its
+    /// answer is recorded as ok; an error or a time-out is recorded as info.
     ///
     /// # Panics
-    /// If it was called before, if there is no node or no client, or if an operation cannot stand
-    /// in a file.
+    /// If it was called before, if there is no node or no client, or if an operation cannot be
+    /// saved in a file.
     pub async fn clients<Op, Ret, S, F, Fut>(
         &self,
         count: u16,
@@ -197,7 +197,7 @@ impl Trial {
         assert!((1..=MAX_CLIENTS).contains(&count), "{count} clients: expected 1 to {MAX_CLIENTS}");
         let data = |op: Op| match Data::of(&op) {
             Ok(data) => data,
-            Err(why) => panic!("operation {op:?} cannot stand in a case file: {why}"),
+            Err(why) => panic!("operation {op:?} cannot be saved in a case file: {why}"),
         };
         let asked = move |client: Client, op: &Data| -> Task<Answered> {
             match op.to::<Op>() {
@@ -235,9 +235,8 @@ impl Machine {
         self.stage.address(self.id)
     }
 
-    /// Its disk: a folder, empty in the beginning of a run. What was synced is there after every
-    /// crash, what was only written may be gone after a power loss. Its path is another one in each
-    /// run: do not answer with it.
+    /// The machine's disk: a folder that starts empty. Synced data survives every crash; other data
+    /// may be lost in a power loss. The path differs between runs, so keep it out of answers.
     #[must_use]
     pub fn folder(&self) -> PathBuf {
         self.stage.folder(self.id)

@@ -1,4 +1,4 @@
-//! A client: asks, waits, asks again, and says only what it knows.
+//! A client with retries. It reports an outcome only if that is certain.
 
 use crate::backoff::Backoff;
 use crate::clock::Clock;

@@ -1,4 +1,4 @@
-//! What stands between the write-ahead log and the medium: a few named files.
+//! The storage interface below the write-ahead log: a few named files.
 
 use std::future::Future;
 use std::io;

@@ -1,4 +1,4 @@
-//! Who a node is: what a log and a connection must agree on before a byte of them is believed.
+//! A node's identity. Logs and connections must match it before their data is used.
 
 use node::NodeId;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Runs one life of one node: tells it what happens, and does what it asks for.
+//! Runs one life of a node: passes events to it, and applies its effects.
 
 use crate::clock::Clock;
 use crate::disk::Disk;

@@ -1,4 +1,4 @@
-//! What stands between the shell and the wire.
+//! The interface between the shell and the network.
 
 use bytes::Bytes;
 use node::NodeId;

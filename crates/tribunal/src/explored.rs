@@ -1,4 +1,4 @@
-//! Trials in tests: explore, and fail with a case that is small, saved and replayable.
+//! The entry points for tests: search a scenario, then shrink, save and report a failure.
 
 use crate::watch::Watch;
 use explorer::any::On;
@@ -13,13 +13,13 @@ use world::Seed;
 /// How long a failure that was expected may be made smaller.
 const KNOWN: Duration = Duration::from_secs(10);
 
-/// A campaign that is over, and its first failure, made small.
+/// A finished campaign, with its first failure shrunk.
 pub struct Explored {
-    /// What it came to.
+    /// The campaign's results.
     pub report: Report,
     /// Its first failure.
     pub exhibit: Option<Exhibit>,
-    /// Saved cases that are not as their status says, each with its story.
+    /// Saved cases that contradict their status, each with its story.
     pub contradicted: Vec<String>,
     repros: PathBuf,
     /// How its failure is seen again.
@@ -53,7 +53,8 @@ pub(crate) enum Again {
     Test(String),
 }
 
-/// Puts a scenario on trial, after the cases that are saved of it in the package's `tests/repros`.
+/// Replays the scenario's saved cases from the package's `tests/repros`, then searches for new
+/// failures. Call [`Explored::assert_holds`] on the result.
 pub fn explore<S: Scenario>(scenario: &S, budget: Budget) -> Explored {
     trial(scenario, &budget, &kept(), root(), Show::called())
 }
@@ -180,10 +181,10 @@ impl Explored {
         self.report.verdict()
     }
 
-    /// Passes over a scenario that holds, and whose saved cases are as their status says.
+    /// Asserts that the scenario holds, and that its saved cases match their status.
     ///
     /// # Panics
-    /// If it does not: with the story of the smallest case and the file that it is saved in.
+    /// Otherwise. The message has the story of the shrunk case, and the file that it is saved in.
     #[track_caller]
     pub fn assert_holds(&self) {
         if let Some(broken) = &self.report.broken {
@@ -206,11 +207,11 @@ impl Explored {
         assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
     }
 
-    /// Passes over a scenario that is found broken: an exhibit, or one with a planted bug. Nothing
-    /// is saved, for nothing is wrong.
+    /// Asserts that a failure was found, as expected of an exhibit or a planted bug. Nothing is
+    /// saved.
     ///
     /// # Panics
-    /// If it is not.
+    /// If no failure was found.
     #[track_caller]
     pub fn assert_violated(&self) -> &Exhibit {
         if let Some(broken) = &self.report.broken {
@@ -227,8 +228,8 @@ impl Explored {
         }
     }
 
-    /// Saves the first failure, unless an open case with its signature and engine is saved
-    /// already; says where it stands.
+    /// Saves the first failure, unless an open case with its signature and engine is saved already.
+    /// Returns the path.
     ///
     /// # Errors
     /// If it cannot be written.
@@ -297,11 +298,12 @@ impl Explored {
     }
 }
 
-/// Runs a saved case again and holds it to its status.
+/// Replays a saved case, and asserts that the result matches its status.
 ///
 /// # Panics
-/// If the file cannot be read; if an open one no longer fails with its signature; if a fixed one
-/// fails, or has drifted: a placed fault finds no event, and it would be green for nothing.
+/// If the file cannot be read, an `open` case no longer fails with its signature, or a `fixed` case
+/// fails. Also if a fault of a `fixed` case no longer finds its event, because passing then proves
+/// nothing.
 #[track_caller]
 pub fn replay<S: Scenario>(scenario: &S, path: impl AsRef<Path>) {
     if let Err(why) = hold(scenario, None, path.as_ref()) {

@@ -2,15 +2,15 @@
 //!
 //! [`Rolling`] runs the old version in the first life of a machine, the new one in its second, the
 //! old one again in its third, and so on. So each crash of a case upgrades one machine or rolls it
-//! back, on the log that the other version has left, while the other machines run what they run.
-//! Messages and records pass from one to the other as the bytes that stand on wires and disks.
+//! back, on the log that the other version has left, while the other machines keep their versions.
+//! Messages and records pass between the versions as encoded bytes.
 //!
 //! ```text
 //! type Node = tribunal::rolling::Rolling<my_protocol_1::Server, my_protocol::Server>;
 //! ```
 //!
-//! A record that the version which starts cannot read ends its process, and that is a finding. A
-//! message that it cannot read is passed over, as a server does with what means nothing to it.
+//! If the starting version cannot read a record, its process ends, which is a finding. A message
+//! that it cannot read is dropped, as a server would do.
 
 use explorer::serde::{self, Deserialize, Serialize, de::DeserializeOwned};
 use node::{Cx, Effect, Node, NodeId, RequestId};
@@ -40,8 +40,8 @@ impl Written {
     }
 }
 
-/// A machine that each crash takes from one version to the other. Both have the same clients and
-/// the same configuration.
+/// A node that switches between two versions at each crash. Both have the same clients and
+/// configuration.
 pub struct Rolling<Old: Node, New: Node> {
     me: NodeId,
     config: Old::Config,

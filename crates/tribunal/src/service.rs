@@ -1,7 +1,7 @@
-//! An async service of your own on trial.
+//! Tests your own async service under faults.
 //!
-//! What is a state machine is a [`Node`](crate::node::Node). A service that listens on tokio's
-//! sockets and spawns tokio's tasks is put on trial as it is:
+//! Write a state machine as a [`Node`](crate::node::Node). A service that uses tokio's sockets and
+//! tasks can be tested unchanged:
 //!
 //! ```no_run
 //! use std::collections::BTreeSet;
@@ -34,21 +34,21 @@
 //! }
 //! ```
 //!
-//! An assertion that fails is a finding as well, and so are a node that panics or ends by itself, a
-//! body that does not end by the clock of the run, and a run that does not end by ours.
+//! A failed assertion is a finding too. So is a node that panics or exits, a test body that exceeds
+//! its virtual time, and a run that exceeds its real time.
 //!
-//! It is an ordinary test of an ordinary service: tokio, axum, hyper, reqwest and databases in
-//! files run as they are. On trial the functions of the C library by which they ask their system
-//! for time, randomness, sockets, files and threads are Tribunal's own, and answer from the case's
-//! seed. `docs/services.md` has the faults, and what goes past all this.
+//! tokio, axum, hyper, reqwest and embedded databases run unchanged. In a trial, Tribunal replaces
+//! the C library's functions for time, randomness, sockets, files and threads, and answers them
+//! from the case's seed. `docs/services.md` in Tribunal's repository lists the faults and what is
+//! not simulated.
 //!
-//! Each case runs in a process of its own. A failing one is made small (faults, operations, nodes),
+//! Each case runs in a process of its own. A failing one is shrunk (faults, operations, nodes),
 //! saved below `tests/repros`, and run before all others from then on. `tribunal replay`, `view`
-//! and `shrink` know its file. `TRIBUNAL_SEED=0x…` runs one case, with what its nodes print;
+//! and `shrink` accept its file. `TRIBUNAL_SEED=0x…` runs one case, with what its nodes print;
 //! `TRIBUNAL_SEEDS` and `TRIBUNAL_CAMPAIGN` say how many cases a trial tries, and which stream of
 //! them.
 //!
-//! What is not exercised stands below every verdict.
+//! Below each verdict, the trial prints what it did not test.
 
 pub use service::roles::Target;
 pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
@@ -66,7 +66,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use world::Seed;
 
-/// A test, as `#[tribunal::test]` writes it down.
+/// The settings that `#[tribunal::test]` collects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Test {
     /// Its path, the crate's name first.
@@ -91,7 +91,7 @@ pub struct Test {
     pub repros: &'static str,
     /// It passes if a violation is found.
     pub violated: bool,
-    /// A failing case is made small.
+    /// Whether to shrink a failing case.
     pub shrink: bool,
 }
 
@@ -109,11 +109,11 @@ pub const fn target(
     }
 }
 
-/// Runs a test: lets its program run the trial in a process of its own, and passes on what that
-/// comes to; or is that trial.
+/// Runs a test. It starts the test program again to run the trial, and reports the result. In that
+/// second process, it runs the trial itself.
 ///
 /// # Panics
-/// If the trial does not come to what is expected, or there is none.
+/// If the trial cannot run, or its verdict is not the expected one.
 #[track_caller]
 pub fn test<F, Fut>(test: &Test, body: F)
 where
@@ -126,10 +126,10 @@ where
     }
 }
 
-/// As [`test()`], and answers with what a person should read.
+/// Like [`test()`], but returns the report as text.
 ///
 /// # Errors
-/// With that, if the trial does not come to what is expected, or there is none.
+/// The report, if the trial cannot run or its verdict is not the expected one.
 pub fn tell<F, Fut>(test: &Test, body: F) -> Result<String, String>
 where
     F: Fn(Trial) -> Fut + Sync,
@@ -270,7 +270,7 @@ fn why_broken(broken: &Broken) -> String {
              `tribunal doctor` looks for the cause"
         ),
         Broken::File { seed, reason } => {
-            format!("an operation of seed {seed} does not survive its file: {reason}")
+            format!("an operation of seed {seed} cannot be saved and read back unchanged: {reason}")
         }
     }
 }
@@ -285,7 +285,8 @@ fn tried(explored: &Explored) -> String {
     let faults: Vec<String> = faults.collect();
     let (begun, ok) = report.operations;
     format!(
-        "  tried    {} cases, {ok} of {begun} operations ok · met a call, of cases with it: {}",
+        "  tried    {} cases, {ok} of {begun} operations ok · faults that hit a call / drawn \
+         (cases): {}",
         report.cases,
         if faults.is_empty() { "no fault".to_owned() } else { faults.join(", ") },
     )

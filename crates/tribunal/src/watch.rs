@@ -1,5 +1,5 @@
-//! A trial in a test that takes long says what goes on: a failure is saved and told when it is
-//! found, and not when the campaign is over and its case is small.
+//! Progress messages for slow tests. A failure is saved and printed as soon as it is found, before
+//! it is shrunk.
 
 use explorer::{Drafts, Effort, Progress};
 use std::io::Write as _;
@@ -50,7 +50,7 @@ impl Watch<'_> {
         for finding in found.iter().skip(told) {
             let (name, seed, anomaly) = (&self.scenario, finding.seed, &finding.anomaly);
             let saved = match self.drafts.save(finding) {
-                Ok(path) => format!("saved {}, to be made small", path.display()),
+                Ok(path) => format!("saved {}, not shrunk yet", path.display()),
                 Err(error) => error.to_string(),
             };
             self.say(&format!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
@@ -62,7 +62,7 @@ impl Watch<'_> {
         let runs = self.effort.runs.load(Ordering::Relaxed);
         match runs {
             0 => "the search goes on".to_owned(),
-            _ => format!("its case is being made small: {runs} runs so far"),
+            _ => format!("shrinking: {runs} runs so far"),
         }
     }
 

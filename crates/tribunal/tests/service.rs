@@ -251,7 +251,7 @@ fn a_run_without_an_end_is_a_finding() {
         trial.clients(1, asks, spin).await;
         Verdict::Holds
     });
-    assert!(text.contains("VIOLATED   livelock: the run makes no end within 1s"), "{text}");
+    assert!(text.contains("VIOLATED   livelock: the run does not end within 1s"), "{text}");
 }
 
 /// A body that waits for what never comes is ended by the clock of the run.
@@ -289,7 +289,7 @@ fn nondeterminism_is_named() {
 fn kinds_that_cannot_be_had_are_refused_by_name() {
     let test = named("service::kinds_that_cannot_be_had_are_refused_by_name");
     let text = failure(&Test { faults: "crash,bit_rot", ..test }, no_number_twice);
-    assert!(text.contains("fault kind \"bit_rot\" cannot be had"), "{text}");
+    assert!(text.contains("fault kind \"bit_rot\" is not available"), "{text}");
     assert!(text.contains("it can have delay, loss, cut"), "{text}");
 }
 

@@ -1,5 +1,5 @@
-//! Programs that are built for some scenarios alone, which is sooner done. Each is kept under their
-//! names, because the next build, for others, takes its place.
+//! Caches programs that were built for only some scenarios, which is faster. Each is kept under the
+//! scenarios' names, because the next build overwrites cargo's output.
 
 use crate::flag::{self, BuildError};
 use explorer::repro;

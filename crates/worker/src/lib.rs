@@ -1,5 +1,5 @@
-//! Programs that simulate, in processes of their own: one needs `--cfg madsim` for all that it is
-//! built from, another a fresh process for each case. Here stands what such pairs have in common:
+//! Worker processes for simulations. madsim needs one that is built with `--cfg madsim`, and a
+//! service needs a fresh one for each case. This crate has the code that both share:
 //!
 //! - [`flag`]: builds a program under the flag, whatever the environment says
 //! - [`kept`]: builds one for some scenarios alone

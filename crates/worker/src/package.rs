@@ -1,5 +1,5 @@
-//! Programs of published crates. A clone builds them in its workspace; who has installed Tribunal
-//! from a registry has none, and cargo is given a package around each.
+//! Builds programs from published crates. An installation from a registry has no workspace, so this
+//! writes a small package for each program.
 
 use std::fmt::Write as _;
 use std::fs;

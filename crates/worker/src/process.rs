@@ -1,4 +1,4 @@
-//! A worker process: it is asked one thing at a time, and has so long to answer.
+//! A worker process. It gets one request at a time, with a deadline.
 
 use crate::protocol::{Answer, Hello, MAX_LINE};
 use explorer::Outcome;
@@ -64,8 +64,8 @@ impl Worker {
         }
         let hello = greeting.map_err(|silence| match silence {
             Silence::Deadline(time) => format!("it has said nothing for {time:?}"),
-            Silence::Ended(how) => format!("it ends before it says who it is ({how})"),
-            Silence::Nonsense(what) => format!("it does not say who it is: {what}"),
+            Silence::Ended(how) => format!("it ended before it identified itself ({how})"),
+            Silence::Nonsense(what) => format!("it did not identify itself: {what}"),
         })?;
         hello.check(worker, madsim)
     }
@@ -160,7 +160,7 @@ impl Silence {
             Self::Deadline(time) => Outcome::violated(
                 "progress",
                 "livelock",
-                format!("the run makes no end within {time:?} of real time"),
+                format!("the run does not end within {time:?} of real time"),
             ),
             Self::Ended(how) => {
                 Outcome::violated("worker", "died", format!("the run ends its worker ({how})"))

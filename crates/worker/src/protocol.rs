@@ -57,7 +57,7 @@ impl Hello {
         }
         if self.tribunal != expected.tribunal {
             let (theirs, ours) = (&self.tribunal, expected.tribunal);
-            return Err(format!("it is of Tribunal {theirs}, expected {ours}"));
+            return Err(format!("it belongs to Tribunal {theirs}, expected {ours}"));
         }
         if expected.madsim && !self.madsim {
             return Err("it was built without `--cfg madsim`: it would simulate nothing".into());

@@ -1,5 +1,4 @@
-//! The adversary's moves: what each fault does when it strikes, and the heal that ends them all. An
-//! engine is a [`Cluster`] to it.
+//! The adversary applies faults and ends them at heal. It sees every engine as a [`Cluster`].
 
 use crate::clock::Clock;
 use crate::engine::nanos;
@@ -22,34 +21,34 @@ pub trait Cluster {
     /// The faults.
     fn plan(&mut self) -> &mut Plan;
 
-    /// Which links carry nothing, or little.
+    /// The network, with its cut and slow links.
     fn links(&mut self) -> &mut Network;
 
-    /// What faults know of a machine.
+    /// A machine's fault state.
     fn host(&mut self, node: NodeId) -> &mut Host;
 
     /// Whether its process runs, or is paused.
     fn is_up(&self, node: NodeId) -> bool;
 
-    /// Lets the adversary go on at that time, by [`act`].
+    /// Schedules a call of [`act`] at that time.
     fn later(&mut self, at: u64, act: Act);
 
     /// A process starts.
     fn boot(&mut self, node: NodeId);
 
-    /// A process is gone, with all that it held in memory. What follows goes back to `origin`.
+    /// Kills a process, which loses its memory. `origin` is the cause of what follows.
     fn kill(&mut self, node: NodeId, origin: OriginId);
 
-    /// What was written and not synced meets this end. Says whether any of it is gone.
+    /// Applies a crash or power loss to the unsynced writes. Returns whether any were lost.
     fn strike_disk(&mut self, node: NodeId, fault: usize, end: Ending) -> bool;
 
-    /// Whether anything has waited for the end of a pause, which is now.
+    /// Whether the pause that ends now has delayed any event.
     fn was_held_up(&mut self, node: NodeId) -> bool;
 
-    /// A process goes on that this fault has paused.
+    /// Resumes a process that this fault paused.
     fn resume(&mut self, node: NodeId, fault: usize);
 
-    /// Something else than before holds from now on, for engines that do not ask each time.
+    /// Reports a change of the fault state, for engines that cache it.
     fn changed(&mut self, _: Change) {}
 
     /// Notes that a fault strikes, or is over.
@@ -58,10 +57,10 @@ pub trait Cluster {
     /// Says in words what a fault has done.
     fn tell_harm(&mut self, node: NodeId, fault: OriginId, text: &str);
 
-    /// All faults have ended: nothing strikes any more. Says what that is as an origin.
+    /// Ends all faults, and returns the origin that stands for the heal.
     fn end_faults(&mut self) -> OriginId;
 
-    /// Whether they have.
+    /// Whether all faults have ended.
     fn is_healed(&self) -> bool;
 }
 
@@ -70,20 +69,20 @@ pub trait Cluster {
 pub enum Act {
     /// The fault of that index strikes.
     Strike(usize),
-    /// One that lasts is over.
+    /// A lasting fault ends.
     Lift(usize),
-    /// A process that crashes again and again does so.
+    /// The next crash of a crash loop.
     CrashAgain {
         /// The fault.
         fault: usize,
-        /// How often it still does.
+        /// How many crashes remain.
         left: u32,
     },
     /// A process starts, unless another start has made this one void.
     Boot {
-        /// Whose.
+        /// The node.
         node: NodeId,
-        /// The machine's at that time.
+        /// The machine's token when this start was scheduled.
         token: u32,
     },
     /// A pause may be over.
@@ -92,18 +91,18 @@ pub enum Act {
     Heal,
 }
 
-/// What a disk meets.
+/// How a disk is interrupted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
     /// The end of the process: all that was written stays.
     Crash,
-    /// The end of its power.
+    /// A power loss.
     PowerLoss,
-    /// The same amid a write.
+    /// A power loss during a write.
     TornWrite,
 }
 
-/// What holds otherwise than before.
+/// The part of the fault state that has changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Change {
     /// Which links carry nothing, or how slow they are.
@@ -116,7 +115,7 @@ pub enum Change {
     Pause(NodeId),
 }
 
-/// A machine as faults know it, whatever runs there.
+/// A machine's fault state, on any engine.
 #[derive(Debug)]
 pub struct Host {
     /// Its clocks.
@@ -127,15 +126,15 @@ pub struct Host {
     pub full: Option<usize>,
     /// What becomes of its next sync.
     pub failing: Option<Failing>,
-    /// What its next start meets: permanent or not, and the fault.
+    /// Bad data that its next start will read: whether it is permanent, and the fault.
     pub rot: Option<(bool, usize)>,
-    /// So much longer syncs take.
+    /// The extra time that each sync takes.
     pub slow: u64,
     /// Its process is stopped.
     pub paused: Option<Pause>,
     /// It is lost for good.
     pub retired: bool,
-    /// Its process has handled anything but its start: a crash would cost something.
+    /// Its process has handled an event since it started, so a crash would have an effect.
     pub busy: bool,
     /// The fault that counts when a message finds it down.
     pub downed_by: Option<usize>,
@@ -152,7 +151,7 @@ pub struct Host {
 pub struct Failing {
     /// What becomes of what it was to sync.
     pub leaves: SyncFailure,
-    /// Why.
+    /// The fault's index.
     pub fault: usize,
     /// How long the node is down then.
     pub down: Duration,
@@ -161,14 +160,14 @@ pub struct Failing {
 /// A stopped process.
 #[derive(Clone, Copy, Debug)]
 pub struct Pause {
-    /// Why.
+    /// The fault's index.
     pub fault: usize,
-    /// Until then.
+    /// When the pause ends.
     pub until: u64,
 }
 
 impl Host {
-    /// Before anything has happened. Its first start goes back to `boot`.
+    /// A machine without faults. `boot` is the origin of its first start.
     pub fn new(boot: OriginId) -> Self {
         Self {
             clock: Clock::default(),
@@ -222,7 +221,7 @@ pub fn act(cluster: &mut dyn Cluster, act: Act) {
     }
 }
 
-/// A fault has found its place.
+/// Applies a fault whose time or event has come.
 pub fn strike(cluster: &mut dyn Cluster, index: usize) {
     if cluster.is_healed() || cluster.plan().is_called_off(index) {
         return;

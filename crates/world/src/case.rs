@@ -1,4 +1,4 @@
-//! The case: one fully spelled-out attempt, as data. It is the evidence; a seed is only its index.
+//! A case: the complete input of one run, as data. A seed is only a way to generate one.
 
 use crate::Mutant;
 use crate::fault::{Fault, FaultKind, Faults, Kind, Place};
@@ -64,27 +64,27 @@ impl From<Seed> for String {
     }
 }
 
-/// What links are made of.
+/// The kind of link.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Profile {
-    /// Each message for itself: it may be lost, duplicated and overtaken.
+    /// Messages are independent: each may be lost, duplicated or overtaken.
     #[default]
     Datagram,
     /// Connections: in order, no duplicates; a break loses a suffix.
     Stream,
 }
 
-/// The network: how long messages take, and how often (per mille) fate strikes one.
+/// The network: how long messages take, and how often (per mille) a random fault hits one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Network {
     /// Datagrams or streams.
     pub profile: Profile,
-    /// The shortest way.
+    /// The shortest delay.
     #[serde(with = "humantime_serde")]
     pub fastest: Duration,
-    /// The longest way, fate apart.
+    /// The longest delay without a fault.
     #[serde(with = "humantime_serde")]
     pub slowest: Duration,
     /// The most that a `delay` fate adds; a `reorder` fate adds up to a tenth of it.
@@ -198,7 +198,7 @@ pub struct Case<Op, Config> {
     pub version: u32,
     /// The scenario's name.
     pub scenario: String,
-    /// The planted bug, if one is.
+    /// The planted bug, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<Mutant>,
     /// Fixes every draw.
@@ -216,7 +216,7 @@ pub struct Case<Op, Config> {
     pub clients: Clients,
     /// The network.
     pub network: Network,
-    /// One configuration a node.
+    /// One configuration per node.
     #[serde(default = "Vec::new", with = "nodes")]
     pub nodes: Vec<Config>,
     /// What clients do.
@@ -227,8 +227,8 @@ pub struct Case<Op, Config> {
     pub faults: Vec<Fault>,
 }
 
-/// Nodes in a file, for `#[serde(with = "…")]`: those that have nothing to configure are a number,
-/// for TOML knows no `()`.
+/// Serializes nodes, for `#[serde(with = "…")]`. Nodes without configuration are written as a
+/// count, because TOML has no `()`.
 pub mod nodes {
     use serde::de::Error;
     use serde::de::value::{MapDeserializer, UnitDeserializer};
@@ -248,7 +248,7 @@ pub mod nodes {
         }
     }
 
-    /// As many nodes.
+    /// Reads a list of nodes, or a count.
     ///
     /// # Errors
     /// The deserializer's.
@@ -271,7 +271,7 @@ pub mod nodes {
     }
 }
 
-/// A configuration that has nothing to say; `None` if there is something to configure.
+/// An empty configuration. `None` if the type needs values.
 pub fn plain<C: for<'de> Deserialize<'de>>() -> Option<C> {
     if const { size_of::<C>() == 0 } {
         nodes::plain::<C, serde::de::value::Error>().ok()

@@ -27,7 +27,7 @@ pub struct Attempts {
 }
 
 impl Attempts {
-    /// So many copies of the request are under way: sent, retried, or made by the network.
+    /// Adds copies of the request that were sent, retried or duplicated by the network.
     pub fn copies(&mut self, copies: u32) {
         self.copies += copies;
     }

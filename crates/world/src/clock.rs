@@ -37,8 +37,8 @@ impl Clock {
         self.global_of(local, u64::MAX)
     }
 
-    /// The same for a time that a node told at the virtual time `told`: by the clock that ran then,
-    /// which may have begun anew since, if only a moment later.
+    /// Like [`Clock::global`], for a reading that a node reported at the virtual time `told`. It
+    /// uses the clock that ran then, even if the machine has rebooted since.
     #[inline]
     pub fn global_of(&self, local: u64, told: u64) -> u64 {
         let since = self.since(told.saturating_sub(1));

@@ -67,14 +67,13 @@ pub enum End {
     Quiet,
     /// The case's end was reached.
     Time,
-    /// More steps than any honest run takes, or more that waits: a livelock, or a storm.
+    /// The limit on steps or waiting events was exceeded: a livelock or a message storm.
     Steps,
-    /// A node answered a request that no client has sent, or sent to what is no node: no shell
-    /// could deliver that.
+    /// A node answered a request that no client sent, or sent to a node that does not exist.
     Misuse(NodeId),
 }
 
-/// What a node did that no shell could do for it.
+/// An effect that no real server could carry out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Misuse {
     /// It sent a message to a node that does not exist.
@@ -92,7 +91,7 @@ impl fmt::Display for Misuse {
     }
 }
 
-/// What nodes made use of: a fault of a clock that nobody reads has nothing to act on.
+/// Which resources the nodes used. A fault of an unused clock or disk cannot have an effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Uses {
     /// Somebody read a wall clock.
@@ -153,7 +152,7 @@ pub struct World<N: Node> {
 /// Steps after which a run counts as a livelock.
 pub const STEP_LIMIT: u64 = 2_000_000;
 
-/// Events that wait at once in no honest run: a storm.
+/// The number of waiting events at which a run counts as a message storm.
 pub const QUEUE_LIMIT: usize = 1 << 20;
 
 /// Nanoseconds, bounded so that a few of them can be added.
@@ -246,14 +245,14 @@ impl<N: Node> World<N> {
         self.drawn = Some(Vec::new());
     }
 
-    /// Other dice from now on: another future of the same past.
+    /// Continues the run with different random choices.
     pub fn reseed(&mut self, seed: u64) {
         self.seed = seed;
         self.network.reseed(seed);
     }
 
-    /// Another future of the same past: other dice, links that are drawn as these, and these faults
-    /// in place of those that have not struck yet. Messages under way arrive when they would have.
+    /// Continues the run with a new seed, new link settings, and these faults instead of those that
+    /// have not struck yet. Messages in flight keep their arrival times.
     pub fn diverge(&mut self, seed: u64, links: &Links, faults: &[Fault]) {
         self.seed = seed;
         if self.healed {
@@ -328,9 +327,8 @@ impl<N: Node> World<N> {
         true
     }
 
-    /// Goes on after the end until the last operation has had so much time: its client may have
-    /// been busy with others until the run was nearly over. Nobody asks for more. False if it had
-    /// that time.
+    /// Extends the run until the last operation has had `time`, because a busy client may have
+    /// begun it late. No new operations begin. Returns false if it already had that time.
     pub fn prolong(&mut self, time: std::time::Duration) -> bool {
         let until = last_asked(&self.history).saturating_add(nanos(time));
         if self.end != End::Time || until <= self.end_at {

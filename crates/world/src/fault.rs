@@ -45,7 +45,7 @@ fault_kinds! {
     CrashLoop "crash_loop" "a process ends again and again, each time soon after its start",
     Pause "pause" "a process stops for a while; its clocks go on",
     Retire "retire" "a node is lost for good",
-    PowerLoss "power_loss" "nodes lose power: any of the unsynced suffix of their logs is gone",
+    PowerLoss "power_loss" "nodes lose power: records that were not synced may be lost",
     TornWrite "torn_write" "a power loss in the middle of a write: the torn record is refused",
     BitRot "bit_rot" "a read at start meets bad data: it is read again, or the node stays down",
     FailedSync "failed_sync" "a sync fails, which crashes the node",
@@ -58,7 +58,7 @@ fault_kinds! {
     Retry "retry" "a client sends its request again after a time-out",
     DuplicateRequest "duplicate_request" "a client's request is sent twice",
     ClientCrash "client_crash" "a client ends in a call, whose outcome stays unknown",
-    Reboot "reboot" "a machine loses power, and its monotonic clock begins anew",
+    Reboot "reboot" "a machine loses power, and its monotonic clock restarts from 0",
 }
 
 impl fmt::Display for FaultKind {
@@ -95,7 +95,7 @@ pub enum Origin {
 }
 
 impl Origin {
-    /// As the dice know it.
+    /// The origin as a key for random draws.
     pub fn code(self) -> u64 {
         match self {
             Self::Call(id) => 1 << 32 | u64::from(id),
@@ -291,19 +291,19 @@ pub enum Kind {
     Corrupt,
     /// See [`FaultKind::Duplicate`].
     Duplicate {
-        /// The copy's whole way takes this long: it may overtake the original.
+        /// The copy's total delay. It may overtake the original.
         #[serde(with = "humantime_serde")]
         takes: Duration,
     },
     /// See [`FaultKind::Delay`].
     Delay {
-        /// So much longer than drawn.
+        /// The extra delay.
         #[serde(with = "humantime_serde")]
         by: Duration,
     },
     /// See [`FaultKind::Reorder`].
     Reorder {
-        /// So much longer than drawn.
+        /// The extra delay.
         #[serde(with = "humantime_serde")]
         by: Duration,
     },
@@ -323,7 +323,7 @@ pub enum Kind {
         from: NodeId,
         /// Receiver.
         to: NodeId,
-        /// So much longer.
+        /// The extra delay.
         #[serde(with = "humantime_serde")]
         by: Duration,
         /// How long.
@@ -408,7 +408,7 @@ pub enum Kind {
     SlowSync {
         /// Whose disk.
         node: NodeId,
-        /// So much longer.
+        /// The extra time per sync.
         #[serde(with = "humantime_serde")]
         by: Duration,
         /// How long.
@@ -504,7 +504,7 @@ impl Kind {
         }
     }
 
-    /// The nodes that it strikes, for whoever renumbers them.
+    /// The nodes that it strikes, mutable so that they can be renumbered.
     pub fn nodes_mut(&mut self) -> Vec<&mut NodeId> {
         match self {
             Self::Loss

@@ -1,6 +1,5 @@
-//! What a fault has done to a node, for people: records that are gone, effects that never happened,
-//! events that nobody handles. It stands in the trace alone; the digest has all that follows from
-//! it.
+//! Describes the damage of a fault: lost records, prevented effects and unhandled events. This goes
+//! only into the trace; the digest already covers its consequences.
 
 use crate::engine::World;
 use crate::fault::{Address, FaultKind, Faults, Kind};

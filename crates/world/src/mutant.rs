@@ -10,9 +10,9 @@ use std::str::FromStr;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Mutant {
-    /// Done by the engine, to any node.
+    /// A bug that the engine can apply to any node.
     Generic(Mutation),
-    /// One that the scenario has: the case runs on another node than the right one.
+    /// One of the scenario's own bugs: the case runs on a modified node.
     Own(String),
 }
 

@@ -18,7 +18,7 @@ pub struct Fate {
     pub lost: bool,
     /// One of its bits flips.
     pub corrupt: bool,
-    /// A copy that takes so long.
+    /// The delay of a duplicate, if there is one.
     pub copy: Option<u64>,
 }
 
@@ -116,8 +116,7 @@ impl Network {
         }
     }
 
-    /// Other fates from now on, drawn as these links have them. Connections stay, and so does what
-    /// is cut off or slow.
+    /// Draws future fates from new settings. Connections, cuts and slow links stay.
     pub fn redraw(&mut self, config: &Config, seed: u64) {
         let Self { machines, streams, cuts, slow, .. } =
             std::mem::replace(self, Self::unconnected(config, seed));

@@ -1,4 +1,4 @@
-//! What judges may look at: the scene, on whichever engine; and what only this engine can show.
+//! What checkers can inspect: the [`Scene`] on any engine, and more on the heap engine.
 
 use crate::Clock;
 use crate::engine::{End, Misuse, Uses, World};
@@ -24,7 +24,7 @@ pub trait Scene<N: Node> {
         NodeIds(0..self.nodes() as u16)
     }
 
-    /// The running node, if it runs. A paused one runs.
+    /// The node's state, or `None` if it is down. A paused node is not down.
     fn state(&self, id: NodeId) -> Option<&N>;
 
     /// The records that no power loss can take.
@@ -134,7 +134,7 @@ impl<N: Node> World<N> {
         self.drawn.as_deref().unwrap_or_default()
     }
 
-    /// What was worth counting, with how often it happened.
+    /// The marks that were reached, with their counts.
     pub fn marks(&self) -> &[(&'static str, u32)] {
         &self.marks
     }

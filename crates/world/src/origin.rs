@@ -8,8 +8,8 @@ use node::NodeId;
 pub struct OriginId(pub u32);
 
 /// Every origin of a run, with one counter for each of its links. The counters of one origin lie
-/// side by side, for one origin's messages come in bursts. All clients share a column: only a call
-/// reaches a client, and a call has one.
+/// side by side, because one origin's messages come in bursts. All clients share a column: only a
+/// call reaches a client, and a call has one.
 pub struct Origins {
     origins: Vec<Slot>,
     counters: Vec<u32>,
@@ -26,13 +26,13 @@ struct Slot {
 const NO_BLOCK: u32 = u32::MAX;
 
 impl Origins {
-    /// No origin yet, of a cluster with so many servers; about so many are expected.
+    /// An empty table for this many servers, with room for `expected` origins.
     pub fn new(servers: usize, expected: usize) -> Self {
         let servers = servers as u16;
         Self { origins: Vec::with_capacity(expected), counters: Vec::new(), servers }
     }
 
-    /// One more.
+    /// Adds an origin.
     pub fn add(&mut self, origin: Origin) -> OriginId {
         self.origins.push(Slot { origin, code: origin.code(), block: NO_BLOCK });
         OriginId(self.origins.len() as u32 - 1)
@@ -43,7 +43,7 @@ impl Origins {
         self.origins[id.0 as usize].origin
     }
 
-    /// The origin as the dice know it.
+    /// The origin as a key for random draws.
     #[inline]
     pub fn code(&self, id: OriginId) -> u64 {
         self.origins[id.0 as usize].code

@@ -1,5 +1,5 @@
-//! A run in brief, up to the end of its faults: what a search has to know of it to place the next
-//! fault. It costs a tenth of a record of every event.
+//! A summary of a run up to heal, with what a search needs to place the next fault. It costs a
+//! tenth of a full trace.
 
 use crate::engine::{World, nanos};
 use crate::fault::{Address, FaultKind, Origin};

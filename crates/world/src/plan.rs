@@ -62,7 +62,7 @@ impl Plan {
         plan
     }
 
-    /// Other faults in place of those that have not struck yet; says the index of the first.
+    /// Replaces the faults that have not struck yet. Returns the index of the first new one.
     pub fn replace(&mut self, faults: &[Fault], origins: &mut Origins) -> usize {
         self.armed.clear();
         self.armed_nodes = 0;
@@ -157,7 +157,7 @@ impl Plan {
         !self.fates.is_empty()
     }
 
-    /// The faults whose effect this is, with the side on which each strikes.
+    /// The faults placed at this effect, each with its edge.
     pub fn due<N: Node>(
         &mut self,
         node: NodeId,

@@ -1,5 +1,5 @@
-//! A message's way: its fate is drawn when it is sent; cuts, loss and the life that receives it are
-//! decided when it arrives.
+//! Message delivery. A message's fate is drawn when it is sent. Cuts, loss and the receiving
+//! incarnation are decided when it arrives.
 
 use crate::clients::Status;
 use crate::engine::{Event, Misuse, World};

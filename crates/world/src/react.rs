@@ -1,7 +1,6 @@
-//! Who watches a run can act while it goes on: strike where something has just happened, keep a
-//! message back until something else has, let a client ask sooner. All of it becomes part of the
-//! case, as faults at times and on messages and as other times of calls, so that the case runs the
-//! same when nobody watches.
+//! Lets an observer intervene in a run: add a fault, hold back a message, or start a call sooner.
+//! Each action is written into the case, as a placed fault or a new call time. So the case replays
+//! the same without the observer.
 
 use crate::adversary::{Act, Cluster as _, START};
 use crate::case::Case;
@@ -14,7 +13,7 @@ use crate::post::Envelope;
 use node::{EffectKind, Node, NodeId};
 use std::time::Duration;
 
-/// A run between two of its steps, in the hands of who watches it.
+/// A run between two steps, as an observer controls it.
 pub trait Stage {
     /// Virtual nanoseconds.
     fn now(&self) -> u64;
@@ -34,10 +33,10 @@ pub trait Stage {
     /// Whether a client waits for an answer: its next call begins no sooner than it has that.
     fn is_busy(&self, client: u16) -> bool;
 
-    /// A fault strikes at that time, which is to come. Says which one it is.
+    /// Schedules a fault at a future time, and returns its index.
     fn strike(&mut self, at: u64, kind: Kind) -> usize;
 
-    /// A message to come will be kept back. On streams none is.
+    /// Holds back a future message. This does nothing on streams.
     fn keep(&mut self, order: Order);
 
     /// Messages to come meet the fate of this lane.
@@ -46,8 +45,7 @@ pub trait Stage {
     /// No message to come will be kept back.
     fn keep_no_more(&mut self);
 
-    /// What would last until all faults end, or a message that is kept back, ends at that time,
-    /// which is to come.
+    /// Ends a lasting fault, or releases a held message, at a future time.
     fn end(&mut self, fault: usize, at: u64);
 
     /// A client's next call begins then and asks that node, if it would begin later.
@@ -74,7 +72,7 @@ pub struct Kept {
     pub address: Address,
 }
 
-/// What became of a case while somebody acted in its run.
+/// The changes that an observer made to a case.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Went {
     faults: Vec<Fault>,
@@ -84,7 +82,7 @@ pub struct Went {
 }
 
 impl<Op, Config> Case<Op, Config> {
-    /// Takes in what was done, so that the case runs the same by itself.
+    /// Applies an observer's changes, so that the case replays without the observer.
     pub fn take_in(&mut self, went: &Went) {
         self.faults.clone_from(&went.faults);
         for (call, at) in self.calls.iter_mut().zip(&went.calls) {

@@ -133,7 +133,7 @@ pub struct TraceEvent {
     pub nth: u32,
     /// What it was about, as the protocol's `Debug` text.
     pub text: String,
-    /// The digest after it; of a reply and of what is written to disk, before it.
+    /// The digest after the event. For replies and disk writes, the digest before it.
     pub digest: u64,
     /// The place in the source that asked for the effect; not told between processes.
     #[serde(skip)]

@@ -15,8 +15,8 @@ pub fn texts<T: Debug>(values: &[T]) -> Vec<String> {
     values.iter().map(|value| debug(value)).collect()
 }
 
-/// What an effect is in a trace, whom it concerns, and what it says. `None` of a role's steps:
-/// they are recorded where they reach the history.
+/// An effect's kind, peer and text for a trace. `None` for a role's own steps, which are traced
+/// when they enter the history.
 pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(Happening, Option<NodeId>, String)> {
     let carried = effect.carried().map_or_else(String::new, debug);
     let text = match effect {

@@ -1,15 +1,15 @@
-//! The bank on trial.
+//! Tests of the bank.
 
 use protocol::Transfers;
 use tribunal::prelude::*;
 
-/// Change a line of `src/lib.rs`, and see whether this notices: `careful: false`, or no timer.
+/// To see this fail, set `careful: false` below, or remove `cx.set_timer` from `src/lib.rs`.
 #[test]
 fn no_money_is_made_or_lost() {
     explore(&Transfers { careful: true }, Budget::seeds(2_000)).assert_holds();
 }
 
-/// The bank that does not know money again is found broken, by one transfer and one fault.
+/// A bank that does not recognise duplicates fails, with just one transfer and one fault.
 #[test]
 fn a_careless_bank_makes_money() {
     let trial = explore(&Transfers { careful: false }, Budget::seeds(2_000));

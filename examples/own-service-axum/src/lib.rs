@@ -1,5 +1,5 @@
-//! Tickets over HTTP. A counter keeps in a database who has which ticket; desks sell them, and ask
-//! the counter by an HTTP client. Nothing here knows that it is on trial.
+//! Tickets over HTTP. A counter stores each buyer's ticket in a database. Desks sell tickets by
+//! calling the counter over HTTP. This code does not depend on Tribunal.
 
 use axum::Router;
 use axum::extract::{self, State};
@@ -31,9 +31,9 @@ pub enum Mistake {
     None,
     /// The counter answers before the ticket is on its disk.
     AnswersFirst,
-    /// The counter looks which ticket is next, waits for something, and then gives it away.
+    /// The counter reads the next ticket number, awaits something, and only then assigns it.
     LooksThenGives,
-    /// A desk that asks once more asks for one more ticket.
+    /// A desk that retries buys a second ticket.
     BuysAgain,
 }
 
@@ -48,8 +48,8 @@ struct Counter {
 impl Counter {
     fn open(file: &Path, mistake: Mistake) -> Result<Self, Failure> {
         if !file.exists() {
-            // redb refuses a file that it had only begun to make: a new one gets its name when it
-            // is whole.
+            // redb cannot open a half-created file. So create it under another name, then rename
+            // it.
             let new = file.with_extension("new");
             let _half = std::fs::remove_file(&new);
             let tickets = Database::create(&new)?;
@@ -96,8 +96,7 @@ async fn print_ticket() {
     tokio::time::sleep(Duration::from_millis(5)).await;
 }
 
-/// A database that has failed once answers nothing more: whoever looks after this process starts it
-/// again.
+/// The database is unusable after an error, so exit and let the supervisor restart the process.
 fn start_again(error: Failure) -> String {
     eprintln!("{error}");
     std::process::exit(1);
@@ -121,7 +120,7 @@ pub async fn counter(address: SocketAddr, file: &Path, mistake: Mistake) -> Resu
     Ok(())
 }
 
-/// A desk's way to the counter.
+/// A desk's client for the counter.
 struct Desk {
     http: reqwest::Client,
     counter: SocketAddr,

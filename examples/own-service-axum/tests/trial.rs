@@ -1,4 +1,4 @@
-//! The tickets on trial: nobody gets a ticket that another one has, and nobody gets two.
+//! Tests that no two buyers get the same ticket, and that no buyer gets two.
 
 use own_service_axum::{Mistake, counter, desk};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,8 +11,8 @@ use tribunal::{Client, Failure, Trial};
 #[serde(crate = "tribunal::serde")]
 struct Buy(u8);
 
-/// Almost everything goes wrong that can, and the counter still gives each buyer one ticket. Failed
-/// syncs are left out: redb does not say so if one fails while it closes a database.
+/// Each buyer gets one ticket under almost every fault. Failed syncs are left out, because redb
+/// does not report one that happens while it closes a database.
 #[tribunal::test(
     seeds = 200,
     faults = "crash,restart,crash_loop,pause,power_loss,full_disk,slow_sync,cut,delay,\

@@ -18,11 +18,11 @@ use tokio::net::{TcpListener, TcpStream};
 pub enum Writes {
     /// Before it is answered.
     First,
-    /// With others, some time later: fast, and wrong.
+    /// In a batch, after it is answered: fast, and wrong.
     Later,
 }
 
-/// How long puts wait for each other.
+/// How long a batch collects puts.
 const TOGETHER: Duration = Duration::from_millis(50);
 
 /// The numbers, and the log that they come from.
@@ -43,7 +43,7 @@ impl Store {
         let log = OpenOptions::new().create(true).append(true).open(&path)?;
         let text = std::fs::read_to_string(&path)?;
         let mut numbers = BTreeMap::new();
-        // What stands behind the last line end was being written when the server ended.
+        // Text after the last newline is a write that a crash interrupted.
         for line in text.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n')) {
             if let Some((name, Ok(number))) = line.split_once(' ').map(|(n, v)| (n, v.parse())) {
                 numbers.insert(name.to_owned(), number);
@@ -58,7 +58,7 @@ impl Store {
         self.numbers.get(name).copied()
     }
 
-    /// Keeps a number.
+    /// Stores a number.
     ///
     /// # Errors
     /// If it cannot be written.
@@ -71,7 +71,7 @@ impl Store {
         Ok(())
     }
 
-    /// Writes what waits.
+    /// Writes the waiting lines to the log.
     ///
     /// # Errors
     /// If it cannot be written.
@@ -107,7 +107,7 @@ pub async fn serve(address: SocketAddr, folder: &Path, writes: Writes) -> io::Re
         let (stream, _) = listener.accept().await?;
         let store = store.clone();
         tokio::spawn(async move {
-            // A connection that breaks concerns nobody else.
+            // A broken connection does not affect the others.
             let _broken = answer(stream, &store, writes).await;
         });
     }
@@ -137,7 +137,7 @@ async fn answer(stream: TcpStream, store: &Mutex<Store>, writes: Writes) -> io::
     Ok(())
 }
 
-/// Asks a server one thing.
+/// Sends one request to a server.
 ///
 /// # Errors
 /// If it does not answer.

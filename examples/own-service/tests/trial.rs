@@ -1,4 +1,4 @@
-//! The server on trial: what it has acknowledged is there.
+//! Tests that the server keeps every write that it has acknowledged.
 
 use own_service::{Writes, ask, serve};
 use tribunal::checkers::models::{Register, RegisterOp, RegisterRet};
@@ -18,13 +18,13 @@ fn ops() -> impl Strategy<Value = Op> {
     prop_oneof!["[ab]".prop_map(Op::Get), ("[ab]", 1..1000u32).prop_map(|(k, n)| Op::Put(k, n))]
 }
 
-/// The server that answers last.
+/// A server that writes before it answers is correct.
 #[tribunal::test(seeds = 200, faults = "crash,power_loss,cut,pause")]
 async fn what_is_acknowledged_is_there(trial: Trial) -> Verdict {
     acknowledged(trial, Writes::First).await
 }
 
-/// The server that answers first is found out, by one crash.
+/// A server that answers before it writes loses data in one crash.
 #[tribunal::test(seeds = 200, faults = "crash,power_loss,cut,pause", expected = "violated")]
 async fn an_early_answer_is_found_out(trial: Trial) -> Verdict {
     acknowledged(trial, Writes::Later).await
@@ -39,7 +39,7 @@ async fn acknowledged(trial: Trial, writes: Writes) -> Verdict {
     });
     let history = trial.clients(3, ops, request).await;
     trial.heal().await;
-    // What was asked and answered, in the words of a register under each name.
+    // Translate the history for the model: one register per name.
     let registers = history.project(
         |op| match op.clone() {
             Op::Get(name) => Some((name, RegisterOp::Read)),
@@ -50,7 +50,7 @@ async fn acknowledged(trial: Trial, writes: Writes) -> Verdict {
     linearizable(&Keyed::new(Register(None)), &registers)
 }
 
-/// What fails on the way may have been done: `?` says so.
+/// A request that fails may still have taken effect. `?` records its outcome as unknown.
 async fn request(client: Client, op: Op) -> Result<RegisterRet<Option<u32>>, Failure> {
     Ok(match op {
         Op::Get(name) => {

@@ -1,4 +1,4 @@
-//! Every model as one: whatever judges histories is compiled once, and not for each of them.
+//! One type for all models, so that the checking code is compiled only once.
 
 use super::Recording;
 use super::source::Of;

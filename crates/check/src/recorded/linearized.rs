@@ -1,4 +1,4 @@
-//! Histories held against a model: what is said of them, and how far they were judged.
+//! Checks a history against a model, and reports the verdict and how far the check got.
 
 use super::any::{AnyModel, AnyOp, AnyRet, Known, Sayings};
 use super::source::{Of, Source, told};
@@ -90,7 +90,7 @@ fn never_there(
         let puts = |of: &Of<AnyOp>| of.object == *object && (sayings.puts)(&of.op) == Some(seen);
         let mut putting = operations.iter().filter(|operation| puts(operation.op)).peekable();
         if putting.peek().is_none() {
-            return Some(format!("Nobody has put {seen} there"));
+            return Some(format!("No operation wrote {seen}"));
         }
         let failed = putting.peek().map(|operation| operation.id);
         if !putting.all(|operation| matches!(operation.outcome, Outcome::Fail)) {
@@ -100,7 +100,7 @@ fn never_there(
             (begin, Some(end)) => format!("lines {begin}..{end}"),
             (begin, None) => format!("line {begin}"),
         };
-        Some(format!("{seen} was to be put there by the operation of {on}, which has failed"))
+        Some(format!("{seen} comes from the operation of {on}, which failed"))
     })
 }
 

@@ -18,7 +18,7 @@ fn owner(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
     if let Some(client) = value.get("client") {
         return Ok(client.int().map_or_else(|| number(&client.to_string()), |n| n as u64));
     }
-    let expected = "a :process from 0 on, for it is the owner";
+    let expected = "a :process of 0 or more, which names the owner";
     match &recorded.process {
         Process::Number(number) => {
             u64::try_from(*number).map_err(|_| Problem::shape(recorded, expected))
@@ -57,7 +57,7 @@ impl Recording for MutexOp {
 /// A fence, alone or as the `:fence` of a map.
 fn fence(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
     let fence = int(recorded, value.get("fence").unwrap_or(value))?;
-    u64::try_from(fence).map_err(|_| Problem::shape(recorded, "a fence from 0 on"))
+    u64::try_from(fence).map_err(|_| Problem::shape(recorded, "a fence of 0 or more"))
 }
 
 impl Recording for FencedOp {

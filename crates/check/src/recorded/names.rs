@@ -1,4 +1,4 @@
-//! Values that a history tells again and again, each kept once.
+//! Stores each repeated value of a history once.
 
 use history::value::Scalar;
 use rustc_hash::FxHashSet;

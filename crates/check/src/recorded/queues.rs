@@ -116,7 +116,7 @@ impl Recording for StackOp<Scalar> {
 /// An offset.
 fn offset(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
     let offset = int(recorded, value)?;
-    u64::try_from(offset).map_err(|_| Problem::shape(recorded, "an offset from 0 on"))
+    u64::try_from(offset).map_err(|_| Problem::shape(recorded, "an offset of 0 or more"))
 }
 
 impl Recording for LogOp<Scalar> {

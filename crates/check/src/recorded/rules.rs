@@ -1,4 +1,4 @@
-//! Checkers that judge by a rule of their own: each object alone, told by the lines of the file.
+//! Runs the workload checkers on each object, and reports by line number.
 
 use super::source::{Of, Source, apart, told};
 use super::{Opinion, Recording, Terms, tally};

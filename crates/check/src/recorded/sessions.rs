@@ -1,5 +1,4 @@
-//! Transactions by session, put together straight out of their text: such files are long, and have
-//! nothing in them that could mean something else.
+//! Builds transactions directly from session files, which are long and unambiguous.
 
 use super::names::{Name, Names};
 use super::source::Of;

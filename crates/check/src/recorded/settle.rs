@@ -1,5 +1,5 @@
-//! What recorded lines leave to be understood, made explicit: the order of their times, invocations
-//! that were not recorded, values that a client chose only when it was answered, and drains.
+//! Normalises recorded lines: their time order, missing invocations, values that appear only in the
+//! answer, and drains.
 
 use super::Recording;
 use super::source::is_keyed;
@@ -131,10 +131,10 @@ fn in_time<'a>(lines: Vec<Recorded<'a>>, note: &mut Option<&'static str>) -> Vec
         sorted.sort_by_key(|line| (line.time, line.kind != Kind::Invoke));
     }
     if is_possible(&sorted) || !is_possible(&lines) {
-        *note = Some("in the order of :time, which is not that of the lines");
+        *note = Some("in the order of :time, which differs from the order of the lines");
         return overlapping(sorted);
     }
-    *note = Some("in the order of the lines, for in that of :time nobody can have done this");
+    *note = Some("in the order of the lines, because the order of :time is impossible");
     lines
 }
 
@@ -297,7 +297,7 @@ fn with_drains(lines: Vec<Recorded<'_>>) -> Result<Vec<Recorded<'_>>, Misread> {
             problem: Problem::shape(line, expected),
         };
         let Some(end) = ends[begin] else {
-            return Err(wrong(line, "its end, for nobody knows what it took"));
+            return Err(wrong(line, "its completion, which says what it took"));
         };
         let ended = &lines[end];
         let (key, taken) = match (ended.value.pair(), line.value.pair()) {
@@ -308,7 +308,7 @@ fn with_drains(lines: Vec<Recorded<'_>>) -> Result<Vec<Recorded<'_>>, Misread> {
             (Kind::Fail, _) => continue,
             (Kind::Ok, Value::List(taken)) => taken,
             (Kind::Ok, _) => return Err(wrong(ended, "the list of what it took")),
-            _ => return Err(wrong(ended, "its :ok, for nobody knows what it took")),
+            _ => return Err(wrong(ended, "its :ok, which says what it took")),
         };
         let quiet = end == begin + 1;
         let f = Cow::Borrowed("dequeue");

@@ -1,5 +1,4 @@
-//! Lines put together for a judge: where they come from, what they belong to, and what must be put
-//! right before anything can be said of them.
+//! Prepares recorded lines for a checker: reads them, finds their objects and normalises them.
 
 use super::settle::{Manner, Oddity, settle};
 use super::{Dialect, Recording, Records};
@@ -142,13 +141,13 @@ fn split<'r, 'a, Op: Recording>(
         (Some(key), _) if !Op::OWN_KEYS => (key, &recorded.value),
         (_, Some((key, value))) if keyed => (key, value),
         _ if keyed => {
-            return Err(Problem::shape(recorded, "[key value], as the first operation has it"));
+            return Err(Problem::shape(recorded, "[key value], as in the first operation"));
         }
         _ => return Ok((Scalar::Nil, &recorded.value)),
     };
     match key.scalar() {
         Some(key) => Ok((key, value)),
-        None => Err(Problem::shape(recorded, "a key that is no collection")),
+        None => Err(Problem::shape(recorded, "a key that is not a collection")),
     }
 }
 

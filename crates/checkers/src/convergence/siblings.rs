@@ -1,6 +1,5 @@
-//! Convergence where versions have no order but that of who has read what: a write takes the place
-//! of what its writer has read, and of nothing else; versions that did not know each other stay
-//! side by side (DeCandia and others: *Dynamo*, 2007).
+//! Convergence for partially ordered versions. A write replaces exactly the versions that its
+//! writer has read; concurrent versions stay side by side (DeCandia and others: *Dynamo*, 2007).
 //!
 //! - **version twice**: two writes have one name.
 //! - **phantom version**: a replica stores, or a writer has read, what nobody wrote.

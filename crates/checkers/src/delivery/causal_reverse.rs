@@ -1,4 +1,5 @@
-//! Jepsen's `causal-reverse`: who sees a write sees all that had completed before it began.
+//! Jepsen's `causal-reverse`: a read that sees a write must see all writes that completed before
+//! that write began.
 
 use super::anomaly;
 use super::{SetOp, SetRet};

@@ -1,4 +1,4 @@
-//! What can go wrong between transactions, and which levels each of it rules out.
+//! Anomalies between transactions, and the levels that each rules out.
 
 use super::{Isolation, Level, Order};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,4 @@
-//! Version orders that the reads leave open: an order of the writes is looked for that makes no
-//! cycle.
+//! Searches for an order of the writes that has no cycle, where the reads leave the order open.
 //!
 //! For two writes of one key, either comes first; then everybody who read the first comes before
 //! the second. This is the polygraph of Papadimitriou (1979) and Cobra (OSDI 2020). What is forced,

@@ -1,4 +1,4 @@
-//! What a person reads of a violation: the transactions, and why each comes before the next.
+//! Explains a violation: the transactions, and why each comes before the next.
 
 use super::Phenomenon;
 use super::facts::{Edge, Flaw, Kind};

@@ -1,5 +1,5 @@
-//! Just-in-time linearization, Lowe's: all that an object can have come to by now, kept while the
-//! history goes by. Its memory follows how many operations overlap, and not how many there are.
+//! Lowe's just-in-time linearization: tracks all possible states of an object while reading its
+//! history. Memory depends on how many operations overlap, not on their total.
 //!
 //! Nothing happens when an operation is invoked. When one completes that has not taken effect yet,
 //! it must do so now, after any others that are open: an operation can always wait for the first

@@ -1,5 +1,4 @@
-//! The check while a run goes on: fed line by line, it stops at the first one that nothing later
-//! can mend.
+//! Checks a history line by line during a run, and stops at the first definite violation.
 //!
 //! An operation that has not completed may yet turn out to have any outcome, so it counts as one of
 //! unknown outcome, and what was possible when it began is kept. When it completes, the lines since

@@ -1,4 +1,4 @@
-//! From what a just-in-time search saw take effect to an order of everything.
+//! Builds a complete order from the result of a just-in-time search.
 
 use super::lineage::Taken;
 use super::part::{Part, Span};

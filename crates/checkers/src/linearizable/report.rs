@@ -1,4 +1,4 @@
-//! What a check may take, and what it tells.
+//! The options and the report of a linearizability check.
 
 use super::judge::Judged;
 use super::part::{OPEN, Part};
@@ -6,15 +6,14 @@ use crate::linearizable::explain::Explanation;
 use crate::{Model, Verdict};
 use serde::{Deserialize, Serialize};
 
-/// What a check may take before it gives up and says `Unknown`.
+/// The limits at which a check gives up and returns `Unknown`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Budget {
-    /// Steps of the model, counted as for [`STEPS`](crate::STEPS); without a number as many as
-    /// [`linearizable`](crate::linearizable) takes.
+    /// The most model steps. The default is [`STEPS`](crate::STEPS), which says how they are
+    /// counted.
     pub steps: Option<u64>,
-    /// Bytes beyond the history itself, for each thread: what a method remembers of an object,
-    /// where a state counts as `size_of` says. A method that would need more is not taken, or
-    /// ends.
+    /// The most bytes per thread, not counting the history. States are measured with `size_of`. A
+    /// method that needs more is skipped or stopped.
     pub memory: usize,
 }
 
@@ -24,25 +23,25 @@ impl Default for Budget {
     }
 }
 
-/// What is asked of an order.
+/// The consistency model to check.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Consistency {
     /// It keeps real time: what completed before another began is before it.
     #[default]
     Linearizable,
-    /// It keeps the order of each process alone. Objects are not judged apart, for a history may
-    /// be sequentially consistent on every object and not as a whole. There are no
-    /// [`orders`](Report::orders) and no [`explanation`](Report::explanation).
+    /// The order respects each process's own order, but not real time. All objects are checked
+    /// together, because a history can be sequentially consistent on each object but not as a
+    /// whole. There are no [`orders`](Report::orders) and no [`explanation`](Report::explanation).
     Sequential,
 }
 
-/// How [`check`](crate::check) goes about it.
+/// Options for [`check`](crate::check).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Options {
-    /// What it may take.
+    /// Limits on steps and memory.
     pub budget: Budget,
-    /// What is asked of an order.
+    /// The consistency model to check.
     pub consistency: Consistency,
     /// How many threads judge objects, each one after the other; 0 is as good as 1. The report
     /// does not depend on it.
@@ -61,8 +60,7 @@ pub struct Options {
 pub enum Method {
     /// The model's own procedure, [`Model::decide`].
     Decision,
-    /// Just-in-time linearization: all that the object can have come to, kept while its history
-    /// goes by.
+    /// Just-in-time linearization: tracks all possible states while it reads the history.
     JustInTime,
     /// Depth-first search for an order.
     DepthFirst,
@@ -75,7 +73,7 @@ pub struct PartReport {
     pub first: u32,
     /// How many operations it has that did not fail.
     pub operations: usize,
-    /// Of how many of them the outcome is unknown.
+    /// How many of them have an unknown outcome.
     pub unknown: usize,
     /// What was tried, in this order; the last one gave the verdict.
     pub methods: Vec<Method>,
@@ -85,7 +83,7 @@ pub struct PartReport {
     pub peak: usize,
 }
 
-/// What a check tells.
+/// The result of a check.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Report {
     /// Whether there is an order.
@@ -97,7 +95,7 @@ pub struct Report {
     /// the history. [`validate`](crate::validate) replays them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub orders: Vec<Vec<u32>>,
-    /// Why there is none, if wanted.
+    /// Why no order exists, if an explanation was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Explanation>,
 }

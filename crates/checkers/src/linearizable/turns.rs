@@ -1,6 +1,5 @@
-//! Who is judged when: every object briefly, then those that are hard by turns, each time for
-//! longer. So one that is hard to judge takes nothing from the others, and a plain violation is
-//! found first, wherever it is.
+//! Schedules the checks of many objects. Each gets a short try, then the hard ones take turns with
+//! growing budgets. So a hard object cannot hide an easy violation in another.
 
 use super::judge::{GaveUp, Judged, Outcome, judge};
 use super::part::Part;

@@ -1,4 +1,4 @@
-//! Orders, replayed: a judge of the judges, which shares nothing with them.
+//! Validates an order by replaying it. It shares no code with the checkers that found the order.
 
 use crate::Model;
 use history::{History, Outcome};

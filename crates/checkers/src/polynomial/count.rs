@@ -1,4 +1,4 @@
-//! A counter whose additions do not say what it came to.
+//! A counter whose additions do not return the total.
 //!
 //! Additions of the same positive amount are alike but for their times. So they are made only when
 //! one is about to complete, or a read that needs them is, and the one that must complete first is

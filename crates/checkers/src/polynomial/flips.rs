@@ -1,10 +1,10 @@
 //! Something that is either there or not, such as an element of a set, in O(n log n); values need
-//! not be unique, for there is only one.
+//! not be unique, because there is only one.
 //!
 //! Every operation that changes it turns it over, and all that turn it the same way are alike but
 //! for their times. So it is turned only when an operation that is about to complete needs it, and
 //! then by the operation that must complete first: whatever another order has done by then can
-//! still be done. Who only looks is content with any moment at which it is as they say.
+//! still be done. A read can take any moment at which the state matches its answer.
 
 use super::blocks::pack;
 use super::{NONE, OPEN, Span, conflict};

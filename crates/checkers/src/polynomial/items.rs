@@ -1,5 +1,4 @@
-//! What goes into a container and comes out again: when each value can have, and when it must have
-//! been inside.
+//! For each value in a container: when it may have been inside, and when it must have been.
 
 use super::blocks::pack;
 use super::{NONE, OPEN, Span, conflict};

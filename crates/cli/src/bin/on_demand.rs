@@ -1,4 +1,4 @@
-//! The binary that `tribunal` goes on as, when it is asked for what is not in it.
+//! The program that `tribunal` builds and runs when a command needs a feature that it lacks.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! What a package is built from: packages that go past the simulated kernel.
+//! Finds dependencies that bypass the simulated kernel.
 
 use super::Finding;
 use crate::exit::Failure;
@@ -10,10 +10,11 @@ use std::process::Command;
 /// A package, whether a trial fails of it, and what to do.
 type Known = (&'static str, bool, &'static str);
 
-const RING: &str = "it asks the system by io_uring, which is not simulated: take tokio";
-const RUSTIX: &str = "it asks the system by rustix: build with RUSTFLAGS=\"--cfg rustix_use_libc\"";
-const MAP: &str = "what is written through a memory map is on the disk with the file's next sync";
-const SIMULATOR: &str = "tokio itself runs on trial: name it alone, without cfg(madsim)";
+const RING: &str = "it uses io_uring, which is not simulated: use tokio's files and sockets";
+const RUSTIX: &str =
+    "it makes system calls through rustix: build with RUSTFLAGS=\"--cfg rustix_use_libc\"";
+const MAP: &str = "writes through a memory map reach the disk at the file's next sync";
+const SIMULATOR: &str = "trials run the real tokio: depend on it directly, without cfg(madsim)";
 
 const KNOWN: [Known; 8] = [
     ("io-uring", true, RING),
@@ -26,7 +27,7 @@ const KNOWN: [Known; 8] = [
     ("madsim-tokio", false, SIMULATOR),
 ];
 
-const VERSION: &str = "take the doctor of the same version: `cargo run -p cli -- doctor` there";
+const VERSION: &str = "use the same version: run `cargo run -p cli -- doctor` in its clone";
 
 /// Looks at a package.
 pub(super) fn look(manifest: &Path) -> Result<Vec<Finding>, Failure> {
@@ -40,7 +41,7 @@ pub(super) fn look(manifest: &Path) -> Result<Vec<Finding>, Failure> {
             findings.push(Finding { breaks, place: place(), what, advice });
         }
         if name == "tribunal" && graph.text(id, "version") != env!("CARGO_PKG_VERSION") {
-            let what = format!("this doctor is of version {}", env!("CARGO_PKG_VERSION"));
+            let what = format!("this program has version {}", env!("CARGO_PKG_VERSION"));
             findings.push(Finding { breaks: false, place: place(), what, advice: VERSION });
         }
     }

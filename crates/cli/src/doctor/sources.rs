@@ -1,4 +1,4 @@
-//! What stands in a package's own sources: names of what goes past the simulated kernel.
+//! Finds code in a package's own sources that bypasses the simulated kernel.
 
 use super::Finding;
 use crate::exit::Failure;
@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 /// A name, whether a trial fails of it, and what to do.
 type Name = (&'static str, bool, &'static str);
 
-const PROCESS: &str = "another program is outside of the simulation: leave it out of the trial";
-const UNIX: &str = "a socket with a path is not simulated: take tokio::net::TcpListener";
-const ONE: &str = "a node on trial has one thread for its tasks, where this panics: spawn_blocking";
-const TIMES: &str = "a file's times are this machine's, and others in each run";
+const PROCESS: &str = "other programs are not simulated: leave this out of the trial";
+const UNIX: &str = "Unix sockets with a path are not simulated: use tokio::net::TcpListener";
+const ONE: &str = "this panics on a trial's single-threaded runtime: use spawn_blocking";
+const TIMES: &str = "file times come from the real machine, and differ from run to run";
 
 const NAMES: [Name; 8] = [
     ("tokio::process", true, PROCESS),

@@ -1,4 +1,4 @@
-//! What campaigns against a planted bug came to, as figures.
+//! Statistics of the campaigns against one planted bug.
 
 use explorer::Expected;
 use std::time::Duration;

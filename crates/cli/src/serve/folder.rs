@@ -1,4 +1,4 @@
-//! The folder of a cluster: whether it is of this one, and has all that it had.
+//! Checks that a cluster's folder belongs to this cluster and is complete.
 
 use super::FILE;
 use crate::exit::Failure;
@@ -49,7 +49,7 @@ impl Cluster {
     pub(crate) fn is_of(&self, expected: &str) -> Result<(), Failure> {
         match &self.scenario {
             Some(found) if found != expected => Err(Failure::bad_input(format!(
-                "{}: the cluster is of scenario {found:?}, expected {expected:?}",
+                "{}: the cluster runs scenario {found:?}, expected {expected:?}",
                 self.file.display()
             ))),
             _ => Ok(()),
@@ -60,7 +60,7 @@ impl Cluster {
     pub(super) fn is_chosen_by(&self, seed: Option<Seed>) -> Result<(), Failure> {
         match (seed, self.seed) {
             (Some(seed), Some(there)) if seed != there => Err(Failure::usage(format!(
-                "{}: the cluster of seed {there} is there already: expected no --seed, or an \
+                "{}: this cluster was created with seed {there}: leave out --seed, or use an \
                  empty folder",
                 self.file.display()
             ))),
@@ -79,7 +79,7 @@ impl Cluster {
         let Some(lost) = files.into_iter().find(lacks) else { return Ok(()) };
         let (shown, what) = (lost.display(), if lost.exists() { "empty" } else { "missing" });
         let message = format!(
-            "{shown} is {what}, but this cluster has run: put back a copy of the file, or name an \
+            "{shown} is {what}, but this cluster has run before: restore the file, or use an \
              empty folder for a new cluster"
         );
         Err(if lost.exists() { Failure::bad_input(message) } else { Failure::file(message) })
@@ -93,8 +93,8 @@ impl Cluster {
         };
         self.addresses.iter().find(in_use).map_or(Ok(()), |address| {
             Err(Failure::file(format!(
-                "{address} is in use: if this cluster runs already, or one of which it is a copy, \
-                 stop that; or write other addresses into {}",
+                "{address} is in use: if this cluster or a copy of it is running, stop it; \
+                 otherwise change the addresses in {}",
                 self.file.display()
             )))
         })
@@ -112,9 +112,9 @@ impl Cluster {
         });
         other.map_or(Ok(()), |(_, address)| {
             Err(Failure::file(format!(
-                "{address} belongs to another cluster, perhaps to the one of which this is a copy: \
-                 nothing was sent. Stop that one and start this one with `serve`, or write other \
-                 addresses into {}",
+                "{address} belongs to another cluster, perhaps a copy of this one, so nothing was \
+                 sent. Stop that cluster and start this one with `serve`, or change the \
+                 addresses in {}",
                 self.file.display()
             )))
         })

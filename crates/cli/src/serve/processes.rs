@@ -1,4 +1,4 @@
-//! What runs the processes: one node in this one, or a whole cluster of them.
+//! Runs one node in this process, or a whole cluster as child processes.
 
 use super::folder::Cluster;
 use super::{Arguments, FILE};

@@ -1,4 +1,4 @@
-//! Messages: which event sent what another one got.
+//! Pairs each received message with the event that sent it.
 
 use std::collections::BTreeMap;
 use world::{Happening, TraceEvent};

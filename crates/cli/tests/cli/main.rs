@@ -149,7 +149,7 @@ fn usage() {
         (&["explore", "two_phase_commit", "--mutant", "A1x"], ["A1x", "nearest is \"A1\""]),
         (
             &["explore", "three_phase_commit", "--engine", "real"],
-            ["rests on a bound", "the heap engine"],
+            ["needs a bound", "the heap engine"],
         ),
         (&["explore", "register", "--faults", "flood"], ["flood", "power_loss"]),
         (&["explore", "register", "--jobs", "0"], ["--jobs", "expected at least 1"]),
@@ -461,7 +461,7 @@ fn init_writes_only_where_nothing_is() {
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-protocol"));
     let path = manifest["dependencies"]["tribunal"]["path"].as_str().expect("a path");
     assert!(Path::new(path).join("Cargo.toml").is_file(), "{path}");
-    run(&["init", "My Protocol"]).ends(64).complains(&["My Protocol", "expected an empty folder"]);
+    run(&["init", "My Protocol"]).ends(64).complains(&["My Protocol", "a new or empty folder"]);
     fs::write(folder.join("file"), "").expect("a file");
     run(&["init", "file"]).ends(64).complains(&["file"]);
 }

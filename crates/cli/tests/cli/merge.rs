@@ -61,7 +61,7 @@ fn a_shard_that_is_missing_is_named() {
     ran("explore register --seeds 200 --shard 2/3 --out 2").ends(0);
     ran("merge 1 2 3").ends(65).complains(&["2:1", "--seeds 200", "--seeds 300"]);
     ran("explore register --seeds 300 --out 2").ends(0);
-    ran("merge 1 2 3").ends(65).complains(&["no share"]);
+    ran("merge 1 2 3").ends(65).complains(&["no shard's result"]);
     ran("merge 1 2 none").ends(65);
 }
 

@@ -48,7 +48,9 @@ fn the_doctor_names_what_breaks_a_trial() {
         pub fn last(log: &std::fs::Metadata) -> bool {\n    log.modified().is_ok()\n}\n";
     fs::write(made.join("src/ill.rs"), source).expect("a source");
     let ill = doctor(&made).ends(1);
-    for what in ["ill.rs:2: UnixListener", "take tokio::net::TcpListener", "1 that break a trial"] {
+    for what in
+        ["ill.rs:2: UnixListener", "use tokio::net::TcpListener", "problems that break a trial: 1"]
+    {
         assert!(ill.out.contains(what), "expected {what:?} in {}", ill.out);
     }
     assert!(ill.out.contains("note    ") && ill.out.contains("ill.rs:5: modified()"));

@@ -66,5 +66,5 @@ fn a_campaign_has_a_page_that_leads_to_its_failures() {
     let (page, _) = page.split_once('"').expect("its name");
     assert!(folder.join("out").join(page).is_file(), "{page}");
     let onto = ["explore", EXHIBIT, "--seeds", "1", "--report", "out/index.html"];
-    run(tribunal(&onto).current_dir(&folder)).ends(74).mentions(&["expected one for the pages"]);
+    run(tribunal(&onto).current_dir(&folder)).ends(74).mentions(&["--report needs one"]);
 }

@@ -1,5 +1,5 @@
-//! A frame's way: its fate is drawn when it is sent; cuts, loss and the life that receives it are
-//! decided when it arrives.
+//! Frame delivery. A frame's fate is drawn when it is sent. Cuts, loss and the receiving
+//! incarnation are decided when it arrives.
 
 use super::port::{Arrived, Heard};
 use super::stage::{About, Envelope, Event, Stage};

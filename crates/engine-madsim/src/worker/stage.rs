@@ -1,4 +1,4 @@
-//! All that a run has in common: its time, its machines, what is under way, and what is recorded.
+//! The shared state of a run: time, machines, messages in flight and records.
 
 use super::clients::Calls;
 use super::medium::Files;

@@ -52,7 +52,7 @@ where
     N: Node<Config = Config, Op = Op, Ret = Ret>,
     LeaseLocks<N>: Scenario<Node = N>,
 {
-    assert!(scenario.valid(case), "the scenario does not speak of this case");
+    assert!(scenario.valid(case), "the scenario does not accept this case");
     judge_recorded(scenario, case)
 }
 

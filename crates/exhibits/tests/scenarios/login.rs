@@ -38,7 +38,7 @@ where
     N: Node<Config = Config, Op = Op, Ret = Ret>,
     Logins<N>: Scenario<Node = N>,
 {
-    assert!(scenario.valid(case), "the scenario does not speak of this case");
+    assert!(scenario.valid(case), "the scenario does not accept this case");
     let (outcome, record) = judge_recorded(scenario, case);
     assert!(record.missed.is_empty(), "{:?}", record.missed);
     (outcome, record)

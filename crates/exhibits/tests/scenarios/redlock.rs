@@ -48,7 +48,7 @@ fn case(servers: u16, at: &[Duration]) -> Case<Op, Config> {
 }
 
 fn run(scenario: &Redlocks<Redlock>, case: &Case<Op, Config>) -> (Outcome, Record) {
-    assert!(scenario.valid(case), "the scenario does not speak of this case");
+    assert!(scenario.valid(case), "the scenario does not accept this case");
     let (outcome, record) = judge_recorded(scenario, case);
     assert!(record.missed.is_empty(), "{:?}", record.missed);
     (outcome, record)

@@ -1,5 +1,5 @@
-//! A campaign that several machines divide. Each runs one shard; what they found becomes the report
-//! that one machine alone would have made.
+//! Divides a campaign among machines. Each runs one shard, and the merged report equals that of a
+//! single machine.
 
 use super::stats::Stats;
 use super::{Budget, Progress, Report, Tried, stream, tried};
@@ -22,7 +22,7 @@ impl Shard {
     /// The whole campaign.
     pub(super) const WHOLE: Self = Self { number: 1, of: 1 };
 
-    /// The shard of this number, from 1, of so many; `None` if there is no such one.
+    /// Shard `number` out of `of`, counted from 1. `None` if it is out of range.
     pub fn new(number: u16, of: u16) -> Option<Self> {
         (1..=of).contains(&number).then_some(Self { number, of })
     }
@@ -32,7 +32,7 @@ impl Shard {
         self.of
     }
 
-    /// All shards that there are beside this one, and itself.
+    /// All shards of the campaign, including this one.
     pub fn all(self) -> impl Iterator<Item = Self> {
         (1..=self.of).map(move |number| Self { number, ..self })
     }
@@ -58,7 +58,9 @@ impl FromStr for Shard {
         let numbers = text.split_once('/');
         let numbers = numbers.and_then(|(n, of)| Some((n.parse().ok()?, of.parse().ok()?)));
         let shard = numbers.and_then(|(number, of)| Self::new(number, of));
-        shard.ok_or_else(|| "expected one of up to 65,535 shards, such as 2/7".to_owned())
+        shard.ok_or_else(|| {
+            "expected I/N, such as 2/7, with I from 1 to N and N at most 65,535".to_owned()
+        })
     }
 }
 
@@ -76,7 +78,7 @@ impl From<Shard> for String {
     }
 }
 
-/// What a shard came to, as a file can hold it. It does not depend on the machine.
+/// A shard's result, which can be saved. It does not depend on the machine.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Share {
     /// Which one it is.
@@ -88,8 +90,8 @@ pub struct Share {
     stats: Stats,
 }
 
-/// Runs one shard of a campaign. The report is of this shard alone: what only the whole campaign
-/// can show, such as a mark that was never reached, it does not speak of.
+/// Runs one shard of a campaign. Its report leaves out what only the whole campaign can show, such
+/// as a mark that was never reached.
 pub fn explore_shard(
     scenario: &dyn AnyScenario,
     budget: &Budget,
@@ -107,8 +109,8 @@ pub fn explore_shard(
     (Share { shard, interrupted, digests, stats }, report)
 }
 
-/// The report of a whole campaign, out of what its shards came to. It is the one that a single
-/// machine makes, but for [`Report::elapsed`], which is nothing.
+/// Combines the results of all shards. The report equals that of a single machine, except that
+/// [`Report::elapsed`] is zero.
 ///
 /// # Errors
 /// With the shards that are missing, or were interrupted.

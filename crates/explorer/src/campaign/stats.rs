@@ -1,4 +1,4 @@
-//! What cases came to, added up in the order of their seeds.
+//! Adds up the results of cases, in seed order.
 
 use super::{Broken, Budget, Finding, Report, Tally};
 use crate::erased::{AnyCase, Erased};

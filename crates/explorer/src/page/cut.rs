@@ -1,5 +1,5 @@
-//! What is left out of the page of a very long run: what stands far from its begin, its end, and
-//! the places that explain it.
+//! Shortens the page of a very long run. It keeps the start, the end and the events that explain
+//! the failure.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! One operation for a cluster that is served, from a client of its own.
+//! Sends one operation to a running cluster, from a new client.
 
 use crate::real::deployment::DeploymentOf;
 use crate::real::serve::Error;
@@ -9,7 +9,7 @@ use shell::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};
 /// What a cluster has answered.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Answered {
-    /// The operation took effect, and came to this.
+    /// The operation took effect, with this result.
     Ok(String),
     /// It never takes effect, for this reason.
     Fail(String),
@@ -17,13 +17,13 @@ pub enum Answered {
     Unknown,
 }
 
-/// Why nobody was asked.
+/// Why the operation could not be sent.
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
-    /// The cluster.
+    /// The cluster cannot be used.
     #[error(transparent)]
     Cluster(#[from] Error),
-    /// What was to be asked.
+    /// The operation is not valid.
     #[error("{reason}: expected an operation such as {example}")]
     Operation {
         /// What is wrong with it.

@@ -1,4 +1,4 @@
-//! The clients of a run: they ask what the case says, over proxies, and say what they know.
+//! The clients of a run. They send the case's operations through proxies, and record the outcomes.
 
 use crate::real::clock::RunClock;
 use crate::real::journal::nanos;

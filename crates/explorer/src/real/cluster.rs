@@ -349,7 +349,9 @@ impl<'a, N: Node> Cluster<'a, N> {
             };
             if !status.success() {
                 let said = process.last_words();
-                return Err(Trouble::Died(format!("{node} did not stop well ({status}): {said}")));
+                return Err(Trouble::Died(format!(
+                    "{node} did not stop cleanly ({status}): {said}"
+                )));
             }
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! What an operator writes down: who is where, and where the data is.
+//! The file that describes a cluster: the nodes' addresses and the data folder.
 
 use crate::generate::{Narrow, case_of_seed};
 use crate::real::serve::Error;
@@ -57,7 +57,7 @@ pub enum FileError {
         /// What the system says.
         source: io::Error,
     },
-    /// It does not say what it should.
+    /// Its content is not valid.
     #[error("{}: {reason}", .path.display())]
     Text {
         /// The file.

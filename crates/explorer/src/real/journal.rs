@@ -1,10 +1,9 @@
-//! What a process tells of its life, so that the engine can live it again.
+//! The journal of a process, from which the engine replays its node.
 //!
-//! A node is a function of what it is told. So it is enough to write down every event with the
-//! clocks that its handler saw, and every effect when it has happened:
-//! [`replay`](crate::real::replay) makes the same node of it, state and log and all, at every
-//! moment of the run. An entry is with the system before the next effect begins, so that SIGKILL
-//! takes none that anybody could have seen something of.
+//! A node is a function of its events. So the journal needs only each event, with the clocks that
+//! its handler saw, and each completed effect. From these [`replay`](crate::real::replay) rebuilds
+//! the node's state and log at every moment. Each entry reaches the operating system before the
+//! next effect begins, so SIGKILL loses no entry whose consequences were visible.
 
 use crate::real::clock::RunClock;
 use node::{Context, Effect, EffectKind, Incarnation, Node, NodeId, RequestId};

@@ -1,5 +1,4 @@
-//! The network between processes: what each directed link does to what passes, and what has come
-//! of it.
+//! The network between processes: the faults of each directed link, and their counts.
 
 use crate::real::clock::RunClock;
 use node::{Dice, NodeId, mix};

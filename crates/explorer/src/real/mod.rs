@@ -1,17 +1,16 @@
-//! Processes, TCP and files: proof that the simulator tells the truth.
+//! The engine `real`: processes, TCP and files, as a check on the simulation.
 //!
-//! Behind the feature `real`, for it makes a server and a client for every scenario. [`serve`] runs
-//! one node of a scenario as a process: the shell, as a user would deploy it. The engine [`Real`]
-//! runs a case with such processes on this machine. It puts a proxy on every way from one machine
-//! to another (`links`, `proxy`), kills with SIGKILL and stops with SIGSTOP (`cluster`), and lets
-//! clients in this process ask what the case says (`clients`).
+//! Behind the feature `real`, because it compiles a server and a client for every scenario.
+//! [`serve`] runs one node of a scenario as a process: the shell, as a user would deploy it. The
+//! engine [`Real`] runs a case with such processes on this machine. It puts a proxy on every link
+//! from one machine to another (`links`, `proxy`), kills with SIGKILL and stops with SIGSTOP
+//! (`cluster`), and lets clients in this process ask what the case says (`clients`).
 //!
-//! Judges see as much as on the heap engine. Each process writes down what its node is told and
-//! which of its effects have happened (`journal`), and a node is a function of that: so the engine
-//! lives every node's life again (`replay`), in the order of the clock that all processes share,
-//! and asks the scenario's invariants, checks and progress, state and log and all. On the way it
-//! holds each process to its journal, and each log to what was written: a record that was synced
-//! and is gone, after SIGKILL or in the end, is a finding.
+//! Checkers see as much as on the heap engine. Each process records its node's events and effects
+//! (`journal`). The engine replays all nodes from these, ordered by the shared clock (`replay`),
+//! and runs the scenario's invariants, checks and progress rule. It also compares each process with
+//! its journal, and each log with what was written. A synced record that is missing after SIGKILL
+//! or at the end is a finding.
 //!
 //! # Which faults there are
 //!
@@ -30,12 +29,12 @@
 //! the madsim engine puts the same log on a disk that loses writes: there is no `power_loss`, nor
 //! any other fault of disks. All processes share the machine's clocks, so those are right.
 //!
-//! Faults that are placed at an effect or on a message do not travel here: cases that are made for
-//! this engine have none, and in others they are missed and said to be.
+//! Faults cannot be placed at effects or messages here. Cases generated for this engine have none;
+//! in other cases they are reported as missed.
 //!
-//! No run is like another: there is no digest, nothing is run twice to compare, and nothing is
-//! shrunk. A run ends when nothing has moved for a while and no node waits for a timer; what a
-//! scenario expects within a time is judged with patience for a busy machine.
+//! Runs are not repeatable, so there is no digest, no second run to compare, and no shrinking. A
+//! run ends when nothing has happened for a while and no timer is set. Deadlines are extended to
+//! allow for a busy machine.
 
 pub(crate) mod ask;
 mod clients;
@@ -195,9 +194,8 @@ impl Engine for Real {
     }
 }
 
-/// Serves a node of a scenario's cluster, which the file describes, until the process is sent
-/// SIGTERM or SIGINT, and lets it stop gracefully. Once it can be called, `ready` is told where,
-/// and where its data is.
+/// Runs one node of the cluster in the file, and stops it gracefully on SIGTERM or SIGINT. Once the
+/// node listens, `ready` gets its address and data folder.
 ///
 /// # Errors
 /// When it cannot start, or cannot go on: a port or a folder in use, the log of another node, a
@@ -212,9 +210,8 @@ pub fn serve(
     scenario.erased().serve(file, node, terms, ready)
 }
 
-/// The roles of a cluster's nodes, which the file describes. Where there is none, it is written: a
-/// cluster as the scenario would put on trial, on ports of this machine that are free, with its
-/// data beside the file.
+/// Returns the roles of the nodes in a cluster's file. A missing file is created first, with a
+/// cluster from the scenario, free local ports, and the data beside the file.
 ///
 /// # Errors
 /// When it cannot be read or written, is of another scenario, or something of the cluster is gone.
@@ -222,8 +219,8 @@ pub fn deploy(scenario: &dyn AnyScenario, file: &Path, seed: Seed) -> Result<Vec
     scenario.erased().deploy(file, seed)
 }
 
-/// Asks a cluster that is served, which the file describes, for one operation: as cases have it in
-/// their files. Who is asked first is the scenario's choice, unless it is said.
+/// Sends one operation, written as in a case file, to the running cluster in the file. The scenario
+/// chooses the first node to ask unless one is given.
 ///
 /// # Errors
 /// When there is no such cluster, node or operation.

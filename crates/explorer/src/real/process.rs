@@ -1,4 +1,4 @@
-//! The processes that an engine has started, and how they end: with it, whatever happens to it.
+//! The engine's child processes. They always end when the engine does.
 
 use node::NodeId;
 use rustix::process::{Pid, Signal, kill_process};
@@ -39,9 +39,8 @@ pub enum StartError {
 }
 
 impl Process {
-    /// Starts `program serve ARGUMENTS`, which says where it listens at the end of its first line.
-    /// What it says on standard error goes to a file. It stands in a process group of its own, so
-    /// that a terminal's Ctrl-C reaches only who has started it.
+    /// Starts `program serve ARGUMENTS`, whose first line ends with its address. Its standard error
+    /// goes to a file. It gets its own process group, so that Ctrl-C reaches only the parent.
     ///
     /// # Errors
     /// When the program does not start.
@@ -65,7 +64,7 @@ impl Process {
         Ok(Self { child, errors })
     }
 
-    /// Waits until it can be called, and says where.
+    /// Waits until the node listens, and returns its address.
     ///
     /// # Errors
     /// When it ends first.
@@ -83,7 +82,7 @@ impl Process {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Its number with the system.
+    /// The process id.
     pub fn id(&self) -> u32 {
         self.child.id()
     }

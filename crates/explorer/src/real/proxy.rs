@@ -1,5 +1,5 @@
-//! A proxy on every way from one machine to another: it takes the connections that the one makes,
-//! makes the same to the other, and passes frames on as the [`Links`] say.
+//! A proxy between each pair of machines. It forwards connections, and applies the faults in
+//! [`Links`] to their frames.
 //!
 //! A connection carries two links, one each way. It breaks, as any connection does, as a whole.
 

@@ -1,9 +1,9 @@
-//! A run lived again, in the order of its time: every node from its journal, with what clients saw
-//! and what the engine did.
+//! Replays a run in time order, from the nodes' journals, the clients' history and the engine's
+//! faults.
 //!
-//! All processes of a machine share its monotonic clock, and every entry carries a moment between
-//! what it follows from and what follows from it. So the order of these moments is one in which
-//! everything can have happened, and judges are shown the run step by step, as by the heap engine.
+//! All processes share the machine's monotonic clock, and each entry is stamped after its causes
+//! and before its consequences. So sorting by time gives a possible order, and checkers see the run
+//! step by step, as on the heap engine.
 
 use crate::real::journal::{Entry, Told, ToldTo};
 use derive_where::derive_where;
@@ -173,7 +173,9 @@ impl<'a, N: Node> Stage<'a, N> {
                     }
                     None => Err(mismatch(
                         "replay differs",
-                        format!("{node} has done a {kind:?}, which its journal does not lead to"),
+                        format!(
+                            "{node} did a {kind:?} that a replay of its journal does not produce"
+                        ),
                     )),
                 }
             }
@@ -208,7 +210,7 @@ impl<'a, N: Node> Stage<'a, N> {
         }
         let life = self.machines[id.index()].life.take();
         let Some(mut life) = life.filter(|life| life.effects.is_empty()) else {
-            let message = format!("{id} is told something while it is down or busy");
+            let message = format!("{id} gets an event while it is down or busy");
             return Err(mismatch("replay differs", message));
         };
         life.calls += 1;
@@ -314,8 +316,8 @@ impl<'a, N: Node> Stage<'a, N> {
         };
         if !fits {
             let message = format!(
-                "{id} had written {known} records, {} of them synced, and starts with {kept}, \
-                 which are others",
+                "{id} had written {known} records, {} of them synced, and starts with {kept} that \
+                 do not match",
                 machine.synced
             );
             return Err(mismatch("log lost", message));

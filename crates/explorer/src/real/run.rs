@@ -179,7 +179,7 @@ async fn all<T>(
             () = &mut called, if !answered => answered = true,
         }
     }
-    suffered.ok_or_else(|| Trouble::Broken("the faults made no end".to_owned()))
+    suffered.ok_or_else(|| Trouble::Broken("the faults did not end".to_owned()))
 }
 
 /// What each node's operator writes down: the others are called at their proxies.

@@ -16,18 +16,17 @@ use tokio::io::AsyncReadExt as _;
 pub struct Terms<'a> {
     /// A file of its own for the journal of this life, if an engine wants one.
     pub journal: Option<&'a Path>,
-    /// It ends when its standard input does: with whoever has started it, in whatever way that
-    /// one ends.
+    /// The process ends when its standard input closes, and so whenever its parent ends.
     pub leashed: bool,
 }
 
-/// Why a node is not served, or no longer.
+/// Why a node could not start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Its deployment.
     #[error(transparent)]
     Deployment(#[from] FileError),
-    /// A number that is none of the deployment's.
+    /// The cluster has no node with this number.
     #[error("no node {node}: the deployment has n0 to n{}", .nodes.saturating_sub(1))]
     NoNode {
         /// The number.
@@ -36,7 +35,7 @@ pub enum Error {
         nodes: usize,
     },
     /// The deployment is of another scenario.
-    #[error("the deployment is of scenario {found:?}, expected {expected:?}")]
+    #[error("the cluster runs scenario {found:?}, expected {expected:?}")]
     Scenario {
         /// The deployment's.
         found: String,
@@ -94,7 +93,7 @@ pub(crate) fn serve<N: Node>(
         let journal = Journal::create(terms.journal, clock);
         let journal = journal.map_err(system("create the journal"))?;
         let folder = deployment.folder(node);
-        ready(tcp.address().unwrap_or(own), &folder).map_err(system("say where the node is"))?;
+        ready(tcp.address().unwrap_or(own), &folder).map_err(system("print the node's address"))?;
         let server: Server<N, _, _, _, _> = Server {
             identity,
             config: config.clone(),

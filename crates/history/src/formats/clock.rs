@@ -1,4 +1,4 @@
-//! Times as lines have them, made comparable: nanoseconds, seconds with a fraction, dates.
+//! Parses times into a comparable form: nanoseconds, fractional seconds and dates.
 
 use crate::value::Value;
 

@@ -6,9 +6,8 @@
 //! {:process 0, :type :ok,     :f :write, :value 4, :time 31000}
 //! ```
 //!
-//! Comments are passed over and tagged literals, `#jepsen.history.Op{…}`, are read as what is
-//! behind the tag. A map may lack `:process`, then the first open operation ends, and `:f`, which
-//! then is `:txn`.
+//! Comments are skipped, and so are tags such as in `#jepsen.history.Op{…}`. A completion without
+//! `:process` ends the first open operation. A missing `:f` means `:txn`.
 
 use super::syntax::{Syntax, only};
 use crate::recorded::{Misread, Recorded};
@@ -21,7 +20,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
     recorded::operations(text, Syntax::Edn)
 }
 
-/// The one value of a text, such as a line of a log ends with; `line` is that of the error.
+/// Parses a text that holds exactly one value. Errors are reported at `line`.
 ///
 /// # Errors
 ///
@@ -30,17 +29,17 @@ pub fn value(text: &str, line: usize) -> Result<Value<'_>, Misread> {
     only(text, Syntax::Edn).map_err(|error| Misread { line, ..error })
 }
 
-/// One value that is no collection; `None` for any other text.
+/// Parses a single value that is not a collection. `None` for any other text.
 pub fn scalar(text: &str) -> Option<Scalar> {
     value(text, 1).ok()?.scalar()
 }
 
-/// Writes a history as Jepsen's operation maps, one a line. `op` says a function and what is asked
-/// of it, `ret` what an answer tells; a process is one client of one of its lives.
+/// Writes a history as Jepsen's operation maps, one per line. `op` gives an operation's function
+/// and argument, and `ret` an answer's value. Each life of a client is one process.
 ///
 /// # Errors
 ///
-/// Those of `out`.
+/// If writing to `out` fails.
 pub fn write<Op, Ret>(
     history: &History<Op, Ret>,
     mut out: impl Write,

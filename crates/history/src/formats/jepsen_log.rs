@@ -1,5 +1,5 @@
-//! What Jepsen logs and prints of every operation, among others of a log: its process, type,
-//! function, value and error. Its versions and their users differ in what stands before them.
+//! Reads operations from Jepsen's log or console output: process, type, function, value and error.
+//! The prefix of each line varies between versions and users.
 //!
 //! ```text
 //! INFO  jepsen.util - 3 :invoke :cas [4 2]

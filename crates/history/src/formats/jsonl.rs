@@ -63,7 +63,7 @@ pub enum WriteError {
 #[derive(Debug, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct ReadError {
-    /// Where it stands.
+    /// The line number.
     pub line: usize,
     /// What is wrong there, and what was expected.
     pub problem: Problem,
@@ -180,7 +180,7 @@ impl<W: Write> Writer<W> {
     ///
     /// # Errors
     ///
-    /// Those of `out`.
+    /// If writing to `out` fails.
     pub fn new(mut out: W) -> io::Result<Self> {
         writeln!(out, "{{\"format\":\"{FORMAT}\",\"version\":{VERSION}}}")?;
         Ok(Self { out, line: Vec::new(), events: 0 })

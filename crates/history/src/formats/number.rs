@@ -1,5 +1,5 @@
-//! Numbers as texts have them, to their last digit: one that fits is an integer, any other a word
-//! in which equal numbers are spelled alike.
+//! Parses numbers without losing digits. A number becomes an integer if it fits, and otherwise a
+//! word in a canonical spelling.
 
 use crate::value::Value;
 use std::borrow::Cow;

@@ -1,5 +1,5 @@
-//! Histories that others recorded, before anybody knows their model: one [`Recorded`] a line of
-//! the file, whatever its format.
+//! Histories recorded by other tools, not yet typed for a model: one [`Recorded`] per line, in any
+//! format.
 //!
 //! [`read`] hands them over one by one; [`History::told`](crate::History::told) puts them together
 //! for a model, and refuses what could not have happened.
@@ -33,7 +33,7 @@ pub struct Recorded<'a> {
 }
 
 impl Recorded<'_> {
-    /// The same, without the text that it comes from.
+    /// An owned copy that does not borrow the text.
     pub fn into_owned(self) -> Recorded<'static> {
         let Self { line, kind, process, f, key, value, time } = self;
         let process = match process {
@@ -54,9 +54,10 @@ pub enum Kind {
     Invoke,
     /// It took effect.
     Ok,
-    /// It never takes effect; to a compare-and-set of some systems, it found another value.
+    /// It never takes effect. Some systems also use this for a compare-and-set that found another
+    /// value.
     Fail,
-    /// Nobody knows.
+    /// Its outcome is unknown.
     Info,
 }
 
@@ -67,7 +68,7 @@ pub enum Process<'a> {
     Number(i64),
     /// Nobody is named: each end belongs to the first operation that is still open.
     Unnamed,
-    /// A client by its name, or Jepsen's nemesis, whose doings are no operations.
+    /// A named client, or Jepsen's nemesis, whose actions are not operations.
     Other(Cow<'a, str>),
 }
 
@@ -91,7 +92,7 @@ impl<'a> Process<'a> {
         if let Self::Other(name) = self { name } else { "" }
     }
 
-    /// Whether what it does are operations: everybody is a client but the nemesis.
+    /// Whether this is a client. Every process except the nemesis is one.
     pub fn is_client(&self) -> bool {
         !matches!(self, Self::Other(name) if name.to_ascii_lowercase().contains("nemesis"))
     }
@@ -147,16 +148,16 @@ pub enum Problem {
         /// Where it begins.
         line: usize,
     },
-    /// Something stands behind the list of all operations.
+    /// There is text after the list of operations.
     #[error("expected nothing after the end of the list of operations")]
     AfterTheEnd,
-    /// Brackets in brackets, or tags in a row.
+    /// Brackets or tags are nested too deeply.
     #[error("expected at most {max} brackets inside each other", max = super::syntax::MAX_DEPTH)]
     Deep,
-    /// An operation of many bytes.
+    /// An operation is too long.
     #[error("expected at most {max} bytes in one operation", max = super::syntax::MAX_FORM)]
     Long,
-    /// No text of this format.
+    /// The text does not match the format.
     #[error("{found}: expected {expected}")]
     Text {
         /// What is there, or what its reader says.
@@ -195,8 +196,8 @@ pub enum Problem {
     },
     /// A process ends with an unknown outcome.
     #[error(
-        "{process} goes on after the unknown outcome of line {line}: expected a new process, for \
-         that operation may still be running"
+        "{process} goes on after the unknown outcome of line {line}: expected a new process, \
+         because that operation may still be running"
     )]
     Crashed {
         /// The process.
@@ -225,7 +226,7 @@ pub enum Problem {
     /// More operations than can be counted.
     #[error("expected at most {max} lines", max = u32::MAX)]
     Many,
-    /// Our own format, which has its own complaints.
+    /// An error in Tribunal's own format.
     #[error(transparent)]
     Jsonl(#[from] jsonl::Problem),
 }
@@ -252,7 +253,7 @@ pub(crate) fn start_of(text: &str) -> String {
     }
 }
 
-/// How a file tells a history.
+/// The format of a history file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Format {
     /// Ours: JSON lines under a header, see [`jsonl`].
@@ -319,8 +320,8 @@ impl Format {
         }
     }
 
-    /// The format of a text: what begins with a bracket is data, and else the first line decides
-    /// that tells an operation.
+    /// Detects the format. A text that starts with a bracket is read as data; otherwise the first
+    /// line with an operation decides.
     pub fn sniff(text: &str) -> Option<Self> {
         let comment = |line: &&str| line.is_empty() || line.starts_with(';');
         let mut lines = text.lines().map(str::trim).skip_while(comment);

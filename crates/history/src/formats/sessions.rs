@@ -9,8 +9,8 @@
 //! =====
 //! ```
 //!
-//! A key begins with 0, so a read of 0 that nobody wrote is one of nothing. What `plume` has under
-//! the transaction -1 was written by transactions that aborted.
+//! Every key starts at 0, so a read of 0 that no transaction wrote reads the initial state. In
+//! `plume`, transaction -1 holds the writes of aborted transactions.
 
 use super::number::number;
 use crate::recorded::{Format, Kind, Misread, Problem, Process, Recorded, start_of};
@@ -23,13 +23,13 @@ use std::collections::BTreeSet;
 pub struct Access<'a> {
     /// The line of the file, from 1.
     pub line: usize,
-    /// Whose it is.
+    /// Its session.
     pub session: i64,
     /// The number of its transaction; [`ABORTED`] for one that never took effect.
     pub transaction: i64,
     /// Whether it writes.
     pub write: bool,
-    /// Of what.
+    /// The key.
     pub key: Value<'a>,
     /// What was written or read.
     pub value: Value<'a>,

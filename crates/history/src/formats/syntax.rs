@@ -252,7 +252,7 @@ impl<'a> Reader<'a> {
                 }
                 Some(b'"') | None => {}
                 Some(_) if json => {
-                    return Err(self.wrong(self.here(), "a key in quotes, for this is JSON"));
+                    return Err(self.wrong(self.here(), "a key in quotes, as JSON requires"));
                 }
                 Some(_) => {}
             }
@@ -267,7 +267,7 @@ impl<'a> Reader<'a> {
                 match self.peek() {
                     Some(b':') => self.at += 1,
                     None => return Err(self.failed(Problem::Truncated)),
-                    Some(_) => return Err(self.wrong(self.here(), "a colon, for this is JSON")),
+                    Some(_) => return Err(self.wrong(self.here(), "a colon, as JSON requires")),
                 }
             }
             map.push((key, self.value(depth + 1)?));
@@ -298,7 +298,7 @@ impl<'a> Reader<'a> {
             Some(_) => {
                 let tag = self.token().len();
                 if tag == 0 {
-                    return Err(self.wrong(&self.text[self.at - 1..], "a tag behind #"));
+                    return Err(self.wrong(&self.text[self.at - 1..], "a tag after #"));
                 }
                 self.at += tag;
                 self.value(depth + 1)
@@ -402,7 +402,7 @@ impl<'a> Reader<'a> {
             return Ok(Cow::Borrowed(raw));
         }
         unescaped(raw).map(Cow::Owned).map_err(|found| {
-            let expected = "an escape that strings have, such as \\n or \\u00e9";
+            let expected = "a string escape, such as \\n or \\u00e9";
             Misread { line, problem: Problem::Text { found: start_of(&found), expected } }
         })
     }

@@ -1,10 +1,9 @@
-//! Bytes as the text that they are, whatever an editor, a shell or a terminal has made of it.
+//! Decodes text that an editor, a shell or a terminal may have changed.
 
 use std::borrow::Cow;
 
-/// The text of these bytes: UTF-8 or UTF-16, with a mark or without, any ends of lines, and no
-/// colours. All that matters of a history's characters is which are the same, so a text in an old
-/// code page is read byte by byte.
+/// Decodes UTF-8 or UTF-16, with or without a byte order mark. It accepts any line endings and
+/// removes colour codes. Other encodings are read byte by byte, which is enough to compare values.
 pub fn decode(bytes: Vec<u8>) -> String {
     let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));

@@ -1,5 +1,5 @@
-//! Recorded lines put together: a [`History`] of a model's operations, and the lines they came
-//! from. What could not have happened is refused.
+//! Builds a model's [`History`] from recorded lines, and keeps their line numbers. Impossible
+//! sequences are refused.
 
 use crate::recorded::{Kind, Misread, Problem, Process, Recorded};
 use crate::{Actor, Event, History, What};
@@ -177,13 +177,13 @@ fn client(process: &Process<'_>, number: u32) -> Actor {
 }
 
 impl<Op, Ret> History<Op, Ret> {
-    /// The history that recorded lines tell. `op` says what an invocation asks, `answer` what a
-    /// completion, [`Kind::Ok`] or [`Kind::Fail`], tells of it. Lines of no client are passed over.
+    /// Builds a history from recorded lines. `op` converts an invocation, and `answer` a completion
+    /// ([`Kind::Ok`] or [`Kind::Fail`]). Lines that are not from a client are skipped.
     ///
     /// # Errors
     ///
-    /// The first line that is wrong: as its reader, `op` or `answer` say, or because no process
-    /// can have done so.
+    /// The first line that the reader, `op` or `answer` rejects, or that no process could have
+    /// produced.
     pub fn told<'a>(
         records: impl Iterator<Item = Result<Recorded<'a>, Misread>>,
         mut op: impl FnMut(&Recorded<'a>) -> Result<Op, Problem>,

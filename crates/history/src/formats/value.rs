@@ -1,4 +1,4 @@
-//! What a recorded history holds before anybody knows its model: a tree of values, as EDN has them.
+//! The untyped values of a recorded history: a tree, as in EDN.
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::borrow::Cow;
@@ -26,7 +26,7 @@ pub enum Value<'a> {
     Map(Vec<(Value<'a>, Value<'a>)>),
 }
 
-/// A value that is no collection: what registers hold, queues carry and keys are.
+/// A value that is not a collection, such as a key or the content of a register.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Scalar {
     /// Nothing.
@@ -49,7 +49,7 @@ impl<'a> Value<'a> {
         entries.iter().find(|(k, _)| k.word() == Some(key)).map(|(_, value)| value)
     }
 
-    /// The keyword, symbol or string: the small languages have one where the other is meant.
+    /// The text of a keyword, symbol or string. Formats use these interchangeably.
     pub fn word(&self) -> Option<&str> {
         match self {
             Self::Word(word) | Self::Text(word) => Some(word),
@@ -77,7 +77,7 @@ impl<'a> Value<'a> {
         if let Self::Int(int) = self { Some(*int) } else { None }
     }
 
-    /// The same, without the text that it comes from.
+    /// An owned copy that does not borrow the text.
     pub fn into_owned(self) -> Value<'static> {
         let all = |values: Vec<Self>| values.into_iter().map(Self::into_owned).collect();
         match self {
@@ -94,7 +94,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// Itself, where it is no collection.
+    /// The value as a scalar, unless it is a collection.
     pub fn scalar(&self) -> Option<Scalar> {
         Some(match self {
             Self::Nil => Scalar::Nil,

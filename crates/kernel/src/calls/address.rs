@@ -1,4 +1,4 @@
-//! Addresses, as C has them. Machines have IPv4 addresses; who speaks IPv6 sees them mapped.
+//! C socket addresses. Machines have IPv4 addresses, which IPv6 programs see as mapped ones.
 
 use crate::machine::Id;
 use crate::threads::Kernel;

@@ -1,5 +1,5 @@
-//! Descriptors, which may be a socket's or a file's; and files. A file is this machine's: what is
-//! done to it is done, and its disk is told.
+//! Calls on descriptors and files. A file operation runs on the real file, and is also reported to
+//! the simulated disk.
 
 use super::sockets::write as write_socket;
 use super::sockets::{done, gather, read as read_socket, room, scatter};

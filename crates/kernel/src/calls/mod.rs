@@ -1,5 +1,5 @@
-//! The functions of the C library that a program asks its system by. On a thread of a simulation we
-//! answer; on every other one, and where a call is none of ours, the C library's own function does.
+//! Replacements for the C library's system functions. On a simulated thread they answer from the
+//! simulation. Other threads and calls that are not simulated go to the real function.
 
 mod address;
 pub(crate) mod files;

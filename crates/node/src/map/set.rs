@@ -6,17 +6,17 @@ use std::borrow::Borrow;
 use std::fmt::{self, Debug};
 use std::{iter, slice, vec};
 
-/// Values that are there once, in their order.
+/// A sorted set.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Set<T>(Map<T, ()>);
 
-/// What a borrowed set goes through.
+/// An iterator over a set.
 pub type Iter<'a, T> = iter::Map<slice::Iter<'a, (T, ())>, fn(&'a (T, ())) -> &'a T>;
-/// What a set goes through that is taken apart.
+/// An iterator that consumes a set.
 pub type IntoIter<T> = iter::Map<vec::IntoIter<(T, ())>, fn((T, ())) -> T>;
 
 impl<T> Set<T> {
-    /// Nothing yet.
+    /// An empty set.
     pub const fn new() -> Self {
         Self(Map::new())
     }
@@ -26,22 +26,22 @@ impl<T> Set<T> {
         self.0.len()
     }
 
-    /// Whether there is none.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Forgets all of them.
+    /// Removes all values.
     pub fn clear(&mut self) {
         self.0.clear();
     }
 
-    /// Each of them.
+    /// Every value, in order.
     pub fn iter(&self) -> Iter<'_, T> {
         self.0.0.iter().map(|(value, ())| value)
     }
 
-    /// Forgets all but these.
+    /// Keeps only the values for which `keeps` returns true.
     pub fn retain(&mut self, mut keeps: impl FnMut(&T) -> bool) {
         self.0.retain(|value, ()| keeps(value));
     }
@@ -56,7 +56,7 @@ impl<T: Ord> Set<T> {
         self.0.contains_key(value)
     }
 
-    /// Puts it there; `false` if it was.
+    /// Adds a value. Returns `false` if it was already there.
     pub fn insert(&mut self, value: T) -> bool {
         self.0.insert(value, ()).is_none()
     }

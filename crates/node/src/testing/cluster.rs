@@ -4,14 +4,15 @@ use super::{Machine, sent};
 use crate::{Effect, Node, NodeId, RequestId, variant};
 use std::ops::{Index, IndexMut};
 
-/// A cluster in the hands of a test: `cluster[n1]` is the machine of node n1.
+/// A cluster that a test drives step by step. `cluster[n1]` is the machine of node n1.
 ///
-/// Messages arrive when the test says so, in any order. It can take them off the wire, and put
-/// copies or others there. What arrives where no node runs is lost.
+/// The test delivers messages in any order. It can also remove, copy or add messages on the wire. A
+/// message to a node that is down is lost.
 pub struct Cluster<N: Node> {
-    /// The machines, from n0 on. What a test has one of them do by itself goes on no wire.
+    /// The machines, starting with n0. If a test calls one directly, its messages do not reach the
+    /// wire.
     pub machines: Vec<Machine<N>>,
-    /// What is under way, oldest first: from whom, to whom, and what.
+    /// The messages in flight, oldest first: sender, receiver and message.
     pub wire: Vec<(NodeId, NodeId, N::Msg)>,
 }
 
@@ -40,8 +41,8 @@ impl<N: Node> Cluster<N> {
         self.step(to, |machine| machine.deliver(from, msg))
     }
 
-    /// The oldest message to this node of this kind arrives: "Prepare" is each `Prepare { .. }`.
-    /// Whether there was one.
+    /// Delivers the oldest message of this kind to this node: "Prepare" matches any `Prepare { ..
+    /// }`. Returns whether there was one.
     #[must_use]
     pub fn pass(&mut self, kind: &str, to: NodeId) -> bool {
         let wanted = |(_, receiver, msg): &(_, _, N::Msg)| *receiver == to && variant(msg) == kind;
@@ -53,7 +54,7 @@ impl<N: Node> Cluster<N> {
     ///
     /// # Panics
     ///
-    /// If that makes no end.
+    /// If the messages never stop.
     pub fn settle(&mut self) {
         for _ in 0..10_000 {
             if self.wire.is_empty() {

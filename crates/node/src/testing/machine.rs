@@ -3,8 +3,7 @@
 use crate::{Context, Cx, Dice, Effect, EffectKind, Incarnation, Node, NodeId, Observe, RequestId};
 use std::time::Duration;
 
-/// A machine in the hands of a test. Its fields are there to be looked at, and to be set between
-/// two steps.
+/// A machine that a test drives step by step. The test may read and set its fields between steps.
 ///
 /// Each step returns what the node has done, in order. One that is down does nothing.
 pub struct Machine<N: Node> {
@@ -12,7 +11,7 @@ pub struct Machine<N: Node> {
     pub id: NodeId,
     /// What its node is started with.
     pub config: N::Config,
-    /// The node. While the machine is down, it is one to which nothing has happened yet.
+    /// The node. While the machine is down, this is a fresh one.
     pub node: N,
     /// Whether it runs.
     pub up: bool,
@@ -28,7 +27,7 @@ pub struct Machine<N: Node> {
     pub now: Duration,
     /// Its wall clock, since the Unix epoch.
     pub wall: Duration,
-    /// What a handler draws from: the same numbers in each.
+    /// The random numbers. Every handler call gets the same ones.
     pub dice: Dice,
     /// Everything that it has done in all its lives.
     pub done: Vec<Effect<N>>,
@@ -83,8 +82,8 @@ impl<N: Node> Machine<N> {
     ///
     /// # Panics
     ///
-    /// If it is not set: a node that forgets a timer is never told of it. A test of one that comes
-    /// too late puts it back into [`timers`](Self::timers).
+    /// If the timer is not set. To test a timer that fires late, put it back into
+    /// [`timers`](Self::timers) first.
     #[track_caller]
     pub fn fire(&mut self, timer: N::Timer) -> Vec<Effect<N>> {
         let set = self.timers.iter().position(|set| *set == timer);
@@ -172,7 +171,7 @@ impl<N: Node> Machine<N> {
 }
 
 impl<N: Observe> Machine<N> {
-    /// What its synced records promise.
+    /// The durable state of its synced records.
     pub fn durable(&self) -> N::Durable {
         N::durable(&self.log[..self.synced.min(self.log.len())])
     }

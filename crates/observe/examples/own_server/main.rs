@@ -1,4 +1,4 @@
-//! A server of your own on trial. It shows what it loses; with `PROMPTLY=1` it loses nothing:
+//! An example that tests your own server. The server loses writes unless `PROMPTLY=1` is set:
 //! `cargo run -p observe --features trial --example own_server`
 
 mod server;

@@ -1,4 +1,4 @@
-//! The properties that are figures beside bounds: H3, H4, H7.
+//! The properties that compare a measurement with a bound: H3, H4, H7.
 
 use super::membership::{build, keys, nodes};
 use super::{Figure, Property, Trial, Violation};

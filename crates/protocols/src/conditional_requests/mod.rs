@@ -1,4 +1,5 @@
-//! Conditional requests: who writes says what it has seen, and writes nothing if that has changed.
+//! Conditional requests: a writer names the version that it has read, and the write is refused if
+//! that has changed.
 //!
 //! One *origin* server has the records. *Agents* read, think and write for their clients; they know
 //! nothing durable. The rules are those of RFC 9110 (sections 8.8.3 and 13) and of RFC 6585 (428).

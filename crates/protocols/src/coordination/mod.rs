@@ -18,7 +18,7 @@
 //! # Worker
 //!
 //! - **5.10** To lock an item: create an ephemeral sequential node.
-//! - **5.11** List the item's nodes. The lowest is the holder's. Who has another one watches the
+//! - **5.11** List the item's nodes. The lowest is the holder's. Every other worker watches the
 //!   node before its own, and lists again when that has gone: a release wakes one worker.
 //! - **5.13** A node that is not in the list went with its session: begin with a new one.
 //! - **5.15** Delete the node after use, again until that is confirmed.
@@ -33,8 +33,8 @@
 //! # Costs
 //!
 //! Beside what the log costs, of which each change takes one entry: a lock that nobody else wants
-//! takes 10 messages and 2 forces at the store, from the node's creation to its end; who waits, 5
-//! messages more. A decision takes 2 messages. To read one takes 4, and a round of messages among
+//! takes 10 messages and 2 forces at the store, from the node's creation to its end; waiting takes
+//! 5 messages more. A decision takes 2 messages. To read one takes 4, and a round of messages among
 //! the servers.
 //!
 //! # Deviations

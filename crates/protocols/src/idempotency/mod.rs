@@ -51,7 +51,7 @@
 //! # Promises
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: at most one credit and at
-//! most one charge for an intent, of the amount that was asked first; who is told `Paid` is told so
+//! most one charge for an intent, of the amount that was asked first; a client is told `Paid` only
 //! after both are durable, with the same receipt every time; what has been started is ended.
 //!
 //! **Cannot**: protect an effect in a system that takes no key; tell a client whose key has expired

@@ -3,9 +3,9 @@
 //!
 //! # What the article says
 //!
-//! 004 §3.2.1: data has a version in the cache and one in the database; when both are equal the
-//! cache may be used, which makes reads consistent. That asks the database at every read. What is
-//! done instead to have no old entry there is to delete it: before the write ("delete, then
+//! The article says: data has a version in the cache and one in the database; when both are equal
+//! the cache may be used, which makes reads consistent. That asks the database at every read. What
+//! is done instead to have no old entry there is to delete it: before the write ("delete, then
 //! write"), or before *and* some time after it ("delayed double delete").
 //!
 //! # What is wrong

@@ -2,8 +2,8 @@
 //!
 //! # What the article says
 //!
-//! 004 §3.2.2 and code 4.2: ETag and If-None-Match give "idempotency": a repeated request is
-//! answered 304, or 200 if there is a new version. So requests can be repeated.
+//! The article says: ETag and If-None-Match give "idempotency": a repeated request is answered 304,
+//! or 200 if there is a new version. So requests can be repeated.
 //!
 //! # What is wrong
 //!
@@ -13,14 +13,14 @@
 //! again while another one has written in between, wipes that out too.
 //!
 //! With `If-Match` that is refused. But a tag says what is there, not who has put it: the copy of a
-//! write that *was* done is refused as well, for it has changed the tag itself. Who takes 412 for
-//! "not done", reads and writes again, has done it twice.
+//! write that *was* done is refused as well, because it has changed the tag itself. A client that
+//! takes 412 for "not done", reads and writes again, has done it twice.
 //!
 //! # The rules
 //!
 //! - Upon a request: `Get` the record, add the entry, `Put` it: in the first version without a
 //!   condition, in the second with **`If-Match`** the tag that was read.
-//! - No answer to a `Put`: the same `Put` again, for it is idempotent.
+//! - No answer to a `Put`: the same `Put` again, because it is idempotent.
 //! - Upon 412: **somebody else was faster**; from the beginning.
 
 use super::conditional_requests::{Config, Durable, Entry, Op, Patient, Ret, Role, View, Written};

@@ -2,8 +2,8 @@
 //!
 //! # What the article says
 //!
-//! 004 §2.2 defines idempotency, f(f(x)) = f(x), and leaves the doing to its readers. What they do
-//! first is this: "if the key is known, return what was returned; else do it, and remember the
+//! The article defines idempotency, f(f(x)) = f(x), and leaves the doing to its readers. What they
+//! do first is this: "if the key is known, return what was returned; else do it, and remember the
 //! key". Libraries ship it (axum-idempotent says so in its documentation).
 //!
 //! # What is wrong

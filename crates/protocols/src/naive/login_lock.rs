@@ -1,4 +1,4 @@
-//! A login that is a lock: who has the account's line in the lock table is logged in.
+//! A login that is a lock: the device that holds the account's row in the lock table is logged in.
 //!
 //! # What the article claims
 //!

@@ -2,8 +2,8 @@
 //!
 //! # What the article says
 //!
-//! 003 §4.3: who writes looks whether "the value has not changed" since it was read; if it has not,
-//! nobody was there.
+//! The article's version: a writer checks that "the value has not changed" since it was read, and
+//! concludes that nobody else has written.
 //!
 //! # What is wrong
 //!

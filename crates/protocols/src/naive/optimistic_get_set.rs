@@ -2,7 +2,7 @@
 //!
 //! # What the article says
 //!
-//! 003 §4.2 and §6: an optimistic lock "assumes that nobody else will change the data", and
+//! The article says: an optimistic lock "assumes that nobody else will change the data", and
 //! "`incr` and `getset` implement it" in Redis. Its listing reads a counter with GET and writes it
 //! with SET.
 //!

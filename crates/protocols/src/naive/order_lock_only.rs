@@ -2,7 +2,7 @@
 //!
 //! # What the article says
 //!
-//! 003 §2 and §4.1: an order is processed by one service at a time, because that one has the lock;
+//! The article says: an order is processed by one service at a time, because that one has the lock;
 //! a lock is a key of Redis that runs out by itself, so that no dead holder keeps it. What is given
 //! back here is at least one's own.
 //!
@@ -20,7 +20,7 @@
 //!   if one is refused; write down how it has ended; `Delete` the key, if it is still one's own.
 //! - A service does what it is told.
 //!
-//! The article knows no way to call an order off: who asks for that waits for its end.
+//! The article cannot cancel an order: a request to cancel waits until the order ends.
 
 use super::orders::{Cause, Config, Durable, End, Move, Op, Order, Ret, Role, Step, View};
 use macros::Deserialize;

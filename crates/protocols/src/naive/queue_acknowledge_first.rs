@@ -2,7 +2,7 @@
 //!
 //! # What the article says
 //!
-//! 002 §3.3, reliable delivery: a message is stored on disk and stays there until it is
+//! The article on reliable delivery: a message is stored on disk and stays there until it is
 //! acknowledged, so that "nothing is lost when a machine goes down". When it is acknowledged is
 //! left to the consumer, and what clients of real brokers do by default is this: at once (AMQP
 //! calls it automatic acknowledgement).

@@ -2,10 +2,10 @@
 //!
 //! # What the article says
 //!
-//! 001 §3.3 and code 4.3: a request queue and a result queue. Clients put requests into the first
-//! one; processors take the head, process it, and put the result into the second one, where the
-//! client takes it. This "guarantees atomicity and consistency", and a node that fails does not
-//! stop the others.
+//! The article has a request queue and a result queue. Clients put requests into the first one;
+//! processors take the head, process it, and put the result into the second one, where the client
+//! takes it. This "guarantees atomicity and consistency", and a node that fails does not stop the
+//! others.
 //!
 //! # What is wrong
 //!
@@ -16,7 +16,7 @@
 //!
 //! # The rules
 //!
-//! - Upon a request: push it; who does not wait is told that it is accepted.
+//! - Upon a request: push it; a client that does not wait is told that it is accepted.
 //! - A worker **pops** the head, and **then** processes it: the store writes the line. The result
 //!   is pushed.
 //! - A front with a client that waits pops a result, and gives it to **the client that has waited

@@ -2,17 +2,17 @@
 //!
 //! # What the article says
 //!
-//! 003 §3 counts the database among the ways to a lock, and shows none. This is the usual way
+//! The article counts the database among the ways to a lock, and shows none. This is the usual way
 //! without a transaction: `GET_LOCK` or `pg_advisory_lock`, which a session holds until it lets go
 //! or ends, over a pool of connections.
 //!
 //! # What is wrong
 //!
 //! The lock is the session's, and a session is whoever the pool lends it to: two tasks of one
-//! worker have the same one, and each is told that it has the lock, for it is granted to a session
-//! as often as that one asks. No fault is needed. And a session that ends, with the store, takes
-//! its locks along, but not the effects: these go over another connection, in a transaction of
-//! their own that knows nothing of the lock.
+//! worker have the same one, and each is told that it has the lock, because it is granted to a
+//! session as often as that one asks. No fault is needed. And a session that ends, with the store,
+//! takes its locks along, but not the effects: these go over another connection, in a transaction
+//! of their own that knows nothing of the lock.
 //!
 //! # The rules
 //!

@@ -2,8 +2,8 @@
 //!
 //! # What the articles say
 //!
-//! 002 FAQ 3 and 004 §2.3: where a step fails, the system rolls back: what has been done is undone,
-//! and so a failure has no impact. Neither says where it stands what has been done, nor does any of
+//! Two articles say: where a step fails, the system rolls back: what has been done is undone, and
+//! so a failure has no impact. Neither says where the completed steps are recorded, nor does any of
 //! their listings write a log.
 //!
 //! # What is wrong
@@ -18,7 +18,7 @@
 //! - Upon a step that is refused: undo what is noted, the last one first.
 //! - A service does what it is told, and undoes what it is told.
 //!
-//! The articles know no way to call an order off: who asks for that waits for its end.
+//! The articles cannot cancel an order: a request to cancel waits until the order ends.
 
 use super::orders::{Cause, Config, Durable, Move, Op, Order, Ret, Role, Step, View};
 use macros::Deserialize;

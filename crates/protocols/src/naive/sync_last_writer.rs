@@ -3,9 +3,10 @@
 //!
 //! # What the articles say
 //!
-//! 003 and 004: data is synchronised between nodes, "the sync strategy coordinates", and timestamps
-//! make consistency cheaper. What is built on that is a column with the time of the last change: of
-//! two values the later one is kept. Where clocks are not trusted, a count takes the place of time.
+//! Two articles say: data is synchronised between nodes, "the sync strategy coordinates", and
+//! timestamps make consistency cheaper. What is built on that is a column with the time of the last
+//! change: of two values the later one is kept. Where clocks are not trusted, a count takes the
+//! place of time.
 //!
 //! # What is wrong
 //!

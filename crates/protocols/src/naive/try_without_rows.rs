@@ -8,11 +8,11 @@
 //!
 //! # What is wrong
 //!
-//! A service that keeps no row for an order cannot tell what it is told from what it was told. A
-//! copy of a try sets aside once more, and nobody gives that back; a copy of a confirm sells twice.
-//! A cancel that overtakes its try, or comes to a service that has refused, gives back what was
-//! never taken; and the try that comes behind it is never undone. And a coordinator that crashes
-//! takes along whom it has asked.
+//! A service that keeps no row for an order cannot recognise a repeated message. A copy of a try
+//! sets aside once more, and nobody gives that back; a copy of a confirm sells twice. A cancel that
+//! overtakes its try, or comes to a service that has refused, gives back what was never taken; and
+//! the try that comes behind it is never undone. And a coordinator that crashes forgets which
+//! services it has asked.
 //!
 //! # The rules
 //!

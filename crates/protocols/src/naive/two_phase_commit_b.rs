@@ -1,8 +1,8 @@
 //! Two-phase commit as an article has it in its questions and answers: submit, results,
 //! "confirm".
 //!
-//! The article claims the same as in §3.1, which it contradicts: there the phases are prepare and
-//! submit, here they are submit and confirm.
+//! The article claims the same as in an earlier section, which it contradicts: there the phases are
+//! prepare and submit, here they are submit and confirm.
 //!
 //! What is wrong:
 //! - Participants execute when the work is submitted, durably and for all to see. The coordinator

@@ -2,9 +2,9 @@
 //!
 //! # What the article says
 //!
-//! 001 and 003: a pessimistic lock "assumes that others will change the data", so it is taken
-//! before the access, and who finds it taken waits. Neither article says in which order, or for how
-//! long.
+//! Two articles say: a pessimistic lock "assumes that others will change the data", so it is taken
+//! before the access, and a transaction that finds it taken waits. Neither article says in which
+//! order, or for how long.
 //!
 //! # What is wrong
 //!

@@ -2,9 +2,9 @@
 //!
 //! # What the article says
 //!
-//! 003 §4.3: "version control" protects a set of commands: WATCH the key, look at its value, MULTI,
-//! write. Its listing has no EXEC where the key has no value yet; and where it has one, it looks
-//! whether "the value has not changed", which is
+//! The article says: "version control" protects a set of commands: WATCH the key, look at its
+//! value, MULTI, write. Its listing has no EXEC where the key has no value yet; and where it has
+//! one, it looks whether "the value has not changed", which is
 //! [`OptimisticByValue`](super::OptimisticByValue).
 //!
 //! # What is wrong

@@ -1,4 +1,5 @@
-//! Optimistic locking: nobody waits; who has read an old version writes nothing, and reads again.
+//! Optimistic locking: nobody waits. A worker that has read an old version cannot write, and reads
+//! again.
 //!
 //! One *store* keeps the rows. Clients ask *workers*, which read a row, compute, and write it back;
 //! they know nothing durable.

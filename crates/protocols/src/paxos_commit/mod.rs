@@ -46,7 +46,7 @@
 //! - Whom a transaction concerns rides on its messages: acceptors are not configured.
 //! - An acceptor that refuses a ballot says which one it has promised: it saves rounds.
 //! - An outcome is not acked, so nobody knows what may be forgotten: logs keep every transaction.
-//! - ABORT after PREPARE is lazy: who loses it asks again.
+//! - ABORT after PREPARE is lazy: a participant that loses it asks again.
 //!
 //! # Promises
 //!

@@ -1,8 +1,8 @@
 //! Transactions over many rows on many servers, with snapshot isolation: Percolator.
 //!
 //! Peng and Dabek, *Large-scale Incremental Processing Using Distributed Transactions and
-//! Notifications* (OSDI 2010), section 2. Nobody coordinates: what a transaction has come to stands
-//! in one of its own rows, the *primary*, and whoever is in its way can look there.
+//! Notifications* (OSDI 2010), section 2. There is no coordinator: a transaction's outcome is
+//! stored in one of its own rows, the *primary*, and any transaction that it blocks can look there.
 //!
 //! # Timestamp oracle
 //!
@@ -31,7 +31,7 @@
 //!
 //! Each row has the paper's columns: *data* by `start_ts`, *write* by `commit_ts`, and one *lock*.
 //!
-//! - Upon `Get`: if the row is locked by a transaction that began earlier, `Locked`, for it may
+//! - Upon `Get`: if the row is locked by a transaction that began earlier, `Locked`, because it may
 //!   have committed before this one began. Else the last that was written by then.
 //! - Upon `Prewrite`: `Conflict` if another one has the lock, or has written since `start_ts`, or
 //!   if this one was rolled back here (**12.4**: a late copy must not lock again). Else force data

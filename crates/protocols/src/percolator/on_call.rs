@@ -1,5 +1,5 @@
-//! Doctors on call: who leaves relies on another one to stay, and writes that nowhere. So it takes
-//! the serializable option.
+//! Doctors on call: a doctor who leaves relies on another to stay, but does not write that doctor's
+//! row. So this needs the serializable option.
 
 use super::super::transactions::Key;
 use super::super::transactions::patients::{doctors, is_on_call};

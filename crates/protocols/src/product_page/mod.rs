@@ -26,8 +26,8 @@
 //!   lease lasts, others wait.
 //! - **10.3** Upon `Invalidate` with a version: an older entry becomes a tombstone of that version,
 //!   and an older tombstone gets it. Say `Heard`.
-//! - Upon `Fill`: only under the lease that the tombstone names, and with nothing older than it.
-//!   Who is refused has been to the database before the write that made the tombstone.
+//! - Upon `Fill`: only under the lease that the tombstone names, and with nothing older than it. A
+//!   refused front has read the database before the write that made the tombstone.
 //! - What has not been used for longest is forgotten when there are too many pages; with a
 //!   tombstone its lease is gone too. That is why a version alone does not do, and a lease is asked
 //!   for: it says that the tombstone has been here ever since.
@@ -49,8 +49,8 @@
 //!
 //! # Deviations
 //!
-//! - 10.1 has an invalidation take the lease away. Here the tombstone's version does that to those
-//!   who come with something older; who has read the new version may fill the cache with it.
+//! - An invalidation does not revoke the lease, as rule 10.1 would. The tombstone's version refuses
+//!   older fills instead, so a front that has read the new version may still fill the cache.
 //! - A lease that has run out is good until another one is given.
 //! - `Heard` is not forced: what is lost of it is sent again.
 //! - The database keeps every request's id for ever. `idempotency` shows how they are thrown

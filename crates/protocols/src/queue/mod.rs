@@ -32,8 +32,8 @@
 //! # Store
 //!
 //! - **7.2** Upon `Commit`: the effect, the *inbox* row that is named by the client's request, and
-//!   the *outbox* row with the reply are one record. If the inbox has a row, nothing is done; but
-//!   a job that was published again is replied to again, for it may be a new life of the front
+//!   the *outbox* row with the reply are one record. If the inbox has a row, nothing is done; but a
+//!   job that was published again is replied to again, because it may be a new life of the front
 //!   that asks.
 //! - **7.5** The relay publishes what is in the outbox, **then** marks it.
 //! - **7.6** It goes by the order of commits and not by any number that was given before: a reply
@@ -42,8 +42,8 @@
 //!
 //! # Front
 //!
-//! - Upon a request: publish the job; its name is the client's request (the correlation id). Who
-//!   does not wait is told `Accepted` upon `Published`.
+//! - Upon a request: publish the job; its name is the client's request (the correlation id). A
+//!   client that does not wait is told `Accepted` upon `Published`.
 //! - **7.4** A reply is given to the client whose request it names, and to no other; if that is not
 //!   known here any more, to nobody. It is acknowledged in either case.
 //!

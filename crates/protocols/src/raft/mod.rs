@@ -6,8 +6,8 @@
 //!   votes once in a term.
 //! - 4.3 It votes only for a log that is at least as new as its own: by the last entry's term,
 //!   then by its index.
-//! - It does not listen to candidates while it hears from a leader (thesis 4.2.3): who has been
-//!   removed and does not know it must not disturb the others.
+//! - It does not listen to candidates while it hears from a leader (thesis 4.2.3): a server that
+//!   has been removed and does not know it must not disturb the others.
 //!
 //! **Replication** (`replication.rs`, thesis 3.5, 3.6)
 //! - 4.2 A follower forces new entries before it acknowledges them; a leader counts itself only
@@ -33,8 +33,8 @@
 //! - 4.9 Sessions of clients live in the replicated state: a command that was executed before is
 //!   answered from there, and not executed again.
 //! - 4.10 A snapshot holds the last entry's position, the configuration, the machine and the
-//!   sessions. Who installs one replaces its log by it atomically, and keeps the entries behind it
-//!   only if its own entry at that position is the same.
+//!   sessions. A server that installs one replaces its log by it atomically, and keeps the entries
+//!   behind it only if its own entry at that position is the same.
 //!
 //! # Deviations
 //!

@@ -66,7 +66,7 @@
 //!
 //! **Cannot**: survive a wall clock that jumps (`naive::redlock_clock_jump`), or a restart that is
 //! not delayed (`naive::redlock_amnesiac`); keep a paused holder, or a late message, from writing
-//! after its hold has ended, for there is no fence that a store could compare: updates are lost
+//! after its hold has ended, because there is no fence that a store could compare: updates are lost
 //! (`naive::redlock_unfenced`). It is a lock for efficiency, not for correctness.
 
 mod holder;

@@ -13,17 +13,17 @@
 //! - Upon an answer that is there: reply it (**6.3**).
 //! - Else compute what the row becomes and what is answered; then `UPDATE` both, then `COMMIT`.
 //! - Upon `Committed`: reply.
-//! - No answer, or the connection is closed: nobody knows whether it was committed. The whole again
-//!   on a new connection, for it begins with the look at the operation's answer (6.3), under the
-//!   lock; and wait twice as long.
+//! - No answer, or the connection is closed: nobody knows whether it was committed. Retry
+//!   everything on a new connection, which is safe because it first looks up the operation's answer
+//!   (6.3), under the lock; and wait twice as long.
 //!
 //! # Store
 //!
 //! - Upon `Open`: a connection, under a number that it never gives again.
 //! - A connection numbers its statements: one that comes twice is not run again, and one that is
 //!   missing closes the connection.
-//! - `SELECT … FOR UPDATE`: begin, and wait in line. Who is first has the lock, and is answered
-//!   with the row **as it is then**.
+//! - `SELECT … FOR UPDATE`: begin, and wait in line. The first in line has the lock, and is
+//!   answered with the row **as it is then**.
 //! - `UPDATE`: so far it is only this transaction's.
 //! - `COMMIT`: force the row, the operation's id and its answer in one record; **then** leave the
 //!   line, and the next one has the lock.
@@ -32,8 +32,8 @@
 //!
 //! # Deadlock
 //!
-//! A transaction locks one row, so nobody waits in a circle. Who locks several takes them in a
-//! fixed order; and no worker waits for ever: its patience is the bound.
+//! A transaction locks one row, so nobody waits in a circle. To lock several, take them in a fixed
+//! order; and no worker waits for ever: its patience is the bound.
 //!
 //! # Costs
 //!
@@ -52,7 +52,7 @@
 //! # Promises
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
-//! every operation takes effect at most once, and a failed one never does: who has the lock knows
+//! every operation takes effect at most once, and a failed one never does: the lock's holder knows
 //! that no earlier attempt has it, and without it nothing is committed.
 //!
 //! **Cannot**: protect what is done on another connection, or in another store

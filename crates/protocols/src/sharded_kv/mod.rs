@@ -16,8 +16,8 @@
 //!   older who has `Moved` it where; one whose epoch is not has come before the range, and asks
 //!   again.
 //! - **13.2** Upon `Give`: force `Released`, which ends reads and writes, **then** send the range
-//!   to its next owner, and again until it is `Taken`. Who does not have the range yet keeps
-//!   silent.
+//!   to its next owner, and again until it is `Taken`. A server that does not have the range yet
+//!   keeps silent.
 //! - **13.2** Upon `Take`: force the range with all it holds if the epoch is new here, and serve it
 //!   from then on. Say `Taken` in any case.
 //! - A write is forced before it is answered. Each client's last write is remembered with the range
@@ -26,8 +26,8 @@
 //! # Router
 //!
 //! - Upon a request: ask the owner by the map, and again until there is an answer.
-//! - Upon `Moved`: believe it if its epoch is newer, and ask there. Who gave a range away knows the
-//!   next owner for ever, so every old map leads to the owner of today.
+//! - Upon `Moved`: believe it if its epoch is newer, and ask there. A server that gave a range away
+//!   knows the next owner for ever, so every old map leads to the owner of today.
 //!
 //! # Costs
 //!

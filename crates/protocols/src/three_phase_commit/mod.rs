@@ -16,22 +16,22 @@
 //! **Participant** ([`Participant`])
 //! - 2.2 Upon receiving CanCommit: do the work under locks, force `w`, vote Yes; or force abort,
 //!   vote No. PreCommit: force `pc`, send PreAck. DoCommit, Abort: force that, apply, release.
-//! - 2.4 Termination. Who has heard of nobody for too long asks the other participants for their
-//!   states, in one round, and then decides alone for all: any committed → commit; any aborted →
-//!   abort; any `pc` → PreCommit to the rest, and *then* commit; all `w` → abort. Who is asked and
-//!   has not voted forces abort before it says so.
+//! - 2.4 Termination. A participant that has heard nothing for too long asks the other participants
+//!   for their states, in one round, and then decides alone for all: any committed → commit; any
+//!   aborted → abort; any `pc` → PreCommit to the rest, and *then* commit; all `w` → abort. One
+//!   that is asked and has not voted forces abort before it says so.
 //! - The survivor that does so is elected by its place in the list: one that asks gives way to one
 //!   before it, and does not answer one behind it.
 //!
-//! **Restart** 2.5 Who recovers may not decide alone, for the others may have decided without it.
-//! It takes its locks again, asks for the outcome, and is silent about a transaction that it does
-//! not know the end of: for all others it stays crashed. A coordinator without a record has never
-//! sent PreCommit, so nobody can commit: it answers abort.
+//! **Restart** 2.5 A recovering node may not decide alone, because the others may have decided
+//! without it. It takes its locks again, asks for the outcome, and is silent about a transaction
+//! that it does not know the end of: for all others it stays crashed. A coordinator without a
+//! record has never sent PreCommit, so nobody can commit: it answers abort.
 //!
-//! **Time** Everything hangs on a bound Δ for a message with its handling, syncs included; a round
-//! trip is 2Δ, [`Config::vote_timeout`]. Whoever leads waits 2Δ for votes and acks, and 3Δ for
-//! states: another one that asked as late as Δ after it must be heard of first. Whoever follows
-//! hears of its leader at least every 4Δ, and waits 5Δ.
+//! **Time** Everything depends on a bound Δ for a message with its handling, syncs included; a
+//! round trip is 2Δ, [`Config::vote_timeout`]. A leader waits 2Δ for votes and acks, and 3Δ for
+//! states: another one that asked as late as Δ after it must be heard of first. A follower hears
+//! from its leader at least every 4Δ, and waits 5Δ.
 //!
 //! # Deviations
 //!

@@ -15,15 +15,16 @@
 //! - Upon `Executed`: reply. Upon `Nil`, the conflict: the *whole* again, on a new connection,
 //!   after a random pause that doubles (**6.2**). After so many conflicts, look once more, and fail
 //!   if there is no answer: the last one may have been with an EXEC of one's own that came late.
-//! - No answer, or the connection is closed: nobody knows whether it was executed. The whole again,
-//!   for it begins with the look at the operation's answer (6.3); and wait twice as long.
+//! - No answer, or the connection is closed: nobody knows whether it was executed. Retry
+//!   everything, which is safe because it first looks up the operation's answer (6.3); and wait
+//!   twice as long.
 //!
 //! # Store
 //!
 //! - Upon `Open`: a connection, under a number that it never gives again.
 //! - Commands come in pipelines, which a connection numbers: one that comes twice is not run again,
 //!   and one that is missing closes it.
-//! - `WATCH`: remember the keys. Who writes a watched key spoils the connection, whatever the value
+//! - `WATCH`: remember the keys. A write to a watched key spoils the connection, whatever the value
 //!   (**6.5**).
 //! - `MULTI`, `SET`: queue.
 //! - `EXEC`: forget the watch; `Nil` if the connection is spoiled, and the queue is dropped. Else
@@ -46,8 +47,8 @@
 //! # Promises
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
-//! every operation takes effect at most once, and a failed one never does: who spoiled its last
-//! connection has spoiled all before it.
+//! every operation takes effect at most once, and a failed one never does: the write that spoiled
+//! its last connection has spoiled all before it.
 //!
 //! **Cannot**: end in a given time where many write one row; protect a task that shares its
 //! connection; serve while the store is down.

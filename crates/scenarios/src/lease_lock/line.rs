@@ -1,4 +1,4 @@
-//! Fairness: who waits at the lock server is not passed by.
+//! Checks fairness: no request overtakes one that waits at the lock server.
 
 use checkers::Verdict;
 use node::{Map, NodeId};

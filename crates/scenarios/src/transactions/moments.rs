@@ -1,5 +1,4 @@
-//! A run as a row of moments, one after each transaction that was committed: what is built on
-//! transactions is judged in each of them.
+//! The states of a run after each committed transaction. Applications are checked in each state.
 
 use super::Written;
 use checkers::{Anomaly, Judged};

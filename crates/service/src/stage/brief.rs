@@ -1,5 +1,4 @@
-//! A trace in fewer words. A database writes a file in many parts, and one line of the service
-//! asked for all of them.
+//! Shortens a trace: one line of a service can make a database write a file in many parts.
 
 use world::{Happening, TraceEvent};
 

@@ -1,4 +1,4 @@
-//! What a run stands on: the case, its machines, and what has happened.
+//! The state of a run: its case, its machines and its events.
 
 use super::adversary::{Deed, Due};
 use super::block_on;

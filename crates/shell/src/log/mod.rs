@@ -94,7 +94,7 @@ pub enum Error {
         ours: Identity,
     },
     /// An undamaged record that is none of this protocol's.
-    #[error("{place}: the record at offset {offset} is undamaged and means nothing here: {source}")]
+    #[error("{place}: the record at offset {offset} is undamaged but cannot be decoded: {source}")]
     Record {
         /// The file.
         place: String,
@@ -105,8 +105,7 @@ pub enum Error {
     },
     /// The incarnation number has no successor.
     #[error(
-        "{place}: the node has started {} times and cannot be told from its first lives any \
-             more",
+        "{place}: the node has started {} times and has run out of incarnation numbers",
         Incarnation::MAX
     )]
     Worn {

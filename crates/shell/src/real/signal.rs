@@ -1,4 +1,4 @@
-//! Being asked to stop.
+//! Waits for a signal to stop.
 
 use std::io;
 use tokio::signal::unix::{SignalKind, signal};

@@ -89,7 +89,7 @@ enum Lost {
     Stalled(Duration),
     #[error("it was given up")]
     GivenUp,
-    #[error("it did not come about within {0:?}")]
+    #[error("it was not established within {0:?}")]
     Slow(Duration),
     #[error("the peer refuses: {0}")]
     Refused(Refusal),
@@ -127,7 +127,7 @@ pub(crate) async fn accept(listener: TcpListener, shared: Arc<Shared>) {
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot take a call");
+                tracing::warn!(%error, "cannot accept a connection");
                 tokio::time::sleep(REST).await;
             }
         }

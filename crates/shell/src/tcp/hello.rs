@@ -33,10 +33,10 @@ pub(crate) struct Hello {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error, Serialize, Deserialize)]
 pub enum Refusal {
     /// The other side's version.
-    #[error("it speaks version {0} of the conversation, expected {VERSION}")]
+    #[error("it speaks version {0} of the wire protocol, expected {VERSION}")]
     Version(u16),
     /// The first frame means nothing.
-    #[error("its first frame means nothing: {0}")]
+    #[error("its first frame cannot be decoded: {0}")]
     Malformed(String),
     /// Two clusters, or two scenarios.
     #[error("it belongs to cluster {cluster:#x} of {scenario}")]
@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(decode::<u32>(&bytes), Ok(7));
         bytes[4] = 9;
         let refusal = decode::<u32>(&bytes).expect_err("another version");
-        assert_eq!(refusal.to_string(), "it speaks version 9 of the conversation, expected 1");
+        assert_eq!(refusal.to_string(), "it speaks version 9 of the wire protocol, expected 1");
         assert_eq!(decode::<u32>(&bytes[..6]), Err(Refusal::Version(9)), "whatever follows");
     }
 

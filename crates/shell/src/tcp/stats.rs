@@ -1,4 +1,4 @@
-//! What is counted.
+//! Counters for connections and frames.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -2,9 +2,9 @@
 //!
 //! # What the articles claim
 //!
-//! "Only one node accesses the resource at a time", because it has the lock (seeds 000 §3.4, 001
-//! §3.2 and 003): get the lock, read, change, write, give the lock back. They differ in what the
-//! lock server does, and so do the exhibits: one set of [`Rules`] each.
+//! "Only one node accesses the resource at a time", because it has the lock: get the lock, read,
+//! change, write, give the lock back. They differ in what the lock server does, and so do the
+//! exhibits: one set of [`Rules`] each.
 //!
 //! # What all have in common
 //!

@@ -8,7 +8,7 @@
 //! - 5.22 Who is prepared cannot be wounded: it has given up the right to abort. The older one
 //!   waits. Nobody waits for ever, for who is prepared anywhere waits for no lock (1.18).
 //!
-//! So whoever waits for one that waits is the younger of the two, and there is no circle.
+//! So a transaction that waits for a waiting one is always the younger, and no cycle can form.
 //!
 //! # Deviations
 //!
@@ -16,7 +16,8 @@
 //! - A wound that finds its transaction voting does nothing: that one waits for no lock any more.
 //! - A wound is sent once for each pair. One that is lost costs T_vote, which covers waiting too.
 //! - A wound for a transaction that has been aborted is answered by its Decision(A), which was
-//!   lost. One that finds nothing is not: who only read may have forgotten a commit, too.
+//!   lost. One that finds nothing is not: a participant that only read may have forgotten a commit,
+//!   too.
 
 use super::*;
 
