@@ -17,7 +17,7 @@ const WITNESSES: usize = 3;
 
 /// A judged history: its verdict, why, and how it was found.
 pub(super) fn page(checked: &Checked<'_>, opinion: &Opinion) -> String {
-    let Checked { file, format, sniffed, against } = checked;
+    let Checked { file, format, sniffed, against, .. } = checked;
     let Opinion { verdict, method, operations, unknown, constrained, evidence } = opinion;
     let mut text = match (verdict, evidence) {
         (Verdict::Violated(anomaly), Some(evidence)) => {

@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE", conflicts_with = "data")]
     config: Option<PathBuf>,
     /// The node to ask first, counted from 0 [default: the scenario's choice]
-    #[arg(long, value_name = "I")]
+    #[arg(long, allow_negative_numbers = true, value_name = "I")]
     node: Option<u16>,
 }
 

@@ -2,6 +2,8 @@
 //! broke".
 
 use explorer::ReproError;
+use std::io;
+use std::path::Path;
 
 /// Every property holds, or every verdict was the expected one.
 pub(crate) const HOLDS: u8 = 0;
@@ -38,6 +40,17 @@ impl Failure {
 
     pub(crate) fn file(message: impl Into<String>) -> Self {
         Self { code: FILE, message: message.into() }
+    }
+
+    /// A text file could not be read. Bytes that are not text are bad content, not a bad file.
+    pub(crate) fn unreadable(path: &Path, error: &io::Error) -> Self {
+        let shown = path.display();
+        match error.kind() {
+            io::ErrorKind::InvalidData => {
+                Self::bad_input(format!("{shown}: expected text in UTF-8"))
+            }
+            _ => Self::file(format!("{shown}: {error}")),
+        }
     }
 
     pub(crate) fn ours(message: impl Into<String>) -> Self {

@@ -64,6 +64,7 @@ pub(crate) struct Arguments {
     /// lanes (slow links); reacting (faults in response to the run); portfolio (all of these); or
     /// sweep (every single fault, then pairs) [default: portfolio]
     #[arg(long, value_name = "S", conflicts_with_all = ["engine", "max_faults", "seed"])]
+    #[arg(value_parser = strategy)]
     strategy: Option<Strategy>,
     /// End each scenario at its first violation
     #[arg(long)]
@@ -161,6 +162,13 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let time = seconds
         .or_else(|| humantime::parse_duration(text).ok().filter(|_| !text.contains(['M', 'y'])));
     time.ok_or_else(|| "expected a time such as 30s, 5m or 1h30m".into())
+}
+
+pub(crate) fn strategy(name: &str) -> Result<Strategy, String> {
+    name.parse().map_err(|_: String| {
+        let all = Strategy::ALL.map(Strategy::name);
+        format!("no strategy {name:?}{}; there are {}", proposal(all, name), all.join(", "))
+    })
 }
 
 fn faults(text: &str) -> Result<Faults, String> {

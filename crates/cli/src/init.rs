@@ -65,7 +65,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let shown = folder.display();
     let used = std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
     if used || folder.is_file() {
-        return Err(Failure::usage(format!(
+        return Err(Failure::file(format!(
             "{shown} already exists: expected a new or empty folder"
         )));
     }

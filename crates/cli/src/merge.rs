@@ -80,8 +80,8 @@ impl Shares {
 
     fn read(&mut self, path: &Path) -> Result<(), Failure> {
         let shown = path.display();
-        let text = std::fs::read_to_string(path)
-            .map_err(|error| Failure::file(format!("{shown}: {error}")))?;
+        let text =
+            std::fs::read_to_string(path).map_err(|error| Failure::unreadable(path, &error))?;
         let mut found = false;
         for (nth, text) in text.lines().enumerate() {
             let bad = |why: String| Failure::bad_input(format!("{shown}:{}: {why}", nth + 1));

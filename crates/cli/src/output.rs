@@ -127,6 +127,12 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     if bears_it(report) {
         text.push_str("  as expected: a correct protocol tolerates duplicate messages\n");
     }
+    let variant = report.mutant.as_deref().and_then(|id| id.strip_suffix(')')?.split_once('('));
+    if let Some((_, variant)) = variant.filter(|_| report.verdict().holds()) {
+        text.push_str(&format!(
+            "  no bug was planted unless a record, message or timer is called {variant:?}\n"
+        ));
+    }
     for reason in &report.vacuous {
         text.push_str(&format!("  {reason}\n"));
     }

@@ -1,6 +1,7 @@
 //! Formats commands that a user can paste into a shell.
 
 use crate::repros;
+pub(crate) use page::quoted;
 use std::path::{Path, PathBuf};
 
 /// A command of this program.
@@ -49,13 +50,4 @@ pub(crate) fn target() -> PathBuf {
 /// Whether cargo runs this program out of that folder's package.
 pub(crate) fn is_package(folder: &Path) -> bool {
     std::env::var_os("CARGO_MANIFEST_DIR").is_some_and(|package| Path::new(&package) == folder)
-}
-
-/// A word as a shell takes it for one.
-pub(crate) fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_alphanumeric() || "_-+./:=@%,".contains(c);
-    match word.is_empty() || !word.chars().all(plain) {
-        true => format!("'{}'", word.replace('\'', r"'\''")),
-        false => word.to_owned(),
-    }
 }

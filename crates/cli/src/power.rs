@@ -13,7 +13,6 @@ use explorer::{AnyScenario, Budget, Expected, Narrow, Progress, Report, Strategy
 use measured::{Measured, SpeedUp, summary};
 use node::MutationKind;
 use serde_json::json;
-use std::io::ErrorKind;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -33,12 +32,13 @@ pub(crate) struct Arguments {
     mutants: Vec<String>,
     /// Strategies, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "random,portfolio")]
+    #[arg(value_parser = crate::explore::strategy)]
     strategies: Vec<Strategy>,
     /// How many campaigns to run per bug; a version that should hold gets one
-    #[arg(long, value_name = "N", default_value = "3")]
+    #[arg(long, allow_negative_numbers = true, value_name = "N", default_value = "3")]
     campaigns: NonZero<u32>,
     /// The maximum number of cases per campaign
-    #[arg(long, value_name = "N", default_value_t = 60_000)]
+    #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 60_000)]
     seeds: u64,
     /// Print JSON lines instead of a table
     #[arg(long)]
@@ -119,12 +119,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 fn page(path: &Path) -> Result<(String, Out), Failure> {
     let out = Out::create(path)?;
     let text = if path.is_file() { std::fs::read_to_string(path) } else { Ok(String::new()) };
-    text.map(|text| (text, out)).map_err(|error| match error.kind() {
-        ErrorKind::InvalidData => {
-            Failure::bad_input(format!("{}: expected text in UTF-8", path.display()))
-        }
-        _ => Failure::file(format!("{}: {error}", path.display())),
-    })
+    text.map(|text| (text, out)).map_err(|error| Failure::unreadable(path, &error))
 }
 
 fn row(

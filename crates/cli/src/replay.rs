@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     trace: bool,
     /// Print every event up to the one with this number
-    #[arg(long, value_name = "EVENT")]
+    #[arg(long, allow_negative_numbers = true, value_name = "EVENT")]
     until: Option<usize>,
     /// Compare with another saved case, and print the first event that differs
     #[arg(long, value_name = "OTHER")]

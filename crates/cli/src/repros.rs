@@ -40,7 +40,10 @@ pub(crate) fn scenario<'a>(
         Failure::bad_input(match other {
             Some(folder) => {
                 let words: Vec<String> = std::env::args().skip(1).collect();
-                let words = words.iter().map(|word| paste::quoted(word)).collect::<Vec<_>>();
+                // The command is for another folder, where a relative path would be wrong.
+                let (typed, whole) = (shown.to_string(), saved.display().to_string());
+                let words = words.iter().map(|word| if *word == typed { &whole } else { word });
+                let words: Vec<String> = words.map(|word| paste::quoted(word)).collect();
                 format!(
                     "{shown}: the scenario {name:?} belongs to another package: in {}, type \
                      `cargo run -- {}`",
@@ -87,22 +90,33 @@ pub(crate) fn mutant(text: &str) -> Option<Mutant> {
     toml::from_str::<Saved>(text).ok()?.case.mutant
 }
 
+/// The repros of a package whose ids begin with `name`.
+fn matching(root: &Path, name: &str) -> Vec<PathBuf> {
+    let mut found = repro::below(&root.join(KEPT));
+    found.extend(repro::below(&root.join(TEMPORARY)));
+    found.retain(|path| {
+        path.file_stem().and_then(|stem| stem.to_str()).is_some_and(|stem| stem.starts_with(name))
+    });
+    found.dedup_by(|later, first| is_same(later, first));
+    found
+}
+
 /// The file that a person means: a path, or the first letters of an id.
 pub(crate) fn resolve(name: &str) -> Result<PathBuf, Failure> {
     let path = PathBuf::from(name);
     if path.exists() || name.contains('/') || name.ends_with(".toml") {
         return Ok(path);
     }
-    let mut found = repro::below(Path::new(KEPT));
-    found.extend(repro::below(Path::new(TEMPORARY)));
-    found.retain(|path| {
-        path.file_stem().and_then(|stem| stem.to_str()).is_some_and(|stem| stem.starts_with(name))
-    });
-    found.dedup_by(|later, first| is_same(later, first));
+    // Cargo works in any folder of a package, so ids do too.
+    let here = std::env::current_dir().unwrap_or_default();
+    let packages = here.ancestors().skip(1).filter(|folder| folder.join("Cargo.toml").is_file());
+    let mut found = [Path::new("")].into_iter().chain(packages).map(|root| matching(root, name));
+    let found = found.find(|found| !found.is_empty()).unwrap_or_default();
     match found.as_slice() {
         [one] => Ok(one.clone()),
         [] => Err(Failure::file(format!(
-            "no repro {name:?} below {KEPT} or {TEMPORARY}: expected a path or an id"
+            "no repro {name:?} below {KEPT} or {TEMPORARY}, and no such file: expected a path or \
+             an id"
         ))),
         several => {
             let list: Vec<String> = several.iter().map(|path| path.display().to_string()).collect();

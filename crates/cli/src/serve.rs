@@ -23,6 +23,7 @@ pub(crate) struct Arguments {
     scenario: String,
     /// Run only this node, in this process: 0 is the first
     #[arg(long, value_name = "I", requires = "config", conflicts_with = "data")]
+    #[arg(allow_negative_numbers = true)]
     node: Option<u16>,
     /// The file that describes the cluster: `cluster.toml` in its folder
     #[arg(long, value_name = "FILE", requires = "node")]

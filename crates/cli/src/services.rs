@@ -45,7 +45,7 @@ fn go_on(repro: &Path, scenario: &str) -> Result<Infallible, Failure> {
         ))
     })?;
     let (program, test) = scenario.split_once("::").unwrap_or((scenario, ""));
-    let built = built(package, program)?;
+    let built = crate::watch::building("the service's tests", || built(package, program))?;
     let here = std::env::current_dir().map_err(|e| Failure::file(format!("this folder: {e}")))?;
     let words: Vec<String> = std::env::args().collect();
     let (words, here) = (Value::from(words), Value::from(here.to_string_lossy()));

@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::io::IsTerminal as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// How often somebody looks.
 const LOOK: Duration = Duration::from_millis(50);
@@ -19,12 +19,18 @@ const TOLD: u64 = 20;
 /// Looks between two plain lines.
 const PLAIN: u64 = 200;
 
-/// Ctrl-C ends what goes on with what it has; a second one ends the process.
+/// Signals this close together count as one: `timeout` signals the process and then its group.
+const ONE_SIGNAL: Duration = Duration::from_millis(500);
+
+/// Ctrl-C stops the work, which reports its results so far. A second one ends the process.
+#[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
 pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
     let stop = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&stop);
+    let mut first = None;
     ctrlc::set_handler(move || {
-        if seen.swap(true, Ordering::Relaxed) {
+        seen.store(true, Ordering::Relaxed);
+        if first.get_or_insert_with(Instant::now).elapsed() > ONE_SIGNAL {
             std::process::exit(130);
         }
     })
@@ -33,7 +39,6 @@ pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
 }
 
 /// Says that something is built, which takes a while, unless it is there in a moment.
-#[cfg(feature = "built-in")]
 pub(crate) fn building<T>(what: &str, work: impl FnOnce() -> T) -> T {
     let tell = |looks| {
         if looks == TOLD {

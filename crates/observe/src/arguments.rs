@@ -13,11 +13,11 @@ pub struct Plan {
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
     pub time: Duration,
     /// How many clients run at once
-    #[arg(long, value_name = "N", default_value_t = 5)]
+    #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 5)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=100))]
     pub clients: u16,
     /// The maximum number of operations per client and second
-    #[arg(long, value_name = "N", default_value_t = 100)]
+    #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 100)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     pub rate: u32,
     /// The seed for operations and faults; results still differ from run to run
@@ -95,9 +95,18 @@ impl FromStr for Fault {
         let found = Self::ALL.into_iter().find(|fault| fault.name() == name);
         found.ok_or_else(|| {
             let all = Self::ALL.map(Self::name).join(", ");
-            format!("no fault of that name: expected some of {all}, or none")
+            let nearest = proposal(Self::ALL.map(Self::name), name);
+            format!("no fault of that name{nearest}; expected some of {all}, or none")
         })
     }
+}
+
+/// The most similar name, as part of an error message. Empty if none is similar.
+pub(crate) fn proposal(names: impl IntoIterator<Item = &'static str>, name: &str) -> String {
+    let likeness = |other: &&str| strsim::jaro_winkler(other, name);
+    let nearest = names.into_iter().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
+    let nearest = nearest.filter(|nearest| likeness(nearest) > 0.7);
+    nearest.map(|nearest| format!(": the nearest is {nearest:?}")).unwrap_or_default()
 }
 
 fn faults(text: &str) -> Result<Faults, String> {
@@ -108,7 +117,9 @@ fn faults(text: &str) -> Result<Faults, String> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    let parsed = humantime::parse_duration(text).ok().filter(|time| !time.is_zero());
+    let seconds = text.parse().ok().map(|seconds: u32| Duration::from_secs(seconds.into()));
+    let parsed =
+        seconds.or_else(|| humantime::parse_duration(text).ok()).filter(|time| !time.is_zero());
     parsed.ok_or_else(|| "expected a duration, such as 30s or 2m".to_owned())
 }
 

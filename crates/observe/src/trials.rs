@@ -273,11 +273,7 @@ pub const TRIALS: &[Trial] = &[
 /// When there is none: what is like it.
 pub fn trial(name: &str) -> Result<&'static Trial, String> {
     TRIALS.iter().find(|trial| trial.name == name).ok_or_else(|| {
-        let likeness = |trial: &&Trial| strsim::jaro_winkler(trial.name, name);
-        let nearest = TRIALS.iter().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
-        let nearest = nearest.filter(|trial| likeness(trial) > 0.7);
-        let nearest = nearest.map(|trial| format!(": the nearest is {:?}", trial.name));
-        let nearest = nearest.unwrap_or_default();
+        let nearest = crate::arguments::proposal(TRIALS.iter().map(|trial| trial.name), name);
         format!("no trial of that name{nearest}; `tribunal observe` shows all")
     })
 }

@@ -5,7 +5,7 @@ use crate::recorder::Tally;
 use crate::run::{Error, Observed, observe};
 use crate::trials::Trial;
 use crate::{Fault, Service};
-use check::{FILE, HOLDS, UNKNOWN};
+use check::{FILE, HOLDS, UNKNOWN, USAGE, quoted};
 use clap::Parser;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::io::IsTerminal as _;
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// Where histories go.
@@ -23,6 +23,9 @@ const OURS: u8 = 70;
 /// How often somebody looks whether it should end.
 const LOOK: Duration = Duration::from_millis(50);
 
+/// Signals this close together count as one: `timeout` signals the process and then its group.
+const ONE_SIGNAL: Duration = Duration::from_millis(500);
+
 /// The command line of a program that puts a server of its own on trial: the flags of
 /// `tribunal observe`, without the name.
 pub fn main<S: Service>(name: &str, service: &S) -> ExitCode {
@@ -31,7 +34,13 @@ pub fn main<S: Service>(name: &str, service: &S) -> ExitCode {
         #[command(flatten)]
         plan: Plan,
     }
-    ExitCode::from(told(name, None, service, &Program::parse().plan))
+    ExitCode::from(match Program::try_parse() {
+        Ok(program) => told(name, None, service, &program.plan),
+        Err(error) => {
+            let _shown = error.print();
+            if error.use_stderr() { USAGE } else { HOLDS }
+        }
+    })
 }
 
 fn told<S: Service>(name: &str, trial: Option<&Trial>, service: &S, plan: &Plan) -> u8 {
@@ -58,11 +67,14 @@ fn told<S: Service>(name: &str, trial: Option<&Trial>, service: &S, plan: &Plan)
 
 /// Runs it, and shows how far it is. Ctrl-C ends it with what it has; a second one ends the
 /// process, and all servers with it.
+#[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
 fn run<S: Service>(name: &str, service: &S, plan: &Plan, out: PathBuf) -> Result<Observed, Error> {
     let asked = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&asked);
+    let mut first = None;
     ctrlc::set_handler(move || {
-        if seen.swap(true, Ordering::Relaxed) {
+        seen.store(true, Ordering::Relaxed);
+        if first.get_or_insert_with(Instant::now).elapsed() > ONE_SIGNAL {
             std::process::exit(130);
         }
     })
@@ -126,9 +138,20 @@ fn text(observed: &Observed, trial: Option<&Trial>, version: &str, idle: &[Fault
         let idle: Vec<&str> = idle.iter().map(|kind| kind.name()).collect();
         line("but", &format!("{} never hit an operation, and so was not tested", idle.join(", ")));
     }
-    line("check", &format!("tribunal check {} {judge}", history.display()));
-    line("view", &format!("tribunal view {} {judge}", history.display()));
+    let (program, history) = (program(trial), quoted(&history.to_string_lossy()));
+    line("check", &format!("{program} check {history} {judge}"));
+    line("view", &format!("{program} view {history} {judge}"));
     text
+}
+
+/// The program that has `check` and `view`. `tribunal observe` passes on the name that it was
+/// called by, which works even if it is not installed.
+fn program(trial: Option<&Trial>) -> String {
+    let called = std::env::args_os().next().unwrap_or_default();
+    match trial.is_some() && !Path::new(&called).ends_with("tribunal-observe") {
+        true => quoted(&called.to_string_lossy()),
+        false => "tribunal".to_owned(),
+    }
 }
 
 #[cfg(feature = "named")]

@@ -410,3 +410,25 @@ fn clocks_differ() {
     });
     assert!(text.contains("VIOLATED   slow"), "{text}");
 }
+
+#[test]
+fn a_killed_trial_leaves_nothing_behind() {
+    let room = Path::new(env!("CARGO_TARGET_TMPDIR")).join("killed");
+    let _gone = std::fs::remove_dir_all(&room);
+    std::fs::create_dir_all(&room).expect("a folder");
+    let becomes = |empty: bool| {
+        (0..600).any(|_| {
+            std::thread::sleep(Duration::from_millis(50));
+            room.read_dir().expect("the folder").next().is_none() == empty
+        })
+    };
+    let mut test = std::process::Command::new(std::env::current_exe().expect("this test"));
+    test.args(["trial::what_is_acknowledged_is_there", "--exact"]);
+    test.env("TMPDIR", &room).env("TRIBUNAL_SEEDS", "1000000");
+    let mut test = test.stdout(std::process::Stdio::null()).spawn().expect("it starts");
+    let began = becomes(false);
+    std::thread::sleep(Duration::from_secs(1));
+    test.kill().and_then(|()| test.wait()).expect("it ends");
+    assert!(began, "the trial made no folder");
+    assert!(becomes(true), "files are left in {}", room.display());
+}

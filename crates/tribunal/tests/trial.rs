@@ -7,6 +7,8 @@ extern crate self as protocol;
 mod bank;
 pub use bank::*;
 
+#[path = "trial/known.rs"]
+mod known;
 #[path = "../../../examples/own-protocol/tests/trial.rs"]
 mod own_protocol;
 #[path = "trial/reboot.rs"]

@@ -38,7 +38,7 @@ pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
                     folders.push(path);
                 } else if path.extension().is_some_and(|extension| extension == "rs") {
                     let text = fs::read_to_string(&path)
-                        .map_err(|error| Failure::file(format!("{}: {error}", path.display())))?;
+                        .map_err(|error| Failure::unreadable(&path, &error))?;
                     findings.extend(read(&path.display().to_string(), &text));
                 }
             }

@@ -6,12 +6,14 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Waits for a campaign to be under way, sends a signal, and takes what it leaves.
+/// Waits for a campaign to be under way, signals it twice as `timeout` does, and takes its output.
 fn interrupted(command: &mut Command, signal: &str) -> Ran {
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     std::thread::sleep(Duration::from_secs(3));
-    let kill = Command::new("kill").args([signal, &child.id().to_string()]).status();
-    assert!(kill.expect("kill is there").success());
+    for _ in 0..2 {
+        let kill = Command::new("kill").args([signal, &child.id().to_string()]).status();
+        assert!(kill.expect("kill is there").success());
+    }
     child.wait_with_output().expect("it ends").into()
 }
 

@@ -6,6 +6,7 @@ mod common;
 #[cfg(unix)]
 mod interrupts;
 mod merge;
+mod mistakes;
 mod own_protocol;
 mod pasted;
 mod power;
@@ -461,9 +462,9 @@ fn init_writes_only_where_nothing_is() {
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-protocol"));
     let path = manifest["dependencies"]["tribunal"]["path"].as_str().expect("a path");
     assert!(Path::new(path).join("Cargo.toml").is_file(), "{path}");
-    run(&["init", "My Protocol"]).ends(64).complains(&["My Protocol", "a new or empty folder"]);
+    run(&["init", "My Protocol"]).ends(74).complains(&["My Protocol", "a new or empty folder"]);
     fs::write(folder.join("file"), "").expect("a file");
-    run(&["init", "file"]).ends(64).complains(&["file"]);
+    run(&["init", "file"]).ends(74).complains(&["file"]);
 }
 
 /// A package finds Tribunal where this program comes from, or where somebody says.

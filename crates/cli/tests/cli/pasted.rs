@@ -91,4 +91,27 @@ fn a_case_of_another_package_says_where_it_runs() {
         let typed = format!("in {}, type `cargo run -- {verb} ", package.display());
         ran(&[verb, shown(&foreign)]).ends(65).complains(&["\"counting\"", &typed]);
     }
+    let whole = foreign.canonicalize().expect("the file");
+    let mut replay = tribunal(&["replay", "../case.toml"]);
+    run(replay.current_dir(package.join("src"))).ends(65).complains(&[shown(&whole)]);
+}
+
+#[test]
+fn an_id_works_in_any_folder_of_a_package() {
+    let package = folder("subfolder");
+    fs::create_dir_all(package.join("tests/repros")).expect("a folder");
+    fs::write(package.join("Cargo.toml"), "").expect("a file");
+    fs::copy(&found().saved, package.join("tests/repros/abcdef01.toml")).expect("a copy");
+    run(tribunal(&["replay", "abcd"]).current_dir(package.join("tests"))).ends(1);
+}
+
+#[test]
+fn the_command_on_a_page_has_the_flags_of_its_verdict() {
+    let folder = folder("flags");
+    let history = include_str!("../../../check/tests/histories/overwritten.edn");
+    fs::write(folder.join("a b.edn"), history).expect("a file");
+    let check = ["check", "a b.edn", "--model=cas-register", "--initial=0", "--html=page.html"];
+    run(tribunal(&check).current_dir(&folder)).ends(1);
+    let page = fs::read_to_string(folder.join("page.html")).expect("a page");
+    assert!(page.contains("check 'a b.edn' --model cas-register --initial=0"));
 }
