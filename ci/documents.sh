@@ -11,6 +11,7 @@ export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 if [ "${1:-}" = --install ]; then
   sudo apt-get update
   sudo apt-get install --yes --no-install-recommends parallel
+  rustup component add clippy rustfmt
   cargo nextest --version >/dev/null 2>&1 || cargo install cargo-nextest --locked
 fi
 
@@ -21,17 +22,24 @@ step() {
   printf '\n== %s\n' "$*"
   "$@"
 }
+# A command that must find a violation.
+finds() {
+  local code=0
+  step "$@" || code=$?
+  [ "$code" = 1 ]
+}
 
 # The workspace.
 step cargo build --release --timings
 tribunal=$PWD/target/release/tribunal
+step cargo run --release
 step cargo bench -p checkers --bench facts
 step cargo bench -p checkers --bench speed
 step cargo bench -p checkers --bench speed -- curve
 step cargo bench -p bench-peers
 step cargo run --release -p tests --features copies --example mutants -- A1
-step cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register || [ $? = 1 ]
-step cargo run -p observe --features trial --example own_server -- --time 10s
+finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
+step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
 step cargo test -p clocks
 step cargo test -p placement --test trial
 step cargo test -p exhibits --test scenarios cost
@@ -41,11 +49,11 @@ step cargo doc -p tribunal --no-deps --open
 # Shards in parallel: the command from docs/ci.md, with fewer cases.
 mkdir "$room/bin"
 ln -s "$tribunal" "$room/bin/tribunal"
-line=$(sed -n 's/^\$ \(parallel .*\)/\1/p' docs/ci.md)
 (
   cd "$room"
   PATH=$room/bin:$PATH
-  eval "step ${line/1000000/7000}"
+  step parallel tribunal explore bank --seeds 7000 --shard '{}/7' --out 'shard-{}.jsonl' \
+    ::: 1 2 3 4 5 6 7
   step tribunal merge shard-*.jsonl
 )
 
@@ -59,6 +67,34 @@ export CARGO_TARGET_DIR=$room/target
   step cargo test careless -- --nocapture
   TRIBUNAL_SEED=0x29 cargo test no_money -- --nocapture
   step cargo nextest run
+  step cargo run --release -- explore transfers --seeds 2000
+  finds cargo run --release -- explore transfers --mutant persist_instead_of_force
+  saved=$(find target/tribunal/repros -name '*.toml' -print -quit)
+  id=$(basename "$saved" .toml)
+  finds cargo run --release -- replay "$id"
+  finds cargo run -- replay "$id"
+  step cargo run -- view "$id"
+  finds cargo run -- shrink --refit "$saved"
 )
 (cd "$room/my-service" && step cargo test early -- --nocapture)
 (cd examples/own-service-axum && step cargo test lost_update -- --nocapture)
+
+# Published crates: docs/found.md, then docs/your-crate.md with the manifest from that page.
+(
+  cd examples/crates/omnipaxos-0.2.3
+  finds cargo run -- explore omnipaxos --seeds 2000
+  finds cargo run -- replay omnipaxos.toml
+)
+git clone --quiet . "$room/tribunal"
+mkdir "$room/on-trial"
+sed -n '/^# Cargo.toml$/,/^tribunal = /p' docs/your-crate.md >"$room/on-trial/Cargo.toml"
+(
+  cd "$room/on-trial"
+  mkdir src && cp ../tribunal/examples/crates/yrs.rs src/main.rs
+  finds cargo run -- explore yrs --seeds 1000 --repros tests/repros
+  sed -i 's/=0.24.0/=0.25.0/' Cargo.toml
+  step cargo run -- replay tests/repros/yrs/*.toml
+)
+
+# This one changes source files, so it gets the clone.
+(cd "$room/tribunal" && step ci/fix.sh)

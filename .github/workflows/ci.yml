@@ -139,7 +139,7 @@ jobs:
   documents:
     name: commands of the documents
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     permissions:
       contents: read # to check the sources out
     steps:

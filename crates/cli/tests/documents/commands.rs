@@ -1,0 +1,251 @@
+//! Every command in the documents runs: here with few cases, or else in a script of `ci/`.
+//!
+//! `serve`, `ask` and `--engine` run here only with the feature `real`, as in `ci/engines.sh`.
+
+use crate::{documents, root, spans, typed};
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_tribunal");
+const REPRO: &str = "tests/repros/mutants/two_phase_commit/send_before_force/c5538e8b.toml";
+
+/// The commands that `--help` lists.
+fn verbs() -> Vec<String> {
+    let help = Command::new(PROGRAM).arg("--help").output().expect("the binary runs").stdout;
+    let help = String::from_utf8_lossy(&help);
+    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let names = lines.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
+    names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
+}
+
+/// A document's commands: those after a prompt, then those in inline code.
+fn commands(text: &str, verbs: &[String]) -> Vec<String> {
+    let is_verb = |word: &str| verbs.iter().any(|verb| verb == word);
+    let inline = spans(text).filter_map(|span| {
+        let words: Vec<&str> = span.split(' ').skip_while(|word| word.contains('=')).collect();
+        match words[..] {
+            // These only name a command. `list` and `doctor` are complete as they are.
+            ["tribunal", verb] if is_verb(verb) && !["list", "doctor"].contains(&verb) => None,
+            [.., "--"] | [_, "=" | "/", ..] => None,
+            ["cargo" | "tribunal", _, ..] => Some(span),
+            [verb, _, ..] if is_verb(verb) => Some(format!("tribunal {span}")),
+            _ => None,
+        }
+    });
+    typed(text).chain(inline).collect()
+}
+
+/// The arguments of a command that this test runs. `None` if it needs a long build.
+fn arguments<'a>(page: &Path, line: &'a str) -> Option<Vec<&'a str>> {
+    // There, `cargo run` starts the reader's own program.
+    let own = page.starts_with(root().join("examples"));
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let words = match &words[..] {
+        ["tribunal", rest @ ..] => rest.to_vec(),
+        ["cargo", "run", "--release", "--", rest @ ..] if !own => rest.to_vec(),
+        ["cargo", "run", "--release", "-p", "check", "--", rest @ ..] => {
+            [&["check"], rest].concat()
+        }
+        _ => return None,
+    };
+    (!matches!(words[..], [] | ["observe", _, ..])).then_some(words)
+}
+
+/// A value for a placeholder. One that is not listed here stays, and the command refuses it.
+fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
+    match (verb, before, word.trim_matches(['[', ']', '…', '\''])) {
+        (_, "--engine", "NAME" | "ENGINE") => "heap",
+        (_, "--mutant" | "--mutants", "ID") => "drop_force",
+        (_, "--config", "FILE") => "DIR/cluster.toml",
+        // Never a folder outside the test's own.
+        (_, "--data", _) => "DIR",
+        ("check", _, "FILE") => "history.edn",
+        ("merge", _, "FILE") => "whole.jsonl",
+        ("doctor", _, "FOLDER") => ".",
+        (.., "FILE") => REPRO,
+        (.., "REPRO" | "ID") => "c5538e8b",
+        (.., "SCENARIO" | "NAME") => "register",
+        (.., "random,NAME") => "random,aimed",
+        (.., "OPERATION") => "{Read={key=0}}",
+        (.., "FORMAT") => "mermaid",
+        (.., "LEVEL") => "causal",
+        (.., "I") => "0",
+        (.., word) => word,
+    }
+}
+
+/// Fills in the placeholders, and limits the work.
+fn cheap<'a>(typed: &[&'a str]) -> Vec<&'a str> {
+    let verb = typed[0];
+    let rest = typed.windows(2).map(|pair| filled(verb, pair[0], pair[1]));
+    let mut words: Vec<&str> = [verb].into_iter().chain(rest).collect();
+    let limits: &[_] = match verb {
+        "explore" if words.contains(&"real") => &[("--seeds", "4")],
+        "explore" if words.contains(&"madsim") => &[("--seeds", "100")],
+        "explore" => &[("--seeds", "20")],
+        "power" => &[("--seeds", "20"), ("--campaigns", "1"), ("--mutants", "drop_force")],
+        "shrink" => &[("--budget", "1s")],
+        _ => &[],
+    };
+    for (flag, value) in limits {
+        match words.iter().position(|word| word == flag) {
+            Some(at) => words[at + 1] = value,
+            None => words.extend([flag, value]),
+        }
+    }
+    // Without a name these would search every scenario.
+    if matches!(verb, "explore" | "power") && words[1].starts_with('-') {
+        words.insert(1, "register");
+    }
+    words.extend((verb == "explore").then_some("--no-shrink"));
+    words
+}
+
+/// The folder in which one document's commands run, and the cluster that it serves.
+struct Reader {
+    folder: PathBuf,
+    server: Option<Server>,
+}
+
+struct Server(Child);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _sent = Command::new("kill").arg(self.0.id().to_string()).status();
+        let _ended = self.0.wait();
+    }
+}
+
+impl Reader {
+    fn tribunal(&self, words: &[&str]) -> Command {
+        let mut command = Command::new(PROGRAM);
+        command.args(words).current_dir(&self.folder);
+        command
+    }
+
+    /// Writes the files that the documents assume a reader has.
+    fn prepare(&self, words: &[&str]) {
+        let history = match words.contains(&"--txn") {
+            true => include_str!("../../../check/tests/histories/write-skew.json"),
+            false => include_str!("../../../check/tests/histories/overwritten.edn"),
+        };
+        let log = "\
+            INFO [2021-02-21 11:41:52,402] jepsen worker 0 - jepsen.util 0 :invoke :write 1\n\
+            INFO [2021-02-21 11:41:52,409] jepsen worker 0 - jepsen.util 0 :ok :write 1\n";
+        let bank = "{:process 0, :type :invoke, :f :read}\n\
+                    {:process 0, :type :ok, :f :read, :value {0 5, 1 5}}\n";
+        for (name, text) in [
+            ("history.edn", history),
+            ("history.plume", "w(0,1,0,0)\nr(0,1,1,1)\n"),
+            ("store/latest/jepsen.log", log),
+            ("bank.edn", bank),
+            ("target/tribunal/observe/redis_fail_over.jsonl", history),
+            ("Cargo.toml", "[package]\nname = \"reader\"\nedition = \"2024\"\n[workspace]\n"),
+            ("src/lib.rs", ""),
+            (REPRO, &fs::read_to_string(root().join(REPRO)).expect("the saved case")),
+        ] {
+            let file = self.folder.join(name);
+            fs::create_dir_all(file.parent().expect("a folder")).expect("a folder of ours");
+            fs::write(file, text).expect("a file of ours");
+        }
+        if words.contains(&"whole.jsonl") {
+            let shard = ["explore", "register", "--seeds=20", "--shard=1/1", "--out=whole.jsonl"];
+            self.tribunal(&shard).output().expect("the binary runs");
+        }
+    }
+
+    /// Starts a cluster or a node. It runs until the next one starts, or the document ends.
+    fn serve(&mut self, words: &[&str]) -> Result<(), String> {
+        self.server = None;
+        let child = self.tribunal(words).stdout(Stdio::piped()).spawn().expect("the binary runs");
+        let out = self.server.insert(Server(child)).0.stdout.as_mut().expect("a pipe");
+        let mut lines = BufReader::new(out).lines().map_while(Result::ok);
+        let is_up = lines.any(|line| line.contains("is up") || line.contains("listens on"));
+        if is_up { Ok(()) } else { Err("it did not come up".into()) }
+    }
+
+    fn run(&mut self, words: &[&str]) -> Result<(), String> {
+        self.prepare(words);
+        let expected: &[i32] = match words {
+            [.., "--help"] => &[0],
+            ["serve", ..] => return self.serve(words),
+            // Without a model it lists those that fit.
+            ["check", _] => &[64],
+            // So few cases can give any verdict.
+            ["explore" | "merge" | "power" | "check", ..] => &[0, 1, 2],
+            ["replay" | "why" | "shrink", ..] => &[1],
+            _ => &[0],
+        };
+        let output = self.tribunal(words).output().expect("the binary runs");
+        match output.status.code() {
+            Some(code) if expected.contains(&code) => Ok(()),
+            _ => Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr))),
+        }
+    }
+}
+
+#[test]
+fn every_command_runs() {
+    let rooms = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
+    let _gone = fs::remove_dir_all(&rooms);
+    let verbs = verbs();
+    let (mut wrong, mut unused) = (Vec::new(), verbs.clone());
+    for (index, (path, text)) in documents().iter().enumerate() {
+        // One level down, because `init` writes beside the reader's clone.
+        let mut reader = Reader { folder: rooms.join(format!("{index}/clone")), server: None };
+        for line in commands(text, &verbs) {
+            let Some(words) = arguments(path, &line) else { continue };
+            let mut words = cheap(&words);
+            unused.retain(|verb| verb != words[0]);
+            let needs_engine = matches!(words[0], "serve" | "ask")
+                || words.contains(&"--engine") && !words.contains(&"heap");
+            if needs_engine && !cfg!(feature = "real") {
+                // This build can only check the flags.
+                words.push("--help");
+            }
+            if let Err(why) = reader.run(&words) {
+                wrong.push(format!("{}: {line}: {why}", path.display()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert_eq!(unused, ["help"], "no document shows these commands");
+}
+
+/// The scripts and workflows of continuous integration, without their comments.
+fn scripts() -> String {
+    let folders = ["ci", ".github/workflows"].map(|name| root().join(name));
+    let files = folders.iter().flat_map(|folder| fs::read_dir(folder).expect("scripts")).flatten();
+    let text: String = files.map(|file| fs::read_to_string(file.path()).expect("a text")).collect();
+    let code = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let code = code.collect::<Vec<_>>().join("\n").replace("\\\n", "");
+    let words = code
+        .split(' ')
+        .filter(|word| !["", "--quiet", "--yes", "--no-install-recommends"].contains(word));
+    words.collect::<Vec<_>>().join(" ")
+}
+
+/// A script must have the command word for word, up to its first placeholder or number.
+#[test]
+fn a_script_runs_every_other_command() {
+    let (scripts, verbs) = (scripts(), verbs());
+    let engines =
+        |line: &str| line.contains("--features real") && line.contains("--test documents");
+    assert!(scripts.lines().any(engines), "no script runs these tests with the feature `real`");
+    let mut wrong = Vec::new();
+    for (path, text) in documents() {
+        for line in commands(&text, &verbs) {
+            if arguments(&path, &line).is_some() || line.starts_with("cd ../") {
+                continue;
+            }
+            let is_fixed = |word: &&str| word.contains(|c: char| c.is_lowercase() || c == '-');
+            let fixed: Vec<&str> = line.split_whitespace().take_while(is_fixed).collect();
+            if fixed.is_empty() || !scripts.contains(&fixed.join(" ")) {
+                wrong.push(format!("{}: {line}", path.display()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "add these to ci/documents.sh:\n{}", wrong.join("\n"));
+}

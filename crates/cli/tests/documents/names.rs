@@ -1,0 +1,91 @@
+//! Every link, anchor and path in the documents exists.
+
+use crate::{documents, prose, root, spans};
+use std::fs;
+use std::path::Path;
+
+/// The anchors that GitHub gives to a page's headings.
+fn anchors(text: &str) -> impl Iterator<Item = String> {
+    let headings = prose(text).flat_map(str::lines).filter(|line| line.starts_with('#'));
+    headings.map(|heading| {
+        let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+    })
+}
+
+fn leads_somewhere(page: &Path, link: &str) -> bool {
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let file = if file.is_empty() { page.to_owned() } else { page.with_file_name(file) };
+    match anchor {
+        "" => file.exists(),
+        _ => fs::read_to_string(file).is_ok_and(|text| anchors(&text).any(|one| one == anchor)),
+    }
+}
+
+#[test]
+fn every_link_leads_somewhere() {
+    assert!(!leads_somewhere(&root().join("README.md"), "docs/commands.md#no-such-heading"));
+    let mut wrong = Vec::new();
+    for (path, text) in documents() {
+        let links = prose(&text).flat_map(|part| part.split("](").skip(1));
+        for link in links.filter_map(|rest| rest.split(')').next()) {
+            if !link.contains("://") && !leads_somewhere(&path, link) {
+                wrong.push(format!("{}: {link}", path.display()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// How paths begin that are not in the repository.
+const ELSEWHERE: &[&str] = &[
+    // Commands write these.
+    "target/",
+    "~/",
+    "DIR/",
+    "cluster.toml",
+    "tests/repros/yrs",
+    // These belong to Jepsen and to redb.
+    "checker/linearizable",
+    "btree.rs",
+];
+
+const ENDINGS: [&str; 9] = [".rs", ".md", ".toml", ".sh", ".yml", ".yaml", ".tsv", ".ts", ".patch"];
+
+/// Every file and folder below this one, except generated ones.
+fn walk(folder: &Path, all: &mut Vec<String>) {
+    for entry in fs::read_dir(folder).expect("a folder").flatten() {
+        let path = entry.path();
+        let generated = ["target", ".git", "node_modules"].iter().any(|name| path.ends_with(name));
+        if path.is_dir() && !generated {
+            walk(&path, all);
+        }
+        all.push(path.display().to_string());
+    }
+}
+
+/// Documents may leave out the first folders of a path, and the `.rs` of a module.
+fn is_missing(span: &str, all: &[String]) -> bool {
+    let is_path = (span.contains('/') || ENDINGS.iter().any(|ending| span.ends_with(ending)))
+        && !span.contains(' ')
+        && !span.starts_with('/');
+    if !is_path || ELSEWHERE.iter().any(|start| span.starts_with(start)) {
+        return false;
+    }
+    let known = span.split('/').take_while(|part| !part.is_empty() && !part.contains(['<', '*']));
+    let end: String = known.flat_map(|part| ["/", part]).collect();
+    !all.iter().any(|path| path.ends_with(&end) || path.trim_end_matches(".rs").ends_with(&end))
+}
+
+#[test]
+fn every_named_path_exists() {
+    let mut all = Vec::new();
+    walk(&root(), &mut all);
+    assert!(is_missing("crates/gone/<id>.rs", &all) && is_missing("gone.md", &all));
+    let mut wrong = Vec::new();
+    for (path, text) in documents() {
+        let missing = spans(&text).filter(|span| is_missing(span, &all));
+        wrong.extend(missing.map(|span| format!("{}: {span}", path.display())));
+    }
+    assert!(wrong.is_empty(), "not in the repository, nor in ELSEWHERE:\n{}", wrong.join("\n"));
+}
