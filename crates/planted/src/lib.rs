@@ -134,7 +134,9 @@ pub fn registry() -> Vec<Box<dyn AnyScenario>> {
             let name = "percolator_serializable";
             Transactions::<percolator::Node>::exhibit(name, bug.what).serializable()
         };
-        sharded_kv: sharded_kv::COPIES, |bug| KeyValue::<sharded_kv::Node>::exhibit("sharded_kv", bug.what);
+        sharded_kv: sharded_kv::COPIES, |bug| {
+            KeyValue::<sharded_kv::Node>::exhibit("sharded_kv", bug.what)
+        };
         coordination: coordination::COPIES, |bug| {
             Coordination::<coordination::Node>::exhibit("coordination", bug.what)
         };
