@@ -38,4 +38,5 @@ for example in own-protocol own-service; do
     cp "$file" "crates/cli/src/$file.txt"
   done
 done
+# shellcheck disable=SC2016 # variables of a Rust macro
 sed -i 's|concat!("../../../examples/", $example, "/", $name)|concat!("examples/", $example, "/", $name, ".txt")|' crates/cli/src/init.rs
