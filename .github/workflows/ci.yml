@@ -133,8 +133,9 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Known bugs are found, good versions hold
-        run: ci/crates.sh
+      - name: Every adapter builds, and its smallest case replays
+        working-directory: examples/crates
+        run: cargo test
 
   documents:
     name: commands of the documents

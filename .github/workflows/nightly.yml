@@ -60,3 +60,20 @@ jobs:
           path: target/night
           if-no-files-found: warn
           retention-days: 30
+
+  crates:
+    name: published crates on trial
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    permissions:
+      contents: read # to check the sources out
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Install the toolchain
+        run: |
+          rustup toolchain install "$TOOLCHAIN" --profile minimal
+          rustup default "$TOOLCHAIN"
+      - name: Known bugs are found, good versions hold
+        run: ci/crates.sh
