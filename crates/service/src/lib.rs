@@ -98,7 +98,7 @@ mod tests {
         assert_eq!(kinds("").map(|all| all.has(FaultKind::Reboot)), Ok(false));
         assert_eq!(kinds("reboot"), Ok(Faults::of(&[FaultKind::Reboot])));
         let refused = kinds("crash,bit_rot").expect_err("no disk rots");
-        assert!(refused.contains("\"bit_rot\" cannot be had"), "{refused}");
+        assert!(refused.contains("\"bit_rot\" is not available"), "{refused}");
         assert!(refused.ends_with("rate, client_crash, reboot"), "{refused}");
         assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
     }
