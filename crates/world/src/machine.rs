@@ -13,6 +13,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 /// What a node is told.
+#[repr(u64)] // aligns the message, which is then copied in whole words
 pub(crate) enum Input<N: Node> {
     Request(RequestId, N::Op),
     Message(NodeId, N::Msg),

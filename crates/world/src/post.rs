@@ -156,15 +156,18 @@ impl<N: Node> World<N> {
             return self.drop_message(&envelope, why);
         }
         self.deliveries += 1;
-        let Envelope { from, to, origin, wire, nth, sent, mut counts, .. } = envelope;
+        let Envelope { from, to, origin, nth, sent, mut counts, .. } = envelope;
         self.plan.arrived(from, to, sent);
-        match wire {
+        // Hash the message in place: reading a fresh copy stalls the processor.
+        if let Wire::Peer(msg) = &envelope.wire {
+            self.note(Happening::Receive, to, origin, &(from, msg), |event| {
+                event.peer = Some(from);
+                event.nth = nth;
+                event.text = format!("{msg:?}");
+            });
+        }
+        match envelope.wire {
             Wire::Peer(msg) => {
-                self.note(Happening::Receive, to, origin, &(from, &msg), |event| {
-                    event.peer = Some(from);
-                    event.nth = nth;
-                    event.text = format!("{msg:?}");
-                });
                 self.plan.count(counts);
                 self.tell(to, Input::Message(from, msg), origin);
             }

@@ -15,7 +15,7 @@
 //! | turmoil | a tokio runtime per host, moved in ticks: datagrams and streams |
 //!
 //! Ours hand typed messages over, the peers carry 33 bytes: that is what their interfaces take.
-//! Ours run with the overflow checks and debug assertions of this workspace's release profile,
+//! Ours run with the overflow checks of this workspace's release profile,
 //! the peers with cargo's usual one.
 
 mod bare;

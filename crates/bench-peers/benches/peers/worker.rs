@@ -1,7 +1,7 @@
 //! Other people's simulators: each in a program of its own, built as its users would build it.
 //!
 //! madsim needs a cfg for the whole program and replaces libc's clocks, and this workspace's
-//! release profile keeps overflow checks and debug assertions, which is our choice and not the
+//! release profile keeps overflow checks, which is our choice and not the
 //! peers'. So every worker is built with its own flags and with cargo's usual release profile,
 //! into target/madsim and target/turmoil. The flags go through `CARGO_ENCODED_RUSTFLAGS`, the one
 //! way that no other setting overrides; the path comes from cargo's messages and is never guessed.
