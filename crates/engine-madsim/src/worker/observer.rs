@@ -202,6 +202,7 @@ impl<N: Node> Stage<N> {
 
     /// An effect is next: what is placed before it strikes.
     fn approach(&mut self, id: NodeId, effect: &Effect<N>) {
+        self.machine(id).due.clear();
         if !self.plan.is_armed(id) || self.healed {
             return;
         }
