@@ -323,8 +323,7 @@ pub(crate) fn parse_grown(
     let sound = sound.and_then(|()| planted::known(scenario, repro.case.mutant.as_ref()));
     // A scenario may trip over a case that it never drew: that is a no.
     let spoken_of = || catch(|| scenario.valid(&repro.case)).unwrap_or(false);
-    let never =
-        "its nodes or calls are none that the scenario speaks of: expected a case as it draws";
+    let never = "the scenario does not allow these nodes or calls (see its `Scenario::valid`)";
     let sound = sound.and_then(|()| if spoken_of() { Ok(()) } else { Err(never.to_owned()) });
     sound.map_err(|reason| refuse(format!("case: {reason}")))?;
     Ok((repro, new))
