@@ -322,3 +322,22 @@ fn a_damaged_cluster_is_refused_or_whole() {
     let damaged = serve(&[]).ends(65).complains(&["n1/log", "no log"]);
     assert!(!damaged.out.contains("is up"), "{}", damaged.out);
 }
+
+/// A client waits for a lost node until the case is over. Then it calls another node.
+#[test]
+fn an_operation_that_begins_late_gets_its_time() {
+    let saved = include_str!("../../../tests/repros/coordination/bef7f535.toml");
+    let (cluster, _) = saved.split_once("[[case.calls]]").expect("a call");
+    let cluster = cluster.replace(r#"give_up = "1s""#, r#"give_up = "50ms""#);
+    let worker = &cluster[cluster.rfind("[[case.nodes]]").expect("a node")..];
+    let call = |id: u32| {
+        let (to, op) = (4 + id / 170, format!("Swap = {{ item = 0, value = {id} }}"));
+        format!("[[case.calls]]\nid = {id}\nat = '1s'\nclient = 0\nto = {to}\nop.{op}\n")
+    };
+    let calls: String = (1..=170).map(call).collect();
+    let lost = "[[case.faults]]\nid = 0\nplace.at = '0s'\nkind.retire.node = 4\n";
+    let file = folder("late").join("late.toml");
+    fs::write(&file, format!("engine = 'real'\n{cluster}{worker}{calls}{lost}")).expect("written");
+    let ran = run(tribunal(&["replay"]).arg(&file)).ends(0);
+    assert!(ran.out.contains("verdict  HOLDS"), "{}", ran.out);
+}

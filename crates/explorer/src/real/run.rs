@@ -1,5 +1,6 @@
 //! One run of one case: its processes, its proxies, its clients, and the verdict on what they did.
 
+use crate::generate::time_to_end;
 use crate::judge::{catch, conclude};
 use crate::real::clients::{Caller, Moments};
 use crate::real::clock::RunClock;
@@ -12,6 +13,7 @@ use crate::real::proxy::Proxy;
 use crate::real::replay::{Mismatch, Moment, Stage};
 use crate::{CaseFor, Outcome, Record, Run, Scenario};
 use checkers::Verdict;
+use history::What;
 use node::{Node, NodeId, RequestId};
 use shell::Clock as _;
 use shell::log::{LOG, format};
@@ -222,7 +224,12 @@ async fn settle<N: Node>(
 ) -> Result<(), Trouble> {
     let servers = case.nodes.len() as u16;
     let mut before = None;
-    while links.clock.now() < zero + case.end_at {
+    // A client that had to wait may have asked late. That operation gets its time too.
+    let asked = moments.borrow().iter().rev().find_map(|(at, moment)| {
+        matches!(moment, Moment::Client { what: What::Invoke(_), .. }).then_some(*at)
+    });
+    let owed = Duration::from_nanos(asked.unwrap_or(0)) + time_to_end(case);
+    while links.clock.now() < owed.max(zero + case.end_at) {
         tokio::time::sleep(QUIET).await;
         cluster.look()?;
         let written = (0..servers).flat_map(|node| cluster.journals(NodeId(node)));
