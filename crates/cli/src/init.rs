@@ -73,9 +73,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let example = if arguments.service { SERVICE } else { PROTOCOL };
     for (name, text) in example.files {
         let text = match *name {
-            "Cargo.toml" => {
-                text.replace(PATH, &tribunal.to_string()).replace(example.name, &package(folder))
-            }
+            "Cargo.toml" => manifest(text, &tribunal).replace(example.name, &package(folder)),
             _ => (*text).to_owned(),
         };
         write(&folder.join(name), &text)?;
@@ -83,6 +81,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     say(format!("{shown}: {}", example.about))?;
     say(format!("  next     cd {} && cargo test", quoted(&shown.to_string())))?;
     Ok(exit::HOLDS)
+}
+
+/// An example's manifest, with Tribunal from this source. In a registry its crates have a prefix.
+fn manifest(example: &str, tribunal: &Source) -> String {
+    let text = example.replace(PATH, &tribunal.to_string());
+    match tribunal {
+        Source::Version(..) => text.replace("\ncli = ", "\ntribunal-cli = "),
+        Source::Path(_) | Source::Git(..) => text,
+    }
 }
 
 /// What cargo takes for no package's name, or for another one's.

@@ -486,6 +486,10 @@ fn init_writes_a_source_that_stays() {
         (Some("https://example.org/t"), Some("12ab"))
     );
     assert_eq!(source(init("version", "0.1"), "version")["version"].as_str(), Some("0.1"));
+    for (name, profile) in [("git", "\ncli = {"), ("version", "\ntribunal-cli = {")] {
+        let manifest = fs::read_to_string(folder.join(name).join("Cargo.toml")).expect("written");
+        assert!(manifest.contains(profile), "{manifest}");
+    }
     let clone =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().expect("a clone");
     let path = source(init("clone", shown(&clone)), "clone");
