@@ -152,7 +152,7 @@ fuzz() {
   for input in "$out/fuzz/$target"/*; do
     [ -f "$input" ] || continue
     finds=$((finds + 1))
-    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo +nightly fuzz run $target $input\` |")
+    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo +nightly fuzz run --sanitizer none $target $input\` |")
   done
   [ $finds -gt 0 ] || broken+=("fuzz target \`$target\` ended $code and left no input: see \`fuzz/$target.log\`")
 }
