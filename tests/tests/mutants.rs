@@ -95,7 +95,7 @@ fn each_strategy_finds_what_random_cases_do_not() {
         (Strategy::Aimed, "any_life", 4_000),
         (Strategy::Aimed, "failed_unseen", 12_000),
         (Strategy::Aimed, "R2c", 20_000),
-        (Strategy::Lanes, "N9", 30_000),
+        (Strategy::Lanes, "refused_is_failed", 4_000),
         (Strategy::Reacting, "C2", 12_000),
     ] {
         let cases = found_after(&registry, strategy, id, seeds);
