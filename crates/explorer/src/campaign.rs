@@ -31,7 +31,7 @@ use world::{Seed, TraceEvent};
 pub struct Budget {
     /// The maximum number of cases.
     pub seeds: u64,
-    /// The time limit.
+    /// The time limit. Each thread then stops where it is, so the cases may have gaps.
     pub time: Option<Duration>,
     /// Exactly this case and no other.
     pub only: Option<Seed>,
@@ -357,7 +357,7 @@ fn tried(
         });
     }
     let mut merged = shared.merged.into_inner().unwrap_or_else(PoisonError::into_inner);
-    merged.total.swept = swept;
+    merged.total.swept = swept.map(|swept| Swept { gap: merged.gap, ..swept });
     let interrupted = merged.total.cases < to - from && progress.stop.load(Ordering::Relaxed);
     Tried { merged, elapsed: started.elapsed(), interrupted }
 }
@@ -434,10 +434,11 @@ struct Shared<'a> {
 
 impl Shared<'_> {
     fn work(&self) {
-        loop {
+        // A block that is taken is also begun, or those behind it would never be merged.
+        while !self.is_over() {
             let block = self.next.fetch_add(1, Ordering::Relaxed);
             let (first, end) = self.blocks.span(block);
-            if first >= self.end || first > self.last.load(Ordering::Relaxed) || self.is_over() {
+            if first >= self.end || first > self.last.load(Ordering::Relaxed) {
                 return;
             }
             let stats = self.block(first, end.min(self.end));
@@ -482,10 +483,14 @@ impl Shared<'_> {
             if is_new && !known {
                 self.progress.find(stats.latest(index));
             }
-            let ended = learns && (self.is_over() || index > self.last.load(Ordering::Relaxed));
+            let ended = learns && index > self.last.load(Ordering::Relaxed);
             if stats.broken.is_some() || violated && self.budget.first || ended {
                 self.last.fetch_min(index, Ordering::Relaxed);
                 stats.last = true;
+                break;
+            }
+            // Other threads are in later blocks, and what they have found there counts.
+            if learns && self.is_over() {
                 break;
             }
         }

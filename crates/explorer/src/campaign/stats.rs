@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use world::{Faults, Uses};
 
-/// In how many cases a mark was reached, and in which one first.
+/// In how many cases a mark was reached, and how many cases came before the first.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Reached {
     cases: u64,
@@ -74,6 +74,7 @@ impl Stats {
             self.broken = Some(broken);
             String::new()
         });
+        let first = self.cases;
         self.chain(1, outcome.digest);
         self.steps += outcome.steps;
         self.deliveries += outcome.deliveries;
@@ -88,7 +89,7 @@ impl Stats {
             self.faults[kind as usize].effective += u64::from(outcome.effective.has(kind));
         }
         for (mark, _) in outcome.marks {
-            self.marks.entry(mark).or_insert(Reached { cases: 0, first: index }).cases += 1;
+            self.marks.entry(mark).or_insert(Reached { cases: 0, first }).cases += 1;
         }
         for sample in outcome.samples {
             let metric = self.metrics.entry(sample.metric);
@@ -123,6 +124,7 @@ impl Stats {
 
     /// Adds what came behind.
     pub(super) fn append(&mut self, later: Self) {
+        let before = self.cases;
         self.end = later.end;
         self.chain(later.cases, later.digest);
         self.steps += later.steps;
@@ -138,6 +140,7 @@ impl Stats {
             *self.errors.entry(why).or_default() += count;
         }
         for (mark, Reached { cases, first }) in later.marks {
+            let first = before + first;
             self.marks.entry(mark).or_insert(Reached { cases: 0, first }).cases += cases;
         }
         for (metric, theirs) in later.metrics {
@@ -277,6 +280,8 @@ pub(super) struct Merged {
     pub(super) total: Stats,
     /// Of each block, where others will be put beside them.
     pub(super) digests: Option<Vec<u64>>,
+    /// The first case that a stopped campaign left out, if it ran later ones.
+    pub(super) gap: Option<u64>,
     blocks: u64,
     waiting: Map<u64, Stats>,
 }
@@ -285,7 +290,7 @@ impl Merged {
     /// Nothing yet; the first block will be this one, and begin with that case.
     pub(super) fn starting(block: u64, case: u64, keeps_digests: bool) -> Self {
         let digests = keeps_digests.then(Vec::new);
-        Self { total: Stats::from(case), digests, blocks: block, waiting: Map::new() }
+        Self { total: Stats::from(case), digests, gap: None, blocks: block, waiting: Map::new() }
     }
 
     pub(super) fn add(&mut self, block: u64, stats: Stats) {
@@ -294,6 +299,9 @@ impl Merged {
             && let Some(stats) = self.waiting.remove(&self.blocks)
         {
             self.digests.iter_mut().for_each(|digests| digests.push(stats.digest));
+            if self.total.end + stats.cases < stats.end {
+                self.gap.get_or_insert(self.total.end);
+            }
             self.total.append(stats);
             self.blocks += 1;
         }
@@ -304,7 +312,7 @@ impl Merged {
 mod tests {
     use super::*;
 
-    /// Cases from this one on, in which marks were reached.
+    /// So many cases, and where among them each mark was reached.
     fn block(cases: u64, marks: &[(&'static str, u64)]) -> Stats {
         let reached = |&(mark, first)| (Cow::Borrowed(mark), Reached { cases: 1, first });
         Stats { cases, marks: marks.iter().map(reached).collect(), ..Stats::default() }
@@ -313,9 +321,23 @@ mod tests {
     #[test]
     fn what_was_first_reached_at_the_end_is_late() {
         let mut all = block(900, &[("early", 3), ("almost", 899)]);
-        all.append(block(100, &[("early", 950), ("late", 900)]));
+        all.append(block(100, &[("early", 50), ("late", 0)]));
         assert_eq!(all.late(), ["late"]);
         assert_eq!(all.marks["early"].cases, 2);
         assert!(block(20, &[("late", 19)]).late().is_empty(), "of so few all are");
+    }
+
+    #[test]
+    fn cases_that_were_left_out_are_not_claimed() {
+        let mut merged = Merged::starting(0, 0, false);
+        merged.add(0, Stats { end: 1000, ..block(1000, &[]) });
+        merged.add(1, Stats { end: 1100, ..block(100, &[]) });
+        assert_eq!(merged.gap, None);
+        merged.add(3, Stats { end: 3900, ..block(900, &[("halfway", 0)]) });
+        merged.add(2, Stats { end: 2100, ..block(100, &[]) });
+        assert!(merged.total.late().is_empty());
+        let swept = Swept { singles: 2000, gap: merged.gap, ..Swept::default() };
+        let shown = swept.shown(merged.total.cases);
+        assert!(shown.starts_with("none of the first 1100 of 2000 single faults"), "{shown}");
     }
 }

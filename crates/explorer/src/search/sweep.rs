@@ -42,14 +42,16 @@ pub struct Swept {
     pub singles: u64,
     /// Cases with two. They are not counted if the campaign ends before them.
     pub pairs: Option<u64>,
+    /// The first case that was left out, if the sweep was stopped while it ran later ones.
+    pub gap: Option<u64>,
 }
 
 impl Swept {
-    /// What the first `cases` have shown, if all of them hold.
+    /// What so many `cases` have shown, if all of them hold.
     pub fn shown(&self, cases: u64) -> String {
         let Self { calm, effects, messages, singles, .. } = *self;
         let places = format!("{effects} effects and {messages} messages of {calm} calm cases");
-        let tried = cases.saturating_sub(calm);
+        let tried = self.gap.unwrap_or(cases).saturating_sub(calm);
         let all = format!("no single fault at any of {places}");
         match (tried.checked_sub(singles), self.pairs) {
             _ if singles == 0 => format!("no fault that is allowed can be placed at {places}"),
