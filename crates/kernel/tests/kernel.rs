@@ -174,7 +174,7 @@ fn nothing_may_be_nowhere() {
 }
 
 fn folder(name: &str) -> PathBuf {
-    let folder = std::env::temp_dir().join(format!("kernel-test-{name}-{}", std::process::id()));
+    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("kernel").join(name);
     let _gone = std::fs::remove_dir_all(&folder);
     std::fs::create_dir_all(folder.join("disk")).expect("there is room");
     folder.join("disk")
