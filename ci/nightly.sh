@@ -54,15 +54,16 @@ unexpected() {
   jq -nrR --arg what "$1" --arg again "${3:-}" --arg kept "$out/repros/" '
     [inputs | fromjson?] as $lines
     | $lines[] | select(.kind == "report" and .verdict == "violated" and (.expected | not))
-    | .scenario as $name | .cases as $cases | .findings[] | .signature as $signature
+    | .scenario as $name | .strategy as $strategy | .findings[] | .signature as $signature
     | ([$lines[] | select(.kind == "repro" and .scenario == $name and .signature == $signature)]
        | .[0].saved) as $saved
     | if $what == "saved" then
         $saved // empty
       else
-        # No seed draws the case of a strategy again: its file does, or the whole campaign.
+        # No seed draws the case of a strategy again: its file does, or the campaign up to it.
         (if $saved then "replay \($kept + $saved | @sh)"
-         else "explore \($name) \($again) --seeds \($cases)" end) as $command
+         elif $strategy == "random" then "explore \($name) \($again) --seed \(.seed)"
+         else "explore \($name) \($again) --seeds \(.index + 1)" end) as $command
         | "| \($name) | `\(.seed)` | `\(.digest)` | \($signature | gsub("[|]"; "/"))"
           + " | `cargo run --release -- \($command)` |"
       end' "$2"
@@ -157,6 +158,14 @@ fuzz() {
   [ $finds -gt 0 ] || broken+=("fuzz target \`$target\` ended $code and left no input: see \`fuzz/$target.log\`")
 }
 
+# Says what is being built and where its log is, because each build takes minutes.
+build() {
+  local log=$out/$1
+  shift
+  printf '== %s (log: %s)\n' "$*" "$log"
+  "$@" >"$log" 2>&1
+}
+
 # Whether the fuzz targets can be built here; installs the one tool that cargo can install.
 fuzz_ready() {
   if [ ! -f fuzz/Cargo.toml ]; then
@@ -164,9 +173,9 @@ fuzz_ready() {
   elif ! cargo +nightly --version >/dev/null 2>&1; then
     skipped+=("fuzzing: no nightly toolchain (rustup toolchain install nightly)") && return 1
   elif ! cargo fuzz --version >/dev/null 2>&1 &&
-    ! cargo install cargo-fuzz --locked >"$out/fuzz/install.log" 2>&1; then
+    ! build fuzz/install.log cargo install cargo-fuzz --locked; then
     broken+=("cargo-fuzz could not be installed: see \`fuzz/install.log\`") && return 1
-  elif ! cargo +nightly fuzz build --sanitizer none >"$out/fuzz/build.log" 2>&1; then
+  elif ! build fuzz/build.log cargo +nightly fuzz build --sanitizer none; then
     broken+=("the fuzz targets do not build: see \`fuzz/build.log\`") && return 1
   fi
 }
@@ -199,7 +208,7 @@ report() {
 }
 
 began=$(date -u +%Y-%m-%dT%H:%M:%SZ)
-if cargo build --profile campaign --features cli/real --locked >"$out/build.log" 2>&1; then
+if build build.log cargo build --profile campaign --bin tribunal --features cli/real --locked; then
   search=$((minutes * 60)) each=0
   targets=(case case_toml checker_vs_brute_force codec history_edn history_jsonl history_log)
   if fuzz_ready; then

@@ -421,7 +421,7 @@ fn campaign(
     })
 }
 
-/// Makes the first case of each signature small, saves it and tells it.
+/// Saves the first case of each signature. The first few are also made small and told.
 fn show_failures(
     scenario: &dyn AnyScenario,
     report: &Report,
@@ -433,8 +433,9 @@ fn show_failures(
 ) -> Result<(), Failure> {
     let named = !arguments.scenarios.is_empty();
     let (json, narrow) = (arguments.output.json, narrow(arguments, engine));
-    for finding in report.findings.iter().take(MOST_FAILURES) {
-        let exhibit = match arguments.output.no_shrink {
+    for (nth, finding) in report.findings.iter().enumerate() {
+        let brief = nth >= MOST_STORIES;
+        let exhibit = match brief || arguments.output.no_shrink {
             true => scenario.exhibit_finding(finding, &narrow, None),
             false => {
                 let effort = Effort::default();
@@ -446,7 +447,9 @@ fn show_failures(
         let Some(exhibit) = exhibit else {
             if engine.is_some_and(|engine| !engine.is_deterministic()) {
                 let (seed, anomaly) = (finding.seed, &finding.anomaly);
-                say(format!("  seed {seed} failed once, but not on a second run: {anomaly}"))?;
+                if !json {
+                    say(format!("  seed {seed} failed once, but not on a second run: {anomaly}"))?;
+                }
                 continue;
             }
             let event = format!("it failed ({}), but not on a second run", finding.anomaly);
@@ -457,13 +460,15 @@ fn show_failures(
         written.results.line(&output::failure_json(&exhibit, saved.as_deref().ok()))?;
         // A page that cannot be written costs the page.
         if let Some(pages) = &mut written.pages
+            && !brief
             && let Err(error) = pages.failure(scenario, &exhibit, saved.as_deref().ok())
         {
             written.results.failed(error);
         }
         if !json && (named || !is_expected(report)) {
             say("")?;
-            say(output::failure(&exhibit, saved.as_deref().ok()))?;
+            let tell = if brief { output::further_failure } else { output::failure };
+            say(tell(&exhibit, saved.as_deref().ok()))?;
         }
         // What a CI machine saves goes away with it, and what cannot be saved should not be lost.
         let lost = saved.is_err() || repro::in_ci() && !is_expected(report);
@@ -478,5 +483,5 @@ fn show_failures(
     Ok(())
 }
 
-/// Failures of one scenario that are shown: the rest may be their consequences.
-const MOST_FAILURES: usize = 5;
+/// Failures of one scenario that are shrunk and told: the rest may be their consequences.
+const MOST_STORIES: usize = 5;

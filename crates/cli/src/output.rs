@@ -208,6 +208,17 @@ pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
     text
 }
 
+/// A failure that is saved as it was found, without its story.
+pub(crate) fn further_failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
+    let Exhibit { scenario, mutant, anomaly, .. } = exhibit;
+    let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
+    if let Some(saved) = saved {
+        text.push_str(&format!("  replay   {}\n", paste::on_repro(&["replay"], saved)));
+        text.push_str(&format!("  shrink   {}\n", paste::on_repro(&["shrink"], saved)));
+    }
+    text
+}
+
 /// A report as a JSON line.
 pub(crate) fn report_json(report: &Report) -> Value {
     let verdict = match report.verdict() {
@@ -276,6 +287,7 @@ fn metrics_json(report: &Report) -> Value {
 
 fn finding_json(finding: &Finding) -> Value {
     json!({
+        "index": finding.index,
         "seed": finding.seed.to_string(),
         "digest": repro::hex(finding.digest),
         "signature": finding.anomaly.signature(),

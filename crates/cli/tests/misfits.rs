@@ -25,6 +25,8 @@ enum Misfit {
     Panics,
     /// The scenario panics while it makes operations.
     Refuses,
+    /// It fails in ten ways.
+    Varies,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -83,13 +85,16 @@ impl Scenario for Odd {
         Just(vec![self.0; shape.nodes.into()])
     }
 
-    fn check(&self, _: &Run<Self>) -> Verdict {
-        Verdict::Holds
+    fn check(&self, run: &Run<Self>) -> Verdict {
+        match run.case.calls.first().filter(|_| self.0 == Misfit::Varies) {
+            Some(call) => Verdict::violated("odd", format!("key {}", call.op.key), "is first"),
+            None => Verdict::Holds,
+        }
     }
 }
 
 fn registry() -> Vec<Box<dyn AnyScenario>> {
-    let all = [Misfit::Shares, Misfit::Forgets, Misfit::Panics, Misfit::Refuses];
+    let all = [Misfit::Shares, Misfit::Forgets, Misfit::Panics, Misfit::Refuses, Misfit::Varies];
     all.map(|misfit| Box::new(Odd(misfit)) as _).into()
 }
 
@@ -99,7 +104,8 @@ fn main() -> ExitCode {
         let arguments = std::iter::once("tribunal".into()).chain(arguments);
         return ExitCode::from(cli::run_from(&registry(), arguments));
     }
-    let trials: [(&str, fn()); 4] = [
+    let trials: [(&str, fn()); 5] = [
+        ("every_signature_gets_a_case_that_replays", every_signature_gets_a_case_that_replays),
         ("two_runs_that_differ_end_75", two_runs_that_differ_end_75),
         ("an_op_that_its_file_changes_ends_64", an_op_that_its_file_changes_ends_64),
         ("a_panic_in_a_node_is_a_finding", a_panic_in_a_node_is_a_finding),
@@ -118,6 +124,20 @@ fn tribunal(name: &str, arguments: &[&str]) -> Ran {
     let this = std::env::current_exe().expect("this test");
     let arguments: Vec<&str> = ["as-tribunal"].iter().chain(arguments).copied().collect();
     run(command(this, &arguments).current_dir(folder(name)))
+}
+
+fn every_signature_gets_a_case_that_replays() {
+    let saved = folder("varies_saved");
+    let root = saved.to_str().expect("a path in UTF-8");
+    let ran =
+        tribunal("varies", &["explore", "varies", "--seeds", "300", "--repros", root]).ends(1);
+    let lines = |word| ran.out.lines().filter(|line| line.starts_with(word)).count();
+    assert_eq!(["  replay ", "  shrunk ", "  shrink "].map(lines), [10, 5, 5], "{}", ran.out);
+    let cases = explorer::repro::below(&saved);
+    assert_eq!(cases.len(), 10);
+    for case in cases {
+        tribunal("varies", &["replay", case.to_str().expect("a path in UTF-8")]).ends(1);
+    }
 }
 
 fn two_runs_that_differ_end_75() {
