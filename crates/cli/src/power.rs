@@ -5,6 +5,7 @@ mod table;
 
 use crate::exit::{self, Failure};
 use crate::on_demand::{Part, go_on_with};
+use crate::output::JSON_VERSION;
 use crate::results::{Out, say};
 use crate::terminal::fit;
 use crate::{Registry, find, proposal, watch};
@@ -36,7 +37,7 @@ pub(crate) struct Arguments {
     strategies: Vec<Strategy>,
     /// How many campaigns to run per bug; a version that should hold gets one
     #[arg(long, allow_negative_numbers = true, value_name = "N", default_value = "3")]
-    campaigns: NonZero<u32>,
+    campaigns: NonZero<u16>,
     /// The maximum number of cases per campaign
     #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 60_000)]
     seeds: u64,
@@ -82,7 +83,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         go_on_with(Part::Copies, &chosen)?;
     }
     // What cannot be written at the end should be known at the start.
-    let page = arguments.table.as_deref().map(page).transpose()?;
+    let page =
+        arguments.table.as_deref().map(|path| page(path, &arguments.strategies)).transpose()?;
     let stop = watch::stop_on_interrupt()?;
     let mut rows = Vec::new();
     'all: for (scenario, bugs) in chosen.iter().zip(&bugs) {
@@ -116,10 +118,17 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 }
 
 /// What a page says now, and where its next version is written.
-fn page(path: &Path) -> Result<(String, Out), Failure> {
-    let out = Out::create(path)?;
+fn page(path: &Path, strategies: &[Strategy]) -> Result<(String, Out), Failure> {
     let text = if path.is_file() { std::fs::read_to_string(path) } else { Ok(String::new()) };
-    text.map(|text| (text, out)).map_err(|error| Failure::unreadable(path, &error))
+    let text = text.map_err(|error| Failure::unreadable(path, &error))?;
+    let asked: Vec<&str> = strategies.iter().map(|one| one.name()).collect();
+    if let Some(others) = table::strategies(&text).filter(|known| *known != asked) {
+        let (path, others) = (path.display(), others.join(","));
+        return Err(Failure::usage(format!(
+            "the table in {path} has other columns: use --strategies {others}, or another file"
+        )));
+    }
+    Ok((text, Out::create(path)?))
 }
 
 fn row(
@@ -174,7 +183,8 @@ fn measure(
 ) -> Vec<Measured> {
     let Arguments { strategies, seeds, .. } = arguments;
     let expected = scenario.expected(bug);
-    let campaigns = if expected == Expected::Holds { 1 } else { arguments.campaigns.get() };
+    let campaigns =
+        if expected == Expected::Holds { 1 } else { u32::from(arguments.campaigns.get()) };
     let run = |strategy, campaign: u32, progress| {
         let narrow = Narrow { mutant: bug.cloned(), ..Narrow::default() };
         let (campaign, jobs) = (Some(campaign.into()), NonZero::new(1));
@@ -244,6 +254,8 @@ fn show(
             });
             let mutant = bug.map(ToString::to_string);
             say(json!({
+                "version": JSON_VERSION, "holds": measured.holds,
+                "should_hold": measured.expected == Expected::Holds,
                 "kind": "power", "scenario": scenario.name(), "mutant": mutant,
                 "strategy": strategy, "campaigns": measured.campaigns, "found": measured.found,
                 "share": measured.interval(), "median": measured.median(),

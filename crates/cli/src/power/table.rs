@@ -3,14 +3,22 @@
 use super::Row;
 use explorer::Strategy;
 
-const HEAD: &str = "| planted bug | about |";
+const HEAD: [&str; 2] = ["planted bug", "about"];
 
-/// The page with these rows in its table. A table of other strategies is replaced.
+/// The strategies of the page's table, if it has one.
+pub(super) fn strategies(page: &str) -> Option<Vec<&str>> {
+    page.lines().find_map(|line| cells(line).strip_prefix(&HEAD).map(<[_]>::to_vec))
+}
+
+/// The cells of a row, without the padding that formatters add.
+fn cells(line: &str) -> Vec<&str> {
+    line.trim().trim_matches('|').split(" | ").map(str::trim).collect()
+}
+
+/// The page with these rows in its table, which must be of these strategies if it is there.
 pub(super) fn update(page: &str, strategies: &[Strategy], rows: &[Row]) -> String {
-    let head =
-        strategies.iter().fold(HEAD.to_owned(), |head, one| format!("{head} {} |", one.name()));
     let mut lines: Vec<String> = page.lines().map(str::to_owned).collect();
-    let first = lines.iter().position(|line| line.starts_with(HEAD)).unwrap_or_else(|| {
+    let first = lines.iter().position(|line| cells(line).starts_with(&HEAD)).unwrap_or_else(|| {
         if lines.last().is_some_and(|last| !last.is_empty()) {
             lines.push(String::new());
         }
@@ -18,23 +26,26 @@ pub(super) fn update(page: &str, strategies: &[Strategy], rows: &[Row]) -> Strin
     });
     let end = first + lines[first..].iter().take_while(|line| line.starts_with('|')).count();
     let mut table = lines[first..end].to_vec();
-    if table.first() != Some(&head) {
+    if table.is_empty() {
+        let names = HEAD.into_iter().chain(strategies.iter().map(|one| one.name()));
+        let head = format!("| {} |", names.collect::<Vec<_>>().join(" | "));
         table = vec![head, format!("|{}", "---|".repeat(2 + strategies.len()))];
     }
     for row in rows {
-        let key = format!("| {} |", text(&row.name));
-        let mut line = format!("{key} {} |", text(&row.about));
+        let key = text(&row.name);
+        let mut line = format!("| {key} | {} |", text(&row.about));
         for (measured, speed) in &row.of {
             let speed = speed.map_or(String::new(), |speed| format!(", **{}**", speed.text()));
             line += &format!(" {}{speed} |", measured.cells().join(", "));
         }
-        match table.iter_mut().find(|known| known.starts_with(&key)) {
+        match table.iter_mut().find(|known| cells(known).starts_with(&[&key])) {
             Some(known) => *known = line,
             None => table.push(line),
         }
     }
     lines.splice(first..end, table);
-    lines.join("\n") + "\n"
+    let newline = if page.contains("\r\n") { "\r\n" } else { "\n" };
+    lines.join(newline) + newline
 }
 
 /// Somebody's words as the text of one cell. What stood in columns is divided by dots.

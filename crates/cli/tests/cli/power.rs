@@ -1,6 +1,6 @@
 //! What searching is worth is measured on bugs that are there, and told without one that is not.
 
-use crate::{json, ran};
+use crate::{json, ran, shown};
 
 #[test]
 fn a_planted_bug_is_found_and_the_right_protocol_is_green() {
@@ -15,6 +15,9 @@ fn a_planted_bug_is_found_and_the_right_protocol_is_green() {
 
     let told = json(&ran(&[&arguments[..], &["--json"]].concat()).ends(0));
     assert_eq!((&told[0]["mutant"], &told[0]["found"]), (&().into(), &Vec::<u64>::new().into()));
+    for (line, holds) in [(&told[0], true), (&told[2], false)] {
+        assert!(line["holds"] == holds && line["should_hold"] == holds, "{line}");
+    }
     let found = told[2..].iter().flat_map(|line| line["found"].as_array().expect("numbers"));
     assert!(found.count() > 0, "{told:?}");
 }
@@ -33,6 +36,23 @@ fn a_page_keeps_its_text_and_the_rows_that_were_not_measured() {
     assert_eq!(rows, ["| register", "| register + drop_force", "| register + send_before_force"]);
     ran(&["power", "register", "--mutants", "drop_force", "--table", &format!("{path}/below")])
         .ends(74);
+}
+
+#[test]
+fn a_formatted_table_is_updated_and_one_of_other_strategies_is_left_alone() {
+    let page = crate::common::folder("power-formatted").join("bugs.md");
+    let before = "| planted bug   | about | aimed |\r\n| --- | --- | --- |\r\n\
+                  | register      | old   | old   |\r\n| bank          | kept  | kept  |\r\n";
+    std::fs::write(&page, before).expect("a page");
+    let text = || std::fs::read_to_string(&page).expect("the page");
+    let asked =
+        ["power", "register", "--mutants=drop_force", "--seeds=90", "--table", shown(&page)];
+    ran(&asked).ends(64).complains(&["--strategies aimed"]);
+    assert_eq!(text(), before);
+    ran(&[&asked[..], &["--strategies=aimed"]].concat()).ends(0);
+    let text = text();
+    assert!(text.contains("kept") && !text.contains("old"), "{text}");
+    assert_eq!(text.matches("\r\n").count(), 5, "{text}");
 }
 
 /// A search that is too short to have tried anything says so.
