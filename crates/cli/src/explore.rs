@@ -63,8 +63,7 @@ pub(crate) struct Arguments {
     /// How to choose cases: random; guided (continue from rare events); aimed (related faults);
     /// lanes (slow links); reacting (faults in response to the run); portfolio (all of these); or
     /// sweep (every single fault, then pairs) [default: portfolio]
-    #[arg(long, value_name = "S", conflicts_with_all = ["engine", "max_faults", "seed"])]
-    #[arg(value_parser = strategy)]
+    #[arg(long, value_name = "S", value_parser = strategy)]
     strategy: Option<Strategy>,
     /// End each scenario at its first violation
     #[arg(long)]
@@ -94,7 +93,7 @@ pub(crate) struct Output {
     json: bool,
     /// Write the JSON lines to a file too
     #[arg(long, value_name = "FILE")]
-    out: Option<PathBuf>,
+    pub(crate) out: Option<PathBuf>,
     /// Write an HTML report into this folder, with a page for each failure
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
@@ -193,6 +192,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         arguments.scenarios.iter().map(|name| find(registry, name)).collect::<Result<_, _>>()?
     };
     let engine = arguments.engine.as_deref();
+    let narrowed = arguments.max_faults.is_some()
+        || arguments.seed.is_some()
+        || engine.is_some_and(engines::is_another);
+    if narrowed && arguments.strategy.is_some_and(|strategy| strategy != Strategy::Random) {
+        let message = "--engine, --max-faults and --seed run only random cases: omit --strategy";
+        return Err(Failure::usage(message));
+    }
     if let Some(other) = engine.filter(|engine| engines::is_another(engine)) {
         leave_out_bounded(&mut chosen, other, !arguments.scenarios.is_empty())?;
     }
@@ -317,7 +323,7 @@ fn campaigns(
             None => output::report_json(&report),
         })?;
         if !json {
-            say(table.row(&report))?;
+            say(if is_whole { table.row(&report) } else { table.shard_row(&report) })?;
             if is_whole && (named || !is_expected(&report)) {
                 say(fit(&output::details(&report, arguments.seeds)))?;
             }

@@ -4,7 +4,7 @@ use crate::exit::Failure;
 use crate::output::JSON_VERSION;
 use crate::{Registry, explore, paste};
 use clap::Args;
-use explorer::{AnyScenario, Budget, Report, Shard, Share};
+use explorer::{AnyScenario, Budget, Report, Shard, Share, repro};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -36,9 +36,17 @@ struct Line {
     asked: Vec<String>,
     scenario: String,
     share: Share,
+    /// Of `share`. Tools that read numbers as floats round its digests.
+    checksum: String,
+}
+
+fn checksum(share: &Share) -> String {
+    repro::id(&serde_json::to_string(share).unwrap_or_default())
 }
 
 const KIND: &str = "share";
+
+const AGAIN: &str = "without this file, merge says how to run its shard again";
 
 /// How many missing shards are named.
 const NAMED: usize = 8;
@@ -59,6 +67,7 @@ pub(crate) fn line(asked: &[String], scenario: &str, share: Share) -> Value {
         tribunal: env!("CARGO_PKG_VERSION").to_owned(),
         asked: asked.to_owned(),
         scenario: scenario.to_owned(),
+        checksum: checksum(&share),
         share,
     };
     serde_json::to_value(line).unwrap_or_default()
@@ -66,7 +75,12 @@ pub(crate) fn line(asked: &[String], scenario: &str, share: Share) -> Value {
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let mut shares = Shares::default();
+    let out = arguments.output.out.as_ref().and_then(|out| out.canonicalize().ok());
     for file in &arguments.files {
+        if out.is_some() && file.canonicalize().ok() == out {
+            let file = file.display();
+            return Err(Failure::usage(format!("--out would overwrite {file}, which merge reads")));
+        }
         shares.read(file)?;
     }
     explore::merged(registry, shares, arguments.output.clone())
@@ -83,10 +97,11 @@ impl Shares {
         let text =
             std::fs::read_to_string(path).map_err(|error| Failure::unreadable(path, &error))?;
         let mut found = false;
-        for (nth, text) in text.lines().enumerate() {
+        let lines = text.trim_start_matches('\u{feff}').lines().enumerate();
+        for (nth, text) in lines.filter(|(_, text)| !text.trim().is_empty()) {
             let bad = |why: String| Failure::bad_input(format!("{shown}:{}: {why}", nth + 1));
             let line: Value = serde_json::from_str(text)
-                .map_err(|error| bad(format!("not valid JSON: {error}")))?;
+                .map_err(|error| bad(format!("not valid JSON: {error}; {AGAIN}")))?;
             if line["kind"] != KIND {
                 continue;
             }
@@ -96,6 +111,9 @@ impl Shares {
             }
             let line: Line = serde_json::from_value(line)
                 .map_err(|error| bad(format!("not a shard's result: {error}")))?;
+            if line.checksum != checksum(&line.share) {
+                return Err(bad(format!("changed since the shard wrote it; {AGAIN}")));
+            }
             if self.of.is_empty() {
                 self.asked = line.asked;
             } else if self.asked != line.asked {
@@ -103,13 +121,7 @@ impl Shares {
                 return Err(bad(format!("this shard ran `{other}`, but the others ran `{one}`")));
             }
             let others = self.of.entry(line.scenario).or_default();
-            let of = line.share.shard.of();
-            if let Some(other) = others.first().filter(|other| other.shard.of() != of) {
-                let (one, other) = (line.share.shard, other.shard);
-                return Err(bad(format!(
-                    "this is shard {one}, but another file has shard {other}"
-                )));
-            }
+            others.iter().try_for_each(|other| agree(&line.share, other)).map_err(bad)?;
             others.push(line.share);
             found = true;
         }
@@ -151,6 +163,21 @@ impl Shares {
     pub(crate) fn report(&self, scenario: &dyn AnyScenario, budget: &Budget) -> Option<Report> {
         let shares = self.of.get(&scenario.name())?;
         explorer::merge(scenario, budget, shares).ok()
+    }
+}
+
+/// Whether two results can be of one campaign.
+fn agree(one: &Share, other: &Share) -> Result<(), String> {
+    let (this, that) = (one.shard, other.shard);
+    let twice = this == that && !one.interrupted && !other.interrupted;
+    if this.of() != that.of() {
+        Err(format!("this is shard {this}, but another file has shard {that}"))
+    } else if one.fingerprint != other.fingerprint {
+        Err(format!("cases ran differently in shards {this} and {that}: use one build for all"))
+    } else if twice && checksum(one) != checksum(other) {
+        Err(format!("another file has a different result for shard {this}: name only one"))
+    } else {
+        Ok(())
     }
 }
 

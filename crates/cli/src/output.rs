@@ -3,7 +3,7 @@
 use crate::paste;
 use crate::terminal::{cut, width};
 use explorer::story::{plural, size, title};
-use explorer::{Exhibit, Finding, Report, Unit, repro};
+use explorer::{Exhibit, Finding, Report, Swept, Unit, repro};
 use node::MutationKind;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -35,19 +35,33 @@ impl Table {
 
     /// A scenario's line.
     pub(crate) fn row(&self, report: &Report) -> String {
-        let drawn = report.faults.len();
-        let effective = report.faults.values().filter(|tally| tally.effective > 0).count();
         let verdict = match report.verdict() {
             explorer::Verdict::Holds => "holds".to_owned(),
             explorer::Verdict::Unknown(_) => "UNKNOWN".to_owned(),
             explorer::Verdict::Violated(anomaly) => format!("violated: {}", anomaly.class),
         };
         let verdict = if is_expected(report) { verdict } else { format!("{verdict} (!)") };
+        self.row_with(report, &verdict)
+    }
+
+    /// The line of a shard. Only `merge` can say that the scenario holds.
+    pub(crate) fn shard_row(&self, report: &Report) -> String {
+        match report.cases {
+            _ if !report.findings.is_empty() => self.row(report),
+            _ if report.interrupted => self.row_with(report, "interrupted"),
+            0 => self.row_with(report, "no cases for this shard"),
+            _ => self.row_with(report, "no failure in this shard"),
+        }
+    }
+
+    fn row_with(&self, report: &Report, verdict: &str) -> String {
+        let drawn = report.faults.len();
+        let effective = report.faults.values().filter(|tally| tally.effective > 0).count();
         self.line(
             &title(&report.scenario, report.mutant.as_deref()),
             &report.cases.to_string(),
             &format!("{effective} of {drawn} kinds"),
-            &verdict,
+            verdict,
             &report.cases_per_second().to_string(),
         )
     }
@@ -102,20 +116,12 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     ));
     let cases = if report.cases == 1 { "" } else { " of all cases" };
     text.push_str(&format!("  digest {}{cases}\n", repro::hex(report.digest)));
-    if let Some(bound) = report.bound() {
-        let cases = match report.strategy.drawn_at_random(report.cases) {
-            all if all == report.cases => format!("{all} cases"),
-            some => format!("{some} random cases"),
-        };
-        text.push_str(&format!(
-            "  none of {cases} failed: the failure rate is below 1 in {bound}, at 95 % \
-             confidence\n"
-        ));
-    }
-    if let Some((shown, swept)) = report.shown_by_sweep().zip(report.swept) {
+    if let Some(swept) = report.swept {
         let kinds: Vec<String> = swept.kinds.iter().map(|kind| kind.to_string()).collect();
         text.push_str(&wrapped("faults of the sweep", &kinds));
-        text.push_str(&format!("  {shown}\n"));
+    }
+    for sentence in meaning(report) {
+        text.push_str(&format!("  {sentence}\n"));
     }
     text.push_str(&wrapped("rare marks, in fewer than 1 of 1000 cases", &report.rare()));
     let late = "marks first reached in the last tenth of the cases (try more cases)";
@@ -144,6 +150,37 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
         text.push_str(&format!("  {} cases undecided: {reason}\n", report.unknown));
     }
     text
+}
+
+/// What a campaign has shown, and what it has not.
+pub(crate) fn meaning(report: &Report) -> Vec<String> {
+    let mut sentences = Vec::new();
+    let random = |cases| report.strategy.drawn_at_random(cases);
+    if let Some(bound) = report.bound() {
+        let cases = match random(report.cases) {
+            all if all == report.cases => format!("{all} cases"),
+            some => format!("{some} random cases"),
+        };
+        sentences.push(format!(
+            "none of {cases} failed: the failure rate is below 1 in {bound}, at 95 % confidence"
+        ));
+    }
+    if let Some(shown) = report.shown_by_sweep() {
+        sentences.extend([shown, Swept::limits()]);
+    }
+    if report.cases == 0 {
+        sentences.push("no case was tried".to_owned());
+    } else if report.faults.is_empty() && report.verdict().holds() {
+        sentences.push("no case had a fault".to_owned());
+    }
+    for Finding { index, seed, .. } in &report.findings {
+        if random(index + 1) == random(*index) {
+            sentences.push(format!(
+                "a strategy made the case of seed {seed}: replay runs it again, --seed does not"
+            ));
+        }
+    }
+    sentences
 }
 
 /// What an engine's faults have come to, in every campaign so far.

@@ -1,7 +1,7 @@
 //! `explore --report DIR`: the page of a campaign, with a page for each of its failures.
 
 use crate::exit::Failure;
-use crate::output::is_expected;
+use crate::output::{is_expected, meaning};
 use crate::{paste, repros};
 use explorer::page::{Inside, save};
 use explorer::{AnyScenario, Exhibit, Report, Verdict, story};
@@ -89,7 +89,7 @@ impl Pages {
 /// As `data.ts` of the page has it.
 fn scenario(report: &Report, pages: &BTreeMap<String, String>) -> Value {
     let (verdict, message) = match report.verdict() {
-        Verdict::Holds => ("holds", String::new()),
+        Verdict::Holds => ("holds", meaning(report).join("; ")),
         Verdict::Unknown(why) => ("unknown", why),
         Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
     };

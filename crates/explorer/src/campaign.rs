@@ -321,7 +321,9 @@ fn tried(
     let (runner, campaign) = (Runner::narrowed(scenario, &budget.narrow), stream(scenario, budget));
     let deadline = budget.time.and_then(|time| started.checked_add(time));
     let sweep = (strategy(budget) == Strategy::Sweep).then(|| {
-        Sweep::new(runner, &budget.narrow, campaign, seeds, &|| is_over(progress, deadline))
+        // Counting the pairs runs every single fault. Time must be left to judge those.
+        let counted = budget.time.and_then(|time| started.checked_add(time / 2));
+        Sweep::new(runner, &budget.narrow, campaign, seeds, &|| is_over(progress, counted))
     });
     let swept = sweep.as_ref().map(|sweep| sweep.swept);
     let seeds = swept.map_or(seeds, |swept| seeds.min(swept.cases()));

@@ -12,6 +12,7 @@ mod pasted;
 mod power;
 mod results;
 mod service;
+mod strategies;
 mod view;
 
 use common::{Ran, command, folder, run};

@@ -65,6 +65,34 @@ fn a_shard_that_is_missing_is_named() {
     ran("merge 1 2 none").ends(65);
 }
 
+#[test]
+fn a_shard_is_merged_only_as_it_was_written() {
+    let folder = folder("changed-shard");
+    let ran =
+        |words: &str| run(tribunal(&words.split(' ').collect::<Vec<_>>()).current_dir(&folder));
+    let written = |flags: &str| {
+        ran(&format!("explore register {flags} --out other")).ends(0);
+        std::fs::read_to_string(folder.join("other")).expect("a result")
+    };
+    let with = |text: String| {
+        std::fs::write(folder.join("other"), text).expect("a file");
+        ran("merge 1 other")
+    };
+    ran("explore register --seeds 200 --campaign 1 --shard 1/2 --out 1").ends(0);
+    let second = written("--seeds 200 --campaign 1 --shard 2/2");
+    ran("merge 1 other --out ./1").ends(64).complains(&["overwrite 1"]);
+    with(format!("\u{feff}{second}\r\n{second}")).ends(0);
+    with(second.replace("\"steps\":", "\"steps\":1")).ends(65).complains(&["other:1: changed"]);
+    // Other arguments under the first ones' name stand in for another build.
+    let other = written("--seeds 200 --campaign 2 --shard 2/2").replace("\"0x2\"", "\"0x1\"");
+    with(other).ends(65).complains(&["one build"]);
+    let other = written("--seeds 100 --campaign 1 --shard 1/2").replace("\"100\"", "\"200\"");
+    with(other).ends(65).complains(&["different result for shard 1/2"]);
+
+    let empty = ran("explore register --seeds 9 --shard 2/2 --out 2").ends(0).out;
+    assert!(empty.contains("no cases") && !empty.contains("UNKNOWN"), "{empty}");
+}
+
 /// What a cluster would start on each machine is started here, one after the other.
 #[cfg(unix)]
 #[test]

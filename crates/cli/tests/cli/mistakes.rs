@@ -29,6 +29,8 @@ fn a_bad_file_has_one_exit_code_in_every_command() {
 fn bad_names_and_numbers_get_the_same_help_in_every_command() {
     let folder = folder("bad-values");
     for (line, help) in [
+        ("power --campaigns 4000000000", "a smaller number"),
+        ("explore --strategy aimed --max-faults 1", "only random cases"),
         ("explore --strategy gided", "nearest is \"guided\""),
         ("power --strategies random,gided", "nearest is \"guided\""),
         ("observe --faults crsh", "nearest is \"crash\""),

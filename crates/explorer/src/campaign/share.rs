@@ -2,8 +2,9 @@
 //! single machine.
 
 use super::stats::Stats;
-use super::{Budget, Progress, Report, Tried, stream, tried};
+use super::{BLOCK, Budget, Progress, Report, Tried, stream, tried};
 use crate::any::AnyScenario;
+use crate::search::Strategy;
 use node::mix;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -85,6 +86,9 @@ pub struct Share {
     pub shard: Shard,
     /// It was ended early, and is of no use to [`merge`].
     pub interrupted: bool,
+    /// The digest of the campaign's first random cases, on the heap engine. Where it differs, two
+    /// shards ran different code.
+    pub fingerprint: Option<u64>,
     /// Of each block of cases, in their order.
     digests: Vec<u64>,
     stats: Stats,
@@ -106,7 +110,11 @@ pub fn explore_shard(
     report.vacuous.clear();
     report.late.clear();
     report.swept = None;
-    (Share { shard, interrupted, digests, stats }, report)
+    let fingerprint = budget.narrow.engine.is_none().then(|| {
+        let few = Budget { seeds: BLOCK, strategy: Strategy::Random, time: None, ..budget.clone() };
+        tried(scenario, &few, &Progress::default(), None).merged.total.digest
+    });
+    (Share { shard, interrupted, fingerprint, digests, stats }, report)
 }
 
 /// Combines the results of all shards. The report equals that of a single machine, except that

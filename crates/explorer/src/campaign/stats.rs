@@ -242,14 +242,25 @@ impl Stats {
                 reasons.push(format!("vacuous: {kind} was drawn in {drawn} cases without effect"));
             }
         }
+        // One strategy alone does not try all that random cases do.
+        let strategy = super::strategy(budget);
+        let alone = (strategy.begins_at_random() == 0).then(|| strategy.name());
+        let allowed = shape.kinds().only(budget.narrow.faults.unwrap_or(Faults::ALL));
+        let calm = self.cases >= 100 && self.faults.iter().all(|tally| tally.drawn == 0);
+        if let Some(strategy) = alone.filter(|_| allowed != Faults::NONE)
+            && self.swept.map_or(calm, |swept| swept.singles == 0)
+        {
+            reasons.push(format!("vacuous: the strategy {strategy} placed none of these faults"));
+        }
         let engine = budget.narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
         let narrowed = budget.narrow.faults.is_some()
             || self.swept.is_some()
             || budget.narrow.max_faults.is_some()
             || shape.faults.only(engine) != shape.faults;
         if self.cases >= 1000 && !narrowed {
+            let by = alone.map(|name| format!(" by the strategy {name} alone")).unwrap_or_default();
             for mark in shape.marks.iter().filter(|mark| !self.marks.contains_key(**mark)) {
-                reasons.push(format!("vacuous: mark {mark:?} was never reached"));
+                reasons.push(format!("vacuous: mark {mark:?} was never reached{by}"));
             }
         }
         reasons

@@ -68,6 +68,11 @@ impl Swept {
         }
     }
 
+    /// What no sweep shows, in a sentence.
+    pub fn limits() -> String {
+        format!("not tried: other operations, and pairs that are more than {NEAR} effects apart")
+    }
+
     /// How many cases it has.
     pub fn cases(&self) -> u64 {
         self.calm + self.singles + self.pairs.unwrap_or(0)
