@@ -45,6 +45,8 @@
 //! - A leader sends entries without waiting for earlier ones to be acknowledged (thesis 10.2.1).
 //! - A snapshot is one message, and every server makes its own when its log has grown long.
 //! - A new server counts from the moment it is added; nobody waits until it has caught up.
+//! - There is no Pre-Vote (thesis 9.6). A server that keeps refusing a newer log from outside of
+//!   its configuration puts off its own election instead.
 //! - A leader that steps down sends those who wait on to others. Their commands
 //!   may be in the log; sessions make it harmless to ask again.
 //!
@@ -228,6 +230,8 @@ pub struct Raft<M: Machine> {
     role: Role<M::Command>,
     /// When it last heard from a leader, on its own clock.
     heard: Option<Duration>,
+    /// How often since then it has refused a newer log from outside of its configuration.
+    refused: u8,
 }
 
 impl<M: Machine> Node for Raft<M> {
@@ -253,6 +257,7 @@ impl<M: Machine> Node for Raft<M> {
             state: State::default(),
             role: Role::Follower { leader: None },
             heard: None,
+            refused: 0,
         }
     }
 
