@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// After so many refusals a server gives way. Most duels end sooner by chance.
-const PATIENCE: u8 = 10;
+/// A server gives way when its refusals have cost so much. Most duels end sooner by chance.
+const PATIENCE: Duration = Duration::from_millis(2500);
 
 impl<M: Machine> Raft<M> {
     /// Waits for a leader or for votes, not equally long everywhere, so that seldom two servers
@@ -52,7 +52,9 @@ impl<M: Machine> Raft<M> {
         let own = self.log.last();
         let up_to_date = (last.term, last.index) >= (own.term, own.index);
         let granted = term >= self.term && free && up_to_date;
-        if !granted && up_to_date && last != own && !self.members.contains(candidate) {
+        if granted {
+            self.refused = Duration::ZERO;
+        } else if up_to_date && last != own && !self.members.contains(candidate) {
             self.give_way(cx);
         }
         if newer {
@@ -75,7 +77,7 @@ impl<M: Machine> Raft<M> {
     /// A server with an old configuration never asks a candidate that is not in it. So that one
     /// learns of each term too late, and finds the vote taken, however often it stands.
     fn give_way(&mut self, cx: &mut Cx<Self>) {
-        self.refused = self.refused.saturating_add(1);
+        self.refused = self.refused.saturating_add(self.config.election);
         if self.refused >= PATIENCE {
             // Twice the longest time until the other stands again.
             cx.set_background_timer(self.config.election.saturating_mul(4), Timer::Election);

@@ -230,8 +230,9 @@ pub struct Raft<M: Machine> {
     role: Role<M::Command>,
     /// When it last heard from a leader, on its own clock.
     heard: Option<Duration>,
-    /// How often since then it has refused a newer log from outside of its configuration.
-    refused: u8,
+    /// An election timeout for each newer log from outside of its configuration that it has
+    /// refused, since it last gave a vote or heard from a leader.
+    refused: Duration,
 }
 
 impl<M: Machine> Node for Raft<M> {
@@ -257,7 +258,7 @@ impl<M: Machine> Node for Raft<M> {
             state: State::default(),
             role: Role::Follower { leader: None },
             heard: None,
-            refused: 0,
+            refused: Duration::ZERO,
         }
     }
 

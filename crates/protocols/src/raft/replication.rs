@@ -81,7 +81,7 @@ impl<M: Machine> Raft<M> {
         }
         self.heard = Some(cx.now());
         self.await_election(cx);
-        self.refused = 0;
+        self.refused = Duration::ZERO;
         true
     }
 

@@ -142,10 +142,11 @@ fn rule_4_3_no_vote_for_an_older_log() {
 
 #[test]
 fn a_candidate_gives_way_to_a_newer_log_that_it_never_asks() {
-    for (rival, last, round) in [(D, at(2, 1), Some(9)), (D, at(1, 1), None), (B, at(2, 1), None)] {
+    for (rival, last, round) in [(D, at(2, 1), Some(24)), (D, at(1, 1), None), (B, at(2, 1), None)]
+    {
         let mut a = with(&[no_op(1)]);
         a.ignore = &[EffectKind::Send];
-        let waits = (2..20).position(|term| {
+        let waits = (2..40).position(|term| {
             a.fire(Timer::Election);
             !a.deliver(rival, Msg::RequestVote { term, last }).is_empty()
         });
