@@ -4,6 +4,11 @@ use super::*;
 use node::{Map, Set};
 use std::time::Duration;
 
+/// A leader that has led one transaction for so long assumes that acceptors are overloaded.
+const PATIENCE: Duration = Duration::from_secs(7);
+/// Its pauses then grow up to this.
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+
 /// One that brings transactions to their end. All of it is volatile.
 pub struct Leader {
     pause: Duration,
@@ -17,6 +22,14 @@ struct Attempt {
     /// The highest round that it has heard of.
     highest: u32,
     phase: Phase,
+    /// The sum of its pauses.
+    waited: Duration,
+}
+
+impl Attempt {
+    fn new(group: Group, phase: Phase) -> Self {
+        Self { group, ballot: Ballot::ZERO, highest: 0, phase, waited: Duration::ZERO }
+    }
 }
 
 enum Phase {
@@ -49,7 +62,7 @@ impl Leader {
         cx: &mut Cx<PaxosCommit>,
     ) {
         let phase = Phase::Votes(Map::new());
-        self.attempts.insert(tx, Attempt { group, ballot: Ballot::ZERO, highest: 0, phase });
+        self.attempts.insert(tx, Attempt::new(group, phase));
         cx.set_timer(patience, Timer::Lead(tx));
     }
 
@@ -93,13 +106,14 @@ impl Leader {
         }
         cx.mark("a new leader took over");
         let phase = Phase::Promises(Map::new());
-        self.attempts.insert(tx, Attempt { group, ballot: Ballot::ZERO, highest: 0, phase });
+        self.attempts.insert(tx, Attempt::new(group, phase));
         self.lead(tx, cx);
     }
 
     /// 3.6 A ballot above all that it has seen. The pauses grow, each by chance, so that of two
     /// leaders one gets its turn.
     pub(super) fn lead(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
+        let least = self.least_pause();
         let Some(attempt) = self.attempts.get_mut(&tx) else { return };
         let round = attempt.highest.max(attempt.ballot.round) + 1;
         attempt.ballot = Ballot { round, incarnation: cx.incarnation(), leader: cx.me() };
@@ -107,9 +121,19 @@ impl Leader {
         for &to in &attempt.group.acceptors {
             cx.send(to, Msg::Phase1a { tx, ballot: attempt.ballot });
         }
-        let pause = self.pause * (1 << round.min(2));
+        let pause = least.max(self.pause * (1 << round.min(2)));
         let part = cx.dice().below(1000) as u32;
-        cx.set_timer(pause + pause / 1000 * part, Timer::Lead(tx));
+        let pause = pause + pause / 1000 * part;
+        attempt.waited = attempt.waited.saturating_add(pause);
+        cx.set_timer(pause, Timer::Lead(tx));
+    }
+
+    /// Each ballot costs every acceptor a force. Once ballots come faster than its disk takes them,
+    /// every answer is late and causes another ballot. Only slowing all transactions ends that.
+    fn least_pause(&self) -> Duration {
+        let waited = self.attempts.values().map(|attempt| attempt.waited).max();
+        let waited = waited.filter(|waited| *waited >= PATIENCE).unwrap_or_default();
+        (waited / 8).min(LONGEST_PAUSE)
     }
 
     /// 3.6 With 1b of a majority, it knows what may have been chosen.
