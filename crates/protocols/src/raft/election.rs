@@ -74,16 +74,6 @@ impl<M: Machine> Raft<M> {
         cx.send(candidate, Msg::Vote { term: self.term, granted });
     }
 
-    /// A server with an old configuration never asks a candidate that is not in it. So that one
-    /// learns of each term too late, and finds the vote taken, however often it stands.
-    fn give_way(&mut self, cx: &mut Cx<Self>) {
-        self.refused = self.refused.saturating_add(self.config.election);
-        if self.refused >= PATIENCE {
-            // Twice the longest time until the other stands again.
-            cx.set_background_timer(self.config.election.saturating_mul(4), Timer::Election);
-        }
-    }
-
     /// Upon a vote.
     pub(super) fn on_vote(&mut self, from: NodeId, term: Term, granted: bool, cx: &mut Cx<Self>) {
         if term > self.term {
@@ -134,5 +124,15 @@ impl<M: Machine> Raft<M> {
         let now = cx.now();
         let recently = |heard: Duration| now < heard.saturating_add(self.config.election);
         matches!(self.role, Role::Leader(_)) || self.heard.is_some_and(recently)
+    }
+
+    /// A server with an old configuration never asks a candidate that is not in it. So that one
+    /// learns of each term too late, and finds the vote taken, however often it stands.
+    fn give_way(&mut self, cx: &mut Cx<Self>) {
+        self.refused = self.refused.saturating_add(self.config.election);
+        if self.refused >= PATIENCE {
+            // Twice the longest time until the other stands again.
+            cx.set_background_timer(self.config.election.saturating_mul(4), Timer::Election);
+        }
     }
 }
