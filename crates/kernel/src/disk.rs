@@ -8,8 +8,12 @@
 //! file systems do; a name that it was given by renaming is only sure after a sync of the folder,
 //! or of the file under its new name.
 
+mod names;
+
+pub(crate) use names::Entry;
+use names::Names;
 use node::Dice;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -37,29 +41,9 @@ pub(crate) struct Disk {
     /// How much longer a sync takes, in nanoseconds.
     pub(crate) slower: u64,
     files: Vec<File>,
-    /// Names as programs see them, and as the disk has them.
     names: Names,
-    synced: Names,
-    /// What makes these of those, in order.
-    changes: Vec<Change>,
     /// Folders that other lives have had.
     left: u32,
-}
-
-type Names = BTreeMap<PathBuf, Entry>;
-
-/// What a name stands for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Entry {
-    Folder,
-    File(usize),
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-enum Change {
-    Add(PathBuf, Entry),
-    Remove(PathBuf),
-    Move(PathBuf, PathBuf, Entry),
 }
 
 #[derive(Default)]
@@ -88,7 +72,7 @@ impl Write {
     /// The pages that it changes: from the first to the last.
     fn pages(&self) -> (u64, u64) {
         match self {
-            Self::At(at, bytes) => (at / PAGE, (at + bytes.len() as u64) / PAGE),
+            Self::At(at, bytes) => (at / PAGE, (at + bytes.len().max(1) as u64 - 1) / PAGE),
             Self::Length(length) => (length / PAGE, u64::MAX),
         }
     }
@@ -196,43 +180,10 @@ impl File {
     }
 }
 
-impl Change {
-    fn apply(&self, names: &mut Names) {
-        match self {
-            Self::Add(path, entry) => drop(names.insert(path.clone(), *entry)),
-            Self::Remove(path) => names.retain(|name, _| !name.starts_with(path)),
-            Self::Move(from, to, _) => {
-                names.retain(|name, _| !name.starts_with(to));
-                let is_moved = |(name, _): &(PathBuf, Entry)| name.starts_with(from);
-                let (moved, left) = std::mem::take(names).into_iter().partition(is_moved);
-                *names = left;
-                for (name, entry) in <Vec<(PathBuf, Entry)>>::from_iter::<Names>(moved) {
-                    let rest = name.strip_prefix(from).unwrap_or(&name);
-                    let name = if rest == Path::new("") { to.clone() } else { to.join(rest) };
-                    names.insert(name, entry);
-                }
-            }
-        }
-    }
-
-    fn is_in(&self, folder: &Path) -> bool {
-        let there = |path: &Path| path.parent() == Some(folder) || path == folder;
-        match self {
-            Self::Add(path, _) | Self::Remove(path) => there(path),
-            Self::Move(from, to, _) => there(from) || there(to),
-        }
-    }
-
-    fn names(&self, file: usize) -> bool {
-        matches!(self, Self::Add(_, there) | Self::Move(_, _, there) if *there == Entry::File(file))
-    }
-}
-
 impl Disk {
     /// What is in the folder so far has always been there.
     pub(crate) fn new(root: &Path) -> Self {
         let root = root.canonicalize().unwrap_or_else(|_| root.to_owned());
-        let names = Names::from([(PathBuf::new(), Entry::Folder)]);
         let mut disk = Self {
             root,
             full: false,
@@ -241,12 +192,11 @@ impl Disk {
             refused: false,
             slower: 0,
             files: Vec::new(),
-            synced: names.clone(),
-            names,
-            changes: Vec::new(),
+            names: Names::default(),
             left: 0,
         };
         disk.find(&PathBuf::new());
+        disk.names.keep(usize::MAX);
         disk
     }
 
@@ -258,18 +208,13 @@ impl Disk {
             let name = folder.join(name);
             let path = self.root.join(&name);
             if path.is_dir() {
-                self.keep(name.clone(), Entry::Folder);
+                self.names.add_folder(&name);
                 self.find(&name);
             } else if let Ok(synced) = fs::read(path) {
                 self.files.push(File { synced, ..File::default() });
-                self.keep(name, Entry::File(self.files.len() - 1));
+                self.names.add(&name, Entry::File(self.files.len() - 1));
             }
         }
-    }
-
-    fn keep(&mut self, name: PathBuf, entry: Entry) {
-        self.names.insert(name.clone(), entry);
-        self.synced.insert(name, entry);
     }
 
     /// A path as this disk names it, if it is on it.
@@ -280,31 +225,27 @@ impl Disk {
     /// What is opened under a name, which may be new.
     pub(crate) fn opened(&mut self, name: &Path) -> Entry {
         if let Some(entry) = self.names.get(name) {
-            return *entry;
+            return entry;
+        }
+        if self.root.join(name).is_dir() {
+            return self.names.add_folder(name);
         }
         self.files.push(File::default());
         let entry = Entry::File(self.files.len() - 1);
-        self.change(Change::Add(name.to_owned(), entry));
+        self.names.add(name, entry);
         entry
     }
 
     pub(crate) fn folder_made(&mut self, name: PathBuf) {
-        self.change(Change::Add(name, Entry::Folder));
+        self.names.add_folder(&name);
     }
 
     pub(crate) fn removed(&mut self, name: PathBuf) {
-        self.change(Change::Remove(name));
+        self.names.remove(&name);
     }
 
     pub(crate) fn moved(&mut self, from: PathBuf, to: PathBuf) {
-        if let Some(entry) = self.names.get(&from).copied() {
-            self.change(Change::Move(from, to, entry));
-        }
-    }
-
-    fn change(&mut self, change: Change) {
-        change.apply(&mut self.names);
-        self.changes.push(change);
+        self.names.rename(&from, &to);
     }
 
     pub(crate) fn written(&mut self, file: usize, write: Write) {
@@ -324,54 +265,29 @@ impl Disk {
 
     /// The name of what is open, for people.
     pub(crate) fn shown(&self, entry: Entry) -> String {
-        let mut names = self.names.iter().filter(|(_, there)| **there == entry);
+        let mut names = self.names.paths().into_iter().filter(|(_, there)| *there == entry);
         let name = names.next().map(|(name, _)| name.display().to_string());
         name.filter(|name| !name.is_empty()).unwrap_or_else(|| "its folder".to_owned())
     }
 
     /// What was written is on the disk. `contents` reads the file, where it must be read.
     pub(crate) fn sync(&mut self, entry: Entry, contents: impl FnOnce() -> io::Result<Vec<u8>>) {
-        let folder = match entry {
-            Entry::File(file) => {
-                let File { synced, writes, forgotten, unseen } = &mut self.files[file];
-                if std::mem::take(unseen) {
-                    *synced = contents().unwrap_or_default();
-                    writes.clear();
-                    forgotten.clear();
-                }
-                writes.drain(..).for_each(|write| write.apply(synced));
-                None
+        if let Entry::File(file) = entry {
+            let File { synced, writes, forgotten, unseen } = &mut self.files[file];
+            if std::mem::take(unseen) {
+                *synced = contents().unwrap_or_default();
+                writes.clear();
+                forgotten.clear();
             }
-            Entry::Folder => self.names.iter().find(|(_, there)| **there == entry),
-        };
-        let folder = folder.map(|(name, _)| name.clone());
-        self.settle(|change| match (entry, &folder) {
-            (Entry::File(file), _) => change.names(file),
-            (_, Some(folder)) => change.is_in(folder),
-            _ => false,
-        });
+            writes.drain(..).for_each(|write| write.apply(synced));
+        }
+        self.names.sync(entry);
     }
 
-    /// The folder of that name is synced.
+    /// Syncs the directory at `name`.
     pub(crate) fn sync_folder(&mut self, name: &Path) {
-        self.settle(|change| change.is_in(name));
-    }
-
-    /// Some changes of names are on the disk, with the folders that they need.
-    fn settle(&mut self, which: impl Fn(&Change) -> bool) {
-        let (settled, left): (Vec<_>, Vec<_>) = self.changes.drain(..).partition(which);
-        self.changes = left;
-        for change in settled {
-            if let Change::Add(path, _) | Change::Move(_, path, _) = &change {
-                for folder in path.ancestors().skip(1) {
-                    self.synced.entry(folder.to_owned()).or_insert(Entry::Folder);
-                }
-            }
-            change.apply(&mut self.synced);
-            if let Change::Move(_, to, entry) = change {
-                // Its old name may never have been on the disk.
-                self.synced.entry(to).or_insert(entry);
-            }
+        if let Some(folder) = self.names.get(name) {
+            self.names.sync(folder);
         }
     }
 
@@ -391,19 +307,16 @@ impl Disk {
             Loss::Everything => 0,
             _ => dice.below(all as u64 + 1) as usize,
         };
-        let kept = keep(self.changes.len());
-        let mut lost = self.changes.len() - kept;
-        for change in self.changes.drain(..).take(kept) {
-            change.apply(&mut self.synced);
-        }
+        let kept = keep(self.names.unsynced());
+        let mut lost = self.names.unsynced() - kept;
+        self.names.keep(kept);
         for file in &mut self.files {
             lost += file.lose(&mut keep) + file.forgotten.len();
             file.forgotten.clear();
             file.unseen = false;
         }
-        self.names = self.synced.clone();
         self.change_folder(|disk, name, entry| match entry {
-            Entry::Folder => fs::create_dir_all(disk.root.join(name)),
+            Entry::Folder(_) => fs::create_dir_all(disk.root.join(name)),
             Entry::File(file) => fs::write(disk.root.join(name), &disk.files[file].synced),
         });
         lost
@@ -414,7 +327,7 @@ impl Disk {
     pub(crate) fn change_hands(&mut self) {
         let left = self.aside(self.left + 1);
         self.change_folder(|disk, name, entry| match entry {
-            Entry::Folder => fs::create_dir_all(disk.root.join(name)),
+            Entry::Folder(_) => fs::create_dir_all(disk.root.join(name)),
             Entry::File(_) => fs::copy(left.join(name), disk.root.join(name)).map(drop),
         });
     }
@@ -430,7 +343,7 @@ impl Disk {
         self.left += 1;
         let moved = fs::rename(&self.root, self.aside(self.left));
         let made = moved.and_then(|()| {
-            self.names.iter().try_for_each(|(name, entry)| make(self, name, *entry))
+            self.names.paths().iter().try_for_each(|(name, entry)| make(self, name, *entry))
         });
         if let Err(error) = made {
             panic!("{}: {error}", self.root.display());

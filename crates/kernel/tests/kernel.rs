@@ -8,7 +8,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream, UdpSocket};
 use std::os::fd::AsRawFd as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::time::Duration;
 use world::Network;
@@ -311,4 +311,88 @@ mod tokio_as_it_is {
         assert_eq!(seen.0, "text");
         assert_eq!(run(), seen);
     }
+}
+
+/// Runs `program` on a machine, cuts its power, and returns the machine's directory.
+fn after_power_loss(name: &str, program: fn(&Path) -> io::Result<()>) -> PathBuf {
+    let disk = folder(name);
+    simulate(config(1), || {
+        let server = control::machine(Ipv4Addr::new(10, 1, 0, 1), "server", Some(&disk));
+        let ((send, receive), root) = (channel(), disk.clone());
+        start(server, move || send.send(program(&root)).expect("the test is waiting"));
+        receive.recv().expect("the program ends").expect("the program succeeds");
+        control::lose_power(server, kernel::Loss::Everything);
+    });
+    disk
+}
+
+fn write_synced(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::create(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}
+
+/// Replaces `state` in `directory` by a rename, without syncing any directory.
+fn replace_state(directory: &Path) -> io::Result<()> {
+    write_synced(&directory.join("state"), "old")?;
+    write_synced(&directory.join("new"), "new")?;
+    std::fs::rename(directory.join("new"), directory.join("state"))
+}
+
+fn contents(path: PathBuf) -> Option<String> {
+    std::fs::read_to_string(path).ok()
+}
+
+#[test]
+fn syncing_a_subdirectory_makes_its_renames_durable() {
+    let disk = after_power_loss("subdirectory", |root| {
+        std::fs::create_dir(root.join("data"))?;
+        replace_state(&root.join("data"))?;
+        File::open(root.join("data"))?.sync_all()
+    });
+    assert_eq!(contents(disk.join("data/state")).as_deref(), Some("new"));
+}
+
+#[test]
+fn syncing_another_directory_does_not() {
+    let disk = after_power_loss("wrong-directory", |root| {
+        std::fs::create_dir(root.join("data"))?;
+        replace_state(root)?;
+        File::open(root.join("data"))?.sync_all()
+    });
+    assert_eq!(contents(disk.join("state")).as_deref(), Some("old"));
+}
+
+#[test]
+fn a_synced_file_survives_under_a_name_that_was_unlinked() {
+    let disk = after_power_loss("unlinked-name", |root| {
+        write_synced(&root.join("log"), "first")?;
+        std::fs::remove_file(root.join("log"))?;
+        write_synced(&root.join("log"), "second")?;
+        File::open(root)?.sync_all()
+    });
+    assert_eq!(contents(disk.join("log")).as_deref(), Some("second"));
+}
+
+#[test]
+fn both_files_survive_a_log_rotation() {
+    let disk = after_power_loss("rotation", |root| {
+        write_synced(&root.join("log"), "first")?;
+        std::fs::rename(root.join("log"), root.join("log.1"))?;
+        write_synced(&root.join("log"), "second")
+    });
+    assert_eq!(contents(disk.join("log.1")).as_deref(), Some("first"));
+    assert_eq!(contents(disk.join("log")).as_deref(), Some("second"));
+}
+
+#[test]
+fn files_stay_in_a_directory_whose_rename_is_lost() {
+    let disk = after_power_loss("renamed-directory", |root| {
+        std::fs::create_dir(root.join("staging"))?;
+        File::open(root)?.sync_all()?;
+        std::fs::rename(root.join("staging"), root.join("live"))?;
+        write_synced(&root.join("live/file"), "text")
+    });
+    assert_eq!(contents(disk.join("staging/file")).as_deref(), Some("text"));
+    assert!(!disk.join("live").exists());
 }

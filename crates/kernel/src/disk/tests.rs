@@ -86,6 +86,17 @@ fn what_a_failed_sync_has_forgotten_comes_with_its_page() {
 }
 
 #[test]
+fn a_write_to_the_next_page_does_not_revive_a_failed_sync() {
+    let (mut disk, _folder) = disk("boundary");
+    let log = write(&mut disk, "log", 0, &"a".repeat(PAGE as usize));
+    disk.sync_failed(log);
+    write(&mut disk, "log", PAGE, "b");
+    disk.sync(log, || unreachable!("every write was seen"));
+    lose(&mut disk);
+    assert_eq!(read(&disk, "log"), Some("\0".repeat(PAGE as usize) + "b"));
+}
+
+#[test]
 fn a_torn_write_is_there_in_part() {
     let (mut disk, _folder) = disk("torn");
     let log = write(&mut disk, "log", 0, "start ");
