@@ -432,3 +432,15 @@ fn a_killed_trial_leaves_nothing_behind() {
     assert!(began, "the trial made no folder");
     assert!(becomes(true), "files are left in {}", room.display());
 }
+
+/// A power loss can leave half a line at the end of the template's log.
+#[test]
+fn the_template_keeps_a_put_that_follows_a_torn_line() -> std::io::Result<()> {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("torn-log");
+    std::fs::create_dir_all(&folder)?;
+    std::fs::write(folder.join("log"), "a 1\nb ")?;
+    Store::open(&folder)?.put("b", 2, Writes::First)?;
+    let store = Store::open(&folder)?;
+    assert_eq!((store.get("a"), store.get("b")), (Some(1), Some(2)));
+    Ok(())
+}

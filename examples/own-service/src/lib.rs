@@ -4,7 +4,7 @@
 //! `none`. The log holds every put; a server that starts reads it again.
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -34,17 +34,28 @@ pub struct Store {
 }
 
 impl Store {
-    /// Reads the log of a folder.
+    /// Recovers the store from the log in `folder`.
     ///
     /// # Errors
-    /// If it cannot be read, or written to.
+    /// If the log cannot be read or written.
     pub fn open(folder: &Path) -> io::Result<Self> {
         let path = folder.join("log");
-        let log = OpenOptions::new().create(true).append(true).open(&path)?;
-        let text = std::fs::read_to_string(&path)?;
+        let mut bytes = if path.try_exists()? { fs::read(&path)? } else { Vec::new() };
+        // Drop a torn last line, or the next put would be appended to it and be lost.
+        bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1));
+
+        // The log may have lines that a crash kept from being synced. A synced copy makes them
+        // durable before any client sees them.
+        let copy = folder.join("log.new");
+        let mut log = File::create(&copy)?;
+        log.write_all(&bytes)?;
+        log.sync_all()?;
+        fs::rename(&copy, &path)?;
+        #[cfg(unix)]
+        File::open(folder)?.sync_all()?;
+
         let mut numbers = BTreeMap::new();
-        // Text after the last newline is a write that a crash interrupted.
-        for line in text.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n')) {
+        for line in String::from_utf8_lossy(&bytes).lines() {
             if let Some((name, Ok(number))) = line.split_once(' ').map(|(n, v)| (n, v.parse())) {
                 numbers.insert(name.to_owned(), number);
             }
@@ -96,9 +107,7 @@ pub async fn serve(address: SocketAddr, folder: &Path, writes: Writes) -> io::Re
         tokio::spawn(async move {
             loop {
                 tokio::time::sleep(TOGETHER).await;
-                if store.lock().unwrap_or_else(PoisonError::into_inner).write().is_err() {
-                    return;
-                }
+                store.lock().unwrap_or_else(PoisonError::into_inner).write().unwrap_or_else(stop);
             }
         });
     }
@@ -113,6 +122,12 @@ pub async fn serve(address: SocketAddr, folder: &Path, writes: Writes) -> io::Re
     }
 }
 
+/// Exits after a disk error: the state of the log is unknown until the next start recovers it.
+fn stop(error: io::Error) {
+    eprintln!("cannot write the log: {error}");
+    std::process::exit(1);
+}
+
 async fn answer(stream: TcpStream, store: &Mutex<Store>, writes: Writes) -> io::Result<()> {
     let (input, mut output) = tokio::io::split(stream);
     let mut lines = BufReader::new(input).lines();
@@ -122,7 +137,7 @@ async fn answer(stream: TcpStream, store: &Mutex<Store>, writes: Writes) -> io::
             let mut store = store.lock().unwrap_or_else(PoisonError::into_inner);
             match (words.as_slice(), words.last().map(|word| word.parse())) {
                 (["put", name, _], Some(Ok(number))) => {
-                    store.put(name, number, writes)?;
+                    store.put(name, number, writes).unwrap_or_else(stop);
                     "done".to_owned()
                 }
                 (["get", name], _) => {
