@@ -43,7 +43,7 @@ step cargo run -p observe --features trial --example own_server -- --time 10s ||
 step cargo test -p clocks
 step cargo test -p placement --test trial
 step cargo test -p exhibits --test scenarios cost
-step cargo test -p unit
+step cargo test -p protocols
 step cargo doc -p tribunal --no-deps --open
 
 # Shards in parallel: the command from docs/ci.md, with fewer cases.

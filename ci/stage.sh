@@ -10,9 +10,9 @@ git archive HEAD | tar -x -C "$folder"
 cd "$folder"
 
 # Nobody depends on these.
-rm -rf crates/bench-peers crates/benches crates/unit
-sed -i 's/^publish.workspace = true$/publish = false/' tests/Cargo.toml crates/checkers/tests/Cargo.toml
-sed -i '/^    "crates\/unit",$/d; s/^publish = false$/publish = true/' Cargo.toml
+rm -rf crates/bench-peers crates/benches
+sed -i 's/^publish.workspace = true$/publish = false/' tests/Cargo.toml
+sed -i 's/^publish = false$/publish = true/' Cargo.toml
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)
 other=${registry:+, registry = \"$registry\"}
 sed -i -E "s/^([a-z-]+) = \{ path = (\"crates\/[a-z-]+\")/\1 = { package = \"tribunal-\1\", version = \"$version\"$other, path = \2/" Cargo.toml

@@ -7,13 +7,14 @@ use std::path::Path;
 use toml::{Table, Value};
 
 /// The crates from the bottom up: a crate uses only rows above its own.
-const ROWS: [&[&str]; 10] = [
-    &["clocks", "codec", "history", "macros", "node", "page", "placement"],
+const ROWS: [&[&str]; 11] = [
+    &["clocks", "codec", "history", "node", "page", "placement"],
+    &["macros"],
     &["checkers", "protocols", "world"],
-    &["check", "checkers-tests", "kernel", "mutants", "shell"],
+    &["check", "kernel", "mutants", "shell"],
     &["explorer", "observe"],
     &["scenarios", "worker"],
-    &["exhibits", "unit"],
+    &["exhibits"],
     &["planted"],
     &["engine-madsim", "service"],
     &["bench-peers", "benches", "cli"],

@@ -200,7 +200,7 @@ fn stem(path: &Path) -> String {
 fn shown(path: &Path) -> String {
     let parts: Vec<_> = path.iter().rev().take(3).map(|part| part.to_string_lossy()).collect();
     let parts: Vec<_> = parts.into_iter().rev().collect();
-    format!("crates/mutants/{}", parts.join("/"))
+    format!("crates/catalog/mutants/{}", parts.join("/"))
 }
 
 /// The module with the node that is any copy of a protocol.
@@ -424,7 +424,7 @@ fn patched(text: &str, file: &str, diff: &str) -> Result<String, String> {
             continue;
         }
         text = diffy::apply(&text, patch).map_err(|error| {
-            format!("no longer applies to crates/protocols/src/{file}: {error}")
+            format!("no longer applies to crates/catalog/protocols/src/{file}: {error}")
         })?;
     }
     Ok(text)
