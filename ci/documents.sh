@@ -42,7 +42,7 @@ finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model
 step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
 step cargo test -p clocks
 step cargo test -p placement --test trial
-step cargo test -p exhibits --test scenarios cost
+step cargo test -p registry --test scenarios cost
 step cargo test -p protocols
 step cargo doc -p tribunal --no-deps --open
 

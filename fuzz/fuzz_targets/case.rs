@@ -33,7 +33,7 @@ use node::MutationKind;
 use std::sync::LazyLock;
 
 static SCENARIOS: LazyLock<Vec<Box<dyn AnyScenario>>> = LazyLock::new(|| {
-    let mut scenarios = exhibits::registry();
+    let mut scenarios = registry::all();
     scenarios.retain(|scenario| scenario.shape().expected == Expected::Holds);
     scenarios
 });

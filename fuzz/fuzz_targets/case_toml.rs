@@ -26,7 +26,7 @@ const MOST_BYTES: usize = 16 << 10;
 /// An honest run takes hundreds of steps, a large one some ten thousand.
 const MOST_STEPS: u64 = 20_000;
 
-static SCENARIOS: LazyLock<Vec<Box<dyn AnyScenario>>> = LazyLock::new(exhibits::registry);
+static SCENARIOS: LazyLock<Vec<Box<dyn AnyScenario>>> = LazyLock::new(registry::all);
 
 fuzz_target!(|bytes: &[u8]| -> Corpus {
     let path = Path::new("fuzz.toml");

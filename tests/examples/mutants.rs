@@ -28,7 +28,7 @@ struct Small {
 
 fn main() -> ExitCode {
     let asked: Vec<String> = std::env::args().skip(1).collect();
-    let registry = planted::registry();
+    let registry = registry::all();
     let chosen = |bug: &Bug| {
         asked.is_empty() || asked.iter().any(|one| one == bug.id || one == bug.class.name())
     };

@@ -34,7 +34,7 @@ fn main() -> ExitCode {
         let name = format!("madsim::{}", scenario.name());
         trials.push(Trial::test(name, move || stands(&*scenario, Profile::Network)));
     }
-    // What is handled twice does no harm here, see `exhibits/tests/scenarios/controls.rs`.
+    // What is handled twice does no harm here, see `registry/tests/scenarios/controls.rs`.
     for kind in MutationKind::ALL.into_iter().filter(|kind| *kind != MutationKind::HandleTwice) {
         let name = format!("madsim::mutants::{}", kind.name());
         trials.push(Trial::test(name, move || is_found(&kind.into())));
@@ -62,11 +62,11 @@ fn main() -> ExitCode {
 
 /// Scenarios that ask for no bound on the time that messages take.
 fn anywhere() -> impl Iterator<Item = Box<dyn AnyScenario>> {
-    exhibits::registry().into_iter().filter(|scenario| !scenario.shape().synchronous)
+    registry::all().into_iter().filter(|scenario| !scenario.shape().synchronous)
 }
 
 fn named(name: &str) -> Result<Box<dyn AnyScenario>, Failed> {
-    let found = exhibits::registry().into_iter().find(|scenario| scenario.name() == name);
+    let found = registry::all().into_iter().find(|scenario| scenario.name() == name);
     found.ok_or_else(|| format!("no scenario {name}").into())
 }
 

@@ -17,13 +17,13 @@ fn is_found(registry: &[Box<dyn AnyScenario>], bug: &Bug) {
 
 #[test]
 fn every_easy_bug_is_found_within_100_cases() {
-    let registry = planted::registry();
+    let registry = registry::all();
     ALL.iter().filter(|bug| bug.class == Class::E).for_each(|bug| is_found(&registry, bug));
 }
 
 #[test]
 fn some_rarer_ones_are_found_within_2000() {
-    let registry = planted::registry();
+    let registry = registry::all();
     for id in SAMPLE {
         let bug = ALL.iter().find(|bug| bug.id == id).expect("it is planted");
         assert_eq!(bug.class, Class::M, "{id}");
@@ -34,7 +34,7 @@ fn some_rarer_ones_are_found_within_2000() {
 /// For every checker a bug that no other one finds.
 #[test]
 fn every_checker_is_needed() {
-    let registry = planted::registry();
+    let registry = registry::all();
     for (checker, id) in [
         ("cache", "no_minimum"),
         ("clock", "L5_tie"),
@@ -57,7 +57,7 @@ fn every_checker_is_needed() {
 
 #[test]
 fn controls_stay_green() {
-    let registry = planted::registry();
+    let registry = registry::all();
     for bug in ALL.iter().filter(|bug| bug.class == Class::Control) {
         let budget = Budget { narrow: narrow(bug), ..Budget::seeds(300) };
         let report = home(&registry, bug).explore(&budget, &Progress::default());
@@ -67,7 +67,7 @@ fn controls_stay_green() {
 
 #[test]
 fn every_bug_can_be_named_under_its_scenario() {
-    let registry = planted::registry();
+    let registry = registry::all();
     for bug in &ALL {
         let mutants = home(&registry, bug).mutants();
         assert!(mutants.iter().any(|(id, _)| *id == bug.id), "{}", bug.id);
@@ -89,7 +89,7 @@ fn the_rarest_bugs_have_a_saved_case() {
 /// are several times as long as they need to be on average, so that other dice do not fail it.
 #[test]
 fn each_strategy_finds_what_random_cases_do_not() {
-    let registry = planted::registry();
+    let registry = registry::all();
     for (strategy, id, seeds) in [
         (Strategy::Guided, "B2", 40_000),
         (Strategy::Aimed, "any_life", 4_000),
@@ -106,7 +106,7 @@ fn each_strategy_finds_what_random_cases_do_not() {
 
 #[test]
 fn the_default_search_finds_the_famous_bugs_of_raft() {
-    let registry = planted::registry();
+    let registry = registry::all();
     for id in ["C2", "C5", "C10"] {
         assert!(found_after(&registry, Strategy::Portfolio, id, 60_000).is_some(), "{id}");
     }

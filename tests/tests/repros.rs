@@ -13,9 +13,9 @@ fn main() -> ExitCode {
         let name = name.to_string_lossy().replace('\\', "/");
         let shown = format!("tests/repros/{name}.toml");
         let elsewhere = tests::engine_of(&path).is_some() && cfg!(not(feature = "engines"))
-            || name.starts_with("mutants/") && !planted::COPIES;
+            || name.starts_with("mutants/") && !registry::COPIES;
         let trial = Trial::test(name, move || {
-            let note = tests::stands(&planted::registry(), &path).map_err(Failed::from)?;
+            let note = tests::stands(&registry::all(), &path).map_err(Failed::from)?;
             if let Some(note) = note {
                 eprintln!("note: {shown}: {note}");
             }

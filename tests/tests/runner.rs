@@ -10,7 +10,7 @@ const HOLDS: &str = include_str!("../../crates/cli/tests/golden.toml");
 
 /// An open case of an exhibit.
 fn open() -> String {
-    let registry = exhibits::registry();
+    let registry = registry::all();
     let exhibit = registry.iter().find(|s| s.name().starts_with("naive::register"));
     let exhibit = exhibit.expect("it is in the registry");
     let budget = Budget { first: true, ..Budget::seeds(20_000) };
@@ -36,7 +36,7 @@ fn with(text: &str, from: &str, to: &str) -> String {
 }
 
 fn stands(name: &str, text: &str) -> Result<Option<String>, String> {
-    tests::stands(&exhibits::registry(), &file(name, text))
+    tests::stands(&registry::all(), &file(name, text))
 }
 
 #[track_caller]

@@ -7,15 +7,14 @@ use std::path::Path;
 use toml::{Table, Value};
 
 /// The crates from the bottom up: a crate uses only rows above its own.
-const ROWS: [&[&str]; 11] = [
+const ROWS: [&[&str]; 10] = [
     &["clocks", "codec", "history", "node", "page", "placement"],
     &["macros"],
     &["checkers", "protocols", "world"],
     &["check", "kernel", "mutants", "shell"],
     &["explorer", "observe"],
     &["scenarios", "worker"],
-    &["exhibits"],
-    &["planted"],
+    &["registry"],
     &["engine-madsim", "service"],
     &["bench-peers", "benches", "cli"],
     &["tribunal"],
@@ -28,8 +27,16 @@ const ONLY: [(&str, &[&str]); 5] = [
     ("explorer", &["checkers", "codec", "history", "node", "page", "shell", "world"]),
     ("mutants", &["clocks", "macros", "node", "protocols"]),
     ("protocols", &["clocks", "macros", "node"]),
-    ("shell", &["codec", "node", "protocols"]), // protocols for its bench alone
+    ("shell", &["codec", "node"]),
 ];
+
+/// The code under test, in `crates/catalog`. No harness library may depend on it.
+const CATALOG: [&str; 4] = ["mutants", "protocols", "registry", "scenarios"];
+/// Packages that may use the catalog freely.
+const CATALOG_USERS: [&str; 3] = ["benches", "fuzz", "tests"];
+/// Packages whose binary runs the catalog. The dependency must be optional or for one `cfg`, so
+/// that their library does not have it. One trial of `observe` runs the 2PC coordinator.
+const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
 
 /// Other people's simulators, and who names them: the benchmark, the shell, which compiles for one
 /// in tokio's place, and the engine that runs it there.
@@ -156,6 +163,16 @@ fn dependencies(manifest: &Table) -> Vec<String> {
     found
 }
 
+fn may_use_catalog(name: &str, used: &str, manifest: &Table) -> bool {
+    let plain = manifest.get("dependencies").and_then(|dependencies| dependencies.get(used));
+    let optional = plain.is_none_or(|plain| plain.get("optional") == Some(&Value::Boolean(true)));
+    // The workspace's own manifest has no name.
+    name.is_empty()
+        || CATALOG.contains(&name)
+        || CATALOG_USERS.contains(&name)
+        || CATALOG_BINARIES.contains(&name) && optional
+}
+
 fn layering(file: &File) -> Vec<String> {
     let manifest: Table = file.text.parse().expect("cargo has read it");
     let package = manifest.get("package").and_then(|package| package.get("name"));
@@ -170,6 +187,10 @@ fn layering(file: &File) -> Vec<String> {
         if PEERS.iter().any(|peer| used.starts_with(peer)) && !PEERS_NAMED_BY.contains(&name) {
             let who = PEERS_NAMED_BY.join(" and ");
             complaints.push(format!("{name} → {used}: only {who} may name other simulators"));
+        }
+        if CATALOG.contains(&used.as_str()) && !may_use_catalog(name, &used, &manifest) {
+            complaints.push(format!("{name} → {used}: the harness must not depend on the catalog"));
+            continue;
         }
         let (Some(row), Some(row_used)) = (row, row_of(&used)) else { continue };
         let only = ONLY.iter().find(|(one, _)| *one == name);
@@ -266,12 +287,15 @@ fn bad_manifests_are_caught() {
     };
     assert_eq!(complaints("world", "[dependencies]\nnode.workspace = true"), 0);
     assert_eq!(complaints("world", "[dependencies]\nexplorer.workspace = true"), 1);
-    assert_eq!(complaints("world", "[dependencies]\nprotocols.workspace = true"), 1, "one row");
+    assert_eq!(complaints("world", "[dependencies]\ncheckers.workspace = true"), 1, "one row");
     assert_eq!(complaints("world", "[dev-dependencies]\nscenarios.workspace = true"), 1);
     assert_eq!(complaints("world", "[dependencies]\nw = { package = \"cli\", path = \"\" }"), 1);
     assert_eq!(complaints("checkers", "[dependencies]\ncodec.workspace = true"), 1);
     assert_eq!(complaints("protocols", "[dependencies]\nhistory.workspace = true"), 1);
     assert_eq!(complaints("explorer", "[dependencies]\nprotocols.workspace = true"), 1);
+    assert_eq!(complaints("service", "[dev-dependencies]\nprotocols.workspace = true"), 1);
+    assert_eq!(complaints("cli", "[dependencies]\nregistry.workspace = true"), 1);
+    assert_eq!(complaints("cli", "[dependencies]\nregistry = { optional = true }"), 0);
     assert_eq!(complaints("newcomer", ""), 1);
     assert_eq!(complaints("world", "[target.'cfg(madsim)'.dependencies]\nmadsim = \"0.2\""), 1);
     assert_eq!(complaints("bench-peers", "[dependencies]\nturmoil = \"0.7\""), 0);

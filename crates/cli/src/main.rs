@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    cli::run(planted::registry())
+    cli::run(registry::all())
 }

@@ -196,8 +196,8 @@ mod built_in {
                 },
                 _ => Program {
                     name: part.program().0,
-                    main: "cli::run(planted::registry())",
-                    crates: &[("cli", feature), ("planted", &[])],
+                    main: "cli::run(registry::all())",
+                    crates: &[("cli", feature), ("registry", &["subset"])],
                 },
             };
             let root = root.write(&source.to_string()).map_err(|error| {

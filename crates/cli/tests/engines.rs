@@ -19,7 +19,7 @@ use world::Faults;
 const CASES: u64 = 8;
 
 fn main() -> ExitCode {
-    let holding = exhibits::registry().into_iter();
+    let holding = registry::all().into_iter();
     let holding = holding.filter(|scenario| {
         let shape = scenario.shape();
         shape.expected == Expected::Holds && !shape.synchronous
@@ -131,7 +131,7 @@ impl Engine for Heap {
         let case: toml::Table = case.parse().expect("a case is TOML");
         let repro = Repro::open(&Anomaly::new("", "", ""), 0, case);
         let text = repro.to_text().expect("TOML again");
-        let registry = exhibits::registry();
+        let registry = registry::all();
         let scenario = registry.iter().find(|known| known.name() == scenario).expect("its name");
         let replay = scenario.replay(Path::new("case"), &text).expect("a case of it");
         (replay.outcome, Record { events: replay.events, ..Record::default() })

@@ -14,7 +14,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let name = std::env::args().nth(2).unwrap_or_else(|| Profile::Network.name().to_owned());
     let profile = Profile::ALL.into_iter().find(|profile| profile.name() == name);
     let engine = Madsim::start(profile.ok_or("no such profile")?)?;
-    let scenarios = exhibits::registry();
+    let scenarios = registry::all();
     let case = |index: u64| {
         let scenario = &scenarios[index as usize % scenarios.len()];
         (scenario.name(), scenario.case_text(seed_of(1, index), &Narrow::default()))

@@ -3,7 +3,7 @@
 //! Every contestant runs the workload of [`bench_peers`], in one run of this program and in
 //! interleaved rounds, so that a noisy minute falls on all of them. The table has minimum, median
 //! and maximum over the rounds, and ratios of the medians. Then the shell serves a bank on the
-//! loopback interface, beside an echo of the same frames: `cargo bench -p shell` alone.
+//! loopback interface, beside an echo of the same frames: `cargo bench -p benches --bench loopback` alone.
 //!
 //! | contestant | what it is |
 //! |---|---|

@@ -2,111 +2,75 @@
 //! of a protocol holds all of these and selects the bug at run time, which builds much faster than
 //! a copy per patch.
 
-/// A file's text, cut before and after each body. It is laid out as rustfmt does it: a head ends
-/// with a brace, and the body with one below the head's first letter.
-struct Cut<'a> {
-    /// One more than bodies.
-    around: Vec<&'a str>,
-    bodies: Vec<&'a str>,
+use quote::ToTokens as _;
+use std::ops::Range;
+use syn::{Block, ImplItem, Item, Signature};
+
+/// A source file, split before and after each function body.
+pub struct Split {
+    /// The text between the bodies; one more element than `bodies`.
+    around: Vec<String>,
+    bodies: Vec<String>,
 }
 
-impl<'a> Cut<'a> {
-    fn new(text: &'a str) -> Self {
-        let mut cut = Self { around: Vec::new(), bodies: Vec::new() };
-        let (mut taken, mut at) = (0, 0);
-        while at < text.len() {
-            let rest = &text[at..];
-            if let Some((head, body)) = function(rest) {
-                cut.around.push(&text[taken..at + head]);
-                cut.bodies.push(&rest[head..head + body]);
-                taken = at + head + body;
-                at = taken;
-            }
-            at += line(&text[at..]).len();
+impl Split {
+    pub fn new(text: &str) -> Result<Self, String> {
+        let file = syn::parse_file(text)
+            .map_err(|error| format!("line {}: {error}", error.span().start().line))?;
+        let mut split = Self { around: Vec::new(), bodies: Vec::new() };
+        let mut taken = 0;
+        for body in bodies(&file.items) {
+            split.around.push(text[taken..body.start].to_owned());
+            taken = body.end;
+            split.bodies.push(text[body].to_owned());
         }
-        cut.around.push(&text[taken..]);
-        cut
-    }
-}
-
-/// The first line, with what ends it.
-fn line(text: &str) -> &str {
-    text.split_inclusive('\n').next().unwrap_or_default()
-}
-
-/// How long the head and the body are of the function that begins here, if one does that can be
-/// asked which bug is on: not a constant one, and none whose type hangs on its body.
-fn function(text: &str) -> Option<(usize, usize)> {
-    let first = line(text);
-    let indent = &first[..first.len() - first.trim_start().len()];
-    let name = first.trim_start();
-    let name =
-        name.strip_prefix("pub(").and_then(|rest| rest.split_once(") ")).map_or(name, |at| at.1);
-    name.strip_prefix("pub ").unwrap_or(name).strip_prefix("fn ")?;
-    let mut head = 0;
-    for line in text.split_inclusive('\n') {
-        head += line.len();
-        match line.trim_end().chars().last() {
-            Some('{') => break,
-            Some(';' | '}') => return None,
-            _ => {}
-        }
-    }
-    if text[..head].contains("-> impl ") {
-        return None;
-    }
-    let end = format!("\n{indent}}}\n");
-    // An empty body has no line of its own.
-    let body = text[head - 1..].find(&end)?;
-    Some((head, body))
-}
-
-/// A file of a protocol, with other bodies for the bugs that are planted in it.
-pub struct Bodies {
-    text: String,
-    /// For each body those of bugs, by number.
-    others: Vec<Vec<(usize, String)>>,
-}
-
-impl Bodies {
-    pub fn new(text: String) -> Self {
-        let others = Cut::new(&text).bodies.iter().map(|_| Vec::new()).collect();
-        Self { text, others }
+        split.around.push(text[taken..].to_owned());
+        Ok(split)
     }
 
-    /// Whether a patch has changed nothing but bodies.
-    pub fn fits(&self, patched: &str) -> bool {
-        Cut::new(&self.text).around == Cut::new(patched).around
+    /// Returns whether `patched` differs from this file only in function bodies.
+    pub fn has_outline_of(&self, patched: &Self) -> bool {
+        self.around == patched.around
     }
 
-    /// Takes in the bodies that this bug has changed.
-    pub fn plant(&mut self, bug: usize, patched: &str) {
-        let right = Cut::new(&self.text).bodies;
-        for ((others, right), body) in
-            self.others.iter_mut().zip(right).zip(Cut::new(patched).bodies)
-        {
-            if right != body {
-                others.push((bug, body.to_owned()));
-            }
-        }
-    }
-
-    /// The file in which each function goes the way of the bug that is on.
-    pub fn text(&self) -> String {
-        let Cut { around, bodies } = Cut::new(&self.text);
-        let mut text = around[0].to_owned();
-        for ((others, right), after) in self.others.iter().zip(bodies).zip(&around[1..]) {
-            if others.is_empty() {
-                text += right;
+    /// Returns the file in which each function runs the body of the active bug. Each of `patched`
+    /// is a bug's number and its version of this file, which must have the same outline.
+    pub fn merge(&self, patched: &[(usize, Self)]) -> String {
+        let mut text = self.around[0].clone();
+        for (index, (body, after)) in self.bodies.iter().zip(&self.around[1..]).enumerate() {
+            let changed = patched.iter().filter(|(_, file)| file.bodies[index] != *body);
+            let arms: String =
+                changed.map(|(bug, file)| format!("{bug} => {}\n", file.bodies[index])).collect();
+            if arms.is_empty() {
+                text += body;
             } else {
-                text += "match crate::copies::on() {\n";
-                for (bug, body) in others {
-                    text += &format!("{bug} => {{\n{body}}}\n");
-                }
-                text += &format!("_ => {{\n{right}}}\n}}\n");
+                text += &format!("{{ match crate::copies::on() {{\n{arms}_ => {body}\n}} }}");
             }
             text += after;
         }
         text
     }
+}
+
+/// Returns the byte ranges of the bodies that can be selected at run time, braces included.
+fn bodies(items: &[Item]) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
+    for item in items {
+        match item {
+            Item::Fn(function) => found.extend(body(&function.sig, &function.block)),
+            Item::Impl(block) => found.extend(block.items.iter().filter_map(|item| match item {
+                ImplItem::Fn(method) => body(&method.sig, &method.block),
+                _ => None,
+            })),
+            _ => {}
+        }
+    }
+    found
+}
+
+/// A `const fn` cannot ask for the active bug, and the arms of an `-> impl` would differ in type.
+fn body(signature: &Signature, block: &Block) -> Option<Range<usize>> {
+    let returns = signature.output.to_token_stream().to_string();
+    let opaque = returns.split(|c: char| !c.is_alphanumeric()).any(|word| word == "impl");
+    (signature.constness.is_none() && !opaque).then(|| block.brace_token.span.join().byte_range())
 }

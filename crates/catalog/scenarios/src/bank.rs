@@ -3,12 +3,12 @@
 
 use crate::commit::{self, Cast, Commit, Judge};
 use crate::paxos_commit;
-use crate::trial::{Trial, told_by_trial};
+use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
 use checkers::conservation::Ledger;
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::Outcome;
-use node::{Dice, Node, NodeId};
+use node::{Dice, NodeId};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Locking, Op, Ret, Role};
 use protocols::naive::TwoPhaseLocking;
@@ -23,53 +23,41 @@ const ACCOUNTS: u16 = 2;
 const OPENING: i64 = 10;
 
 /// Transfers and sums over one coordinator or two.
-pub struct Bank<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+#[derive(Clone, Copy)]
+pub struct Bank {
     locking: Locking,
     /// How many acceptors there are.
     acceptors: fn(&mut Dice) -> u16,
 }
 
+/// No acceptors, and no waiting for locks.
+const PLAIN: Bank = Bank { locking: Locking::NoWait, acceptors: |_| 0 };
+
 /// The bank over presumed abort.
-pub fn bank() -> Bank<TwoPhaseCommit> {
-    Bank::default()
+pub fn bank() -> Trial<TwoPhaseCommit, Bank> {
+    let about = "transfers over two-phase commit: money is conserved in every sum that is read";
+    Trial::new("bank", about, shape(), PLAIN)
 }
 
 /// The same with strict two-phase locking and wound-wait (5.20–5.22).
-pub fn wound_wait() -> Bank<TwoPhaseCommit> {
+pub fn wound_wait() -> Trial<TwoPhaseCommit, Bank> {
     let about = "the bank under strict two-phase locking: the older wounds, the younger waits";
     let shape = Shape { marks: WAITING, ..shape() };
-    Bank { locking: Locking::WoundWait, ..Bank::over(Trial::new("bank_wound_wait", about, shape)) }
+    Trial::new("bank_wound_wait", about, shape, Bank { locking: Locking::WoundWait, ..PLAIN })
 }
 
 /// The exhibit that waits for locks and does nothing against deadlock.
-pub fn in_any_order() -> Bank<TwoPhaseLocking> {
+pub fn in_any_order() -> Trial<TwoPhaseLocking, Bank> {
     let about = "locks are waited for in any order, and nothing ends a deadlock";
-    Bank::over(Trial::exhibit("naive::two_phase_locking", about, shape()))
+    Trial::exhibit("naive::two_phase_locking", about, shape(), PLAIN)
 }
 
 /// The bank over Paxos Commit, where nodes are lost for good.
-pub fn agreed() -> Bank<PaxosCommit> {
+pub fn agreed() -> Trial<PaxosCommit, Bank> {
     let about =
         "transfers over Paxos Commit: money is conserved, also when nodes are lost for good";
-    let trial = Trial::new("bank_paxos_commit", about, paxos_commit::shape());
-    Bank { acceptors: paxos_commit::acceptors, ..Bank::over(trial) }
-}
-
-impl<N: Node> Bank<N> {
-    /// Where nobody waits for a lock.
-    fn over(trial: Trial<N>) -> Self {
-        Self { trial, locking: Locking::NoWait, acceptors: |_| 0 }
-    }
-}
-
-impl<N: Node> Default for Bank<N> {
-    /// The bank over any commit protocol.
-    fn default() -> Self {
-        let about = "transfers over two-phase commit: money is conserved in every sum that is read";
-        Self::over(Trial::new("bank", about, shape()))
-    }
+    let setup = Bank { acceptors: paxos_commit::acceptors, ..PLAIN };
+    Trial::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
 }
 
 /// Where no node may be lost.
@@ -118,10 +106,10 @@ fn is_read_all(op: &Op) -> bool {
     !op.items.is_empty() && op.items.iter().all(|item| item.action == Action::Read)
 }
 
-impl<N: Commit> Scenario for Bank<N> {
+impl<N: Commit> Scenario for Trial<N, Bank> {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
@@ -133,9 +121,9 @@ impl<N: Commit> Scenario for Bank<N> {
             let balances: Vec<_> = (0..ACCOUNTS).map(|key| (Key(key), OPENING)).collect();
             let coordinators = 1 + u16::from(dice.below(3) == 0);
             let participants = 2 + dice.below(3) as u16;
-            let timing = Config { locking: self.locking, ..commit::timing(dice) };
+            let timing = Config { locking: self.setup.locking, ..commit::timing(dice) };
             let nodes = commit::cluster(coordinators, participants, &balances, &timing);
-            commit::with_acceptors(nodes, (self.acceptors)(dice))
+            commit::with_acceptors(nodes, (self.setup.acceptors)(dice))
         })
     }
 
@@ -174,10 +162,6 @@ impl<N: Commit> Scenario for Bank<N> {
     }
 
     /// Money moves, and is neither made nor lost, by every operation.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let amount = |item: &Item| match item.action {
             Action::Add(amount) => amount,

@@ -9,7 +9,7 @@
 //!   the last one to look; what was done is there; nothing that was begun is left undone.
 
 use crate::is_drawn;
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -25,13 +25,11 @@ use world::Scene;
 const ORIGIN: NodeId = NodeId(0);
 
 /// Looks and entries through agents, at one origin.
-pub struct Records<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct Records;
 
 /// If-Match, If-None-Match, 412, 428.
-pub fn conditional_requests() -> Records<ConditionalRequests> {
+pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
     let about = "HTTP's conditional requests: If-None-Match to read, If-Match or 412 to write";
     let marks = &[
         "a copy was still good",
@@ -42,26 +40,19 @@ pub fn conditional_requests() -> Records<ConditionalRequests> {
         "a write without a condition was refused",
         "given up after conflicts",
     ];
-    Records { trial: Trial::new("conditional_requests", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> Records<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("conditional_requests", about, Shape { marks, ..shape() }, Records)
 }
 
 /// The exhibit whose writes have no condition.
-pub fn on_reads() -> Records<EtagOnReads> {
+pub fn on_reads() -> Trial<EtagOnReads, Records> {
     let about = "conditions on reads alone: the second of two writers wipes out the first";
-    Records::exhibit("naive::etag_on_reads", about)
+    Trial::exhibit("naive::etag_on_reads", about, shape(), Records)
 }
 
 /// The exhibit that makes a refused write again.
-pub fn retried() -> Records<EtagRetried> {
+pub fn retried() -> Trial<EtagRetried, Records> {
     let about = "412 taken for not done: a write whose answer was lost is done twice";
-    Records::exhibit("naive::etag_retried", about)
+    Trial::exhibit("naive::etag_retried", about, shape(), Records)
 }
 
 /// An agent may be lost.
@@ -69,13 +60,13 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-impl<N> Scenario for Records<N>
+impl<N> Scenario for Trial<N, Records>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     /// Most are about one record, and few forget to say what they have seen.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -130,10 +121,6 @@ where
     }
 
     /// One of several agents may be lost.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         is_drawn(case, &self.entries(&case.nodes, 0), |node, first| {
             let role = if node == ORIGIN { Role::Origin } else { Role::Agent };

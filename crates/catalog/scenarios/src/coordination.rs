@@ -9,7 +9,7 @@
 //!   wakes one;
 //! - **at the end**: items and decisions are linearizable; nobody waits, and no lock is left.
 
-use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use node::{Map, Node, NodeId, Observe, Set};
@@ -32,17 +32,18 @@ const ITEMS: u8 = 2;
 const TRANSACTIONS: u8 = 6;
 
 /// Locks and decisions through workers.
-pub struct Coordination<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+#[derive(Clone, Copy)]
+pub struct Coordination {
     /// Whether lock nodes are ephemeral.
     ephemeral: bool,
     /// Whether decisions are read after a sync.
     sync: bool,
 }
 
+const CORRECT: Coordination = Coordination { ephemeral: true, sync: true };
+
 /// ZooKeeper's own recipe, with fences.
-pub fn coordination() -> Coordination<ZooKeeper> {
+pub fn coordination() -> Trial<ZooKeeper, Coordination> {
     let about = "a coordination service: ZooKeeper's lock recipe with fences, and decisions";
     let marks = &[
         "a node had gone before it was watched",
@@ -54,32 +55,21 @@ pub fn coordination() -> Coordination<ZooKeeper> {
         "a worker's session had ended",
         "the store refused who had held a lock",
     ];
-    Coordination::over(Trial::new("coordination", about, Shape { marks, ..shape() }))
+    Trial::new("coordination", about, Shape { marks, ..shape() }, CORRECT)
 }
 
 /// The exhibit that reads decisions from any server, as it has them.
-pub fn without_sync() -> Coordination<ZooKeeper> {
+pub fn without_sync() -> Trial<ZooKeeper, Coordination> {
     let about = "decisions are read from any server without a sync: some are missed";
-    let exhibit = Coordination::exhibit("naive::decision_without_sync", about);
-    Coordination { sync: false, ..exhibit }
+    let setup = Coordination { sync: false, ..CORRECT };
+    Trial::exhibit("naive::decision_without_sync", about, shape(), setup)
 }
 
 /// The exhibit whose lock nodes are like all others.
-pub fn plain_nodes() -> Coordination<ZooKeeper> {
+pub fn plain_nodes() -> Trial<ZooKeeper, Coordination> {
     let about = "a lock is a plain node, not an ephemeral one: who dies with it has it for ever";
-    let exhibit = Coordination::exhibit("naive::lock_plain_node", about);
-    Coordination { ephemeral: false, ..exhibit }
-}
-
-impl<N: Node> Coordination<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self::over(Trial::exhibit(name, about, shape()))
-    }
-
-    fn over(trial: Trial<N>) -> Self {
-        Self { trial, ephemeral: true, sync: true }
-    }
+    let setup = Coordination { ephemeral: false, ..CORRECT };
+    Trial::exhibit("naive::lock_plain_node", about, shape(), setup)
 }
 
 /// One server or one worker may be lost.
@@ -105,13 +95,13 @@ fn workers(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
     (STORE.0 + 1..nodes.len() as u16).map(NodeId)
 }
 
-impl<N> Scenario for Coordination<N>
+impl<N> Scenario for Trial<N, Coordination>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Vec<Access>, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     /// Most locks are of one item.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -128,7 +118,7 @@ where
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         let compact_after = prop_oneof![Just(0u32), 4..=16u32];
         let times = (100..=300u64, 300..=800u64, 50..=200u64, 0..=200u64);
-        let (ephemeral, sync) = (self.ephemeral, self.sync);
+        let (ephemeral, sync) = (self.setup.ephemeral, self.setup.sync);
         (2..=4u16, times, compact_after).prop_map(
             move |(workers, (election, session, resend, work), compact_after)| {
                 let ensemble = replicated::Config {
@@ -177,10 +167,6 @@ where
         }
     }
 
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let Some(first) = case.nodes.first() else { return false };
         let mut written = Set::from([INITIAL]);
@@ -194,7 +180,8 @@ where
         let members = (0..SERVERS).map(NodeId);
         !entries.is_empty()
             && case.nodes == cluster(first, entries.len() as u16)
-            && (first.store, first.ephemeral, first.sync) == (STORE, self.ephemeral, self.sync)
+            && (first.store, first.ephemeral, first.sync)
+                == (STORE, self.setup.ephemeral, self.setup.sync)
             && first.ensemble.members.iter().copied().eq(members)
             && first.ensemble.heartbeat > Duration::ZERO
             && first.ensemble.election > first.ensemble.heartbeat
@@ -208,7 +195,7 @@ where
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
         let (mut items, mut looked) = (Items::default(), Looked::default());
-        let ephemeral = self.ephemeral;
+        let ephemeral = self.setup.ephemeral;
         move |scene: &dyn Scene<N>| {
             let judged = match scene.changed() {
                 Some(STORE) => items.look(looked.news(scene, STORE)),
@@ -221,7 +208,7 @@ where
 
     fn progress(&self, run: &Run<N>) -> Verdict {
         // The last change may have been to the tree alone, and to no log.
-        let judged = Verdict::from(look_at_locks(run.scene, self.ephemeral));
+        let judged = Verdict::from(look_at_locks(run.scene, self.setup.ephemeral));
         if !judged.holds() {
             return judged;
         }

@@ -14,7 +14,7 @@
 //! a replica has is safe all the same.
 
 use crate::is_drawn;
-use crate::trial::{Trial, told_by_trial};
+use crate::trial::{Trial, common_methods};
 use checkers::clock::Clock;
 use checkers::convergence::Siblings;
 use checkers::{Anomaly, Judged, Verdict};
@@ -34,13 +34,11 @@ use world::{FaultKind, Faults, Scene};
 const QUIET: Duration = Duration::from_secs(4);
 
 /// Reads, writes and edits at any of a few replicas.
-pub struct DataSync<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct DataSync;
 
 /// Dotted versions, digests, and stamps of a hybrid logical clock.
-pub fn data_sync() -> DataSync<AntiEntropy> {
+pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
     let about =
         "replicas written to alone and synchronised by anti-entropy, under wrong wall clocks";
     let marks = &[
@@ -53,26 +51,19 @@ pub fn data_sync() -> DataSync<AntiEntropy> {
         "each of two replicas had what the other one had not",
         "siblings came together",
     ];
-    DataSync { trial: Trial::new("data_sync", about, Shape { marks, ..shape() }) }
+    Trial::new("data_sync", about, Shape { marks, ..shape() }, DataSync)
 }
 
 /// The exhibit in which the last writer by the wall clock wins.
-pub fn wall_clock() -> DataSync<SyncWallClock> {
+pub fn wall_clock() -> Trial<SyncWallClock, DataSync> {
     let about = "the last writer by the wall clock wins: acknowledged writes are lost";
-    DataSync::exhibit("naive::sync_wall_clock", about)
+    Trial::exhibit("naive::sync_wall_clock", about, shape(), DataSync)
 }
 
 /// The exhibit in which it is the last writer by a count that two replicas may share.
-pub fn lamport() -> DataSync<SyncLamport> {
+pub fn lamport() -> Trial<SyncLamport, DataSync> {
     let about = "the last writer by a count without a node's number wins: replicas stay apart";
-    DataSync::exhibit("naive::sync_lamport", about)
-}
-
-impl<N: Node> DataSync<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::exhibit("naive::sync_lamport", about, shape(), DataSync)
 }
 
 /// Any clock may be wrong.
@@ -85,13 +76,13 @@ fn shape() -> Shape {
     }
 }
 
-impl<N> Scenario for DataSync<N>
+impl<N> Scenario for Trial<N, DataSync>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = prop_oneof![3 => Just(Key(0)), 1 => Just(Key(1))];
@@ -122,10 +113,6 @@ where
     }
 
     /// All nodes are replicas, have been told the same, and stay.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let replicas = case.nodes.len();
         let all: Vec<NodeId> = (0..replicas as u16).map(NodeId).collect();

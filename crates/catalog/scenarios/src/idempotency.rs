@@ -9,7 +9,7 @@
 //!   are those that were asked for; nothing that was begun is left undone.
 
 use crate::is_drawn;
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -27,13 +27,11 @@ const STORE: NodeId = NodeId(0);
 const PROVIDER: NodeId = NodeId(1);
 
 /// Payments through workers, over one store and one provider.
-pub struct Payments<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct Payments;
 
 /// Idempotency keys.
-pub fn idempotency() -> Payments<IdempotencyKey> {
+pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
     let about = "payments under idempotency keys: each intent is paid once, and told alike";
     let marks = &[
         "a charge came again",
@@ -46,30 +44,19 @@ pub fn idempotency() -> Payments<IdempotencyKey> {
         "an overtaken worker was refused",
         "the provider was out of order",
     ];
-    Payments { trial: Trial::new("idempotency", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> Payments<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("idempotency", about, Shape { marks, ..shape() }, Payments)
 }
 
 /// The exhibit that looks a key up, pays, and remembers the key.
-pub fn check_then_act() -> Payments<IdempotencyCheckThenAct> {
-    Payments::exhibit(
-        "naive::idempotency_check_then_act",
-        "the key is looked up, and remembered after the effect: copies pay twice",
-    )
+pub fn check_then_act() -> Trial<IdempotencyCheckThenAct, Payments> {
+    let about = "the key is looked up, and remembered after the effect: copies pay twice";
+    Trial::exhibit("naive::idempotency_check_then_act", about, shape(), Payments)
 }
 
 /// The exhibit that records the key, and then pays.
-pub fn key_first() -> Payments<IdempotencyKeyFirst> {
-    Payments::exhibit(
-        "naive::idempotency_key_first",
-        "the key is recorded before the effect: a crash between loses the payment",
-    )
+pub fn key_first() -> Trial<IdempotencyKeyFirst, Payments> {
+    let about = "the key is recorded before the effect: a crash between loses the payment";
+    Trial::exhibit("naive::idempotency_key_first", about, shape(), Payments)
 }
 
 /// A worker may be lost.
@@ -77,13 +64,13 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-impl<N> Scenario for Payments<N>
+impl<N> Scenario for Trial<N, Payments>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = (0..2u16, 1..=6u32).prop_map(|(tenant, number)| Key { tenant, number });
@@ -143,10 +130,6 @@ where
     }
 
     /// One of several workers may be lost.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let workers: Vec<NodeId> = (2..case.nodes.len() as u16).map(NodeId).collect();
         is_drawn(case, &workers, |node, first| {

@@ -20,7 +20,7 @@ mod line;
 
 use self::holds::{Hold, history_of, holds};
 use self::line::Line;
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::models::FencedMutex;
 use checkers::{Keyed, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Sample, Scenario, Shape};
@@ -41,13 +41,11 @@ const STORE: NodeId = NodeId(1);
 const DRIFT_PPM: u32 = 50_000;
 
 /// Increments through holders that lock, read, work, write and release.
-pub struct LeaseLocks<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct LeaseLocks;
 
 /// The lease lock with fencing.
-pub fn lease_lock() -> LeaseLocks<LeaseLock> {
+pub fn lease_lock() -> Trial<LeaseLock, LeaseLocks> {
     let about = "lease lock with fencing: one holder at a time, no update lost";
     let marks = &[
         "a lease ran out at the lock server",
@@ -58,38 +56,31 @@ pub fn lease_lock() -> LeaseLocks<LeaseLock> {
         "a smaller token was refused",
         "a retried request had been applied",
     ];
-    LeaseLocks { trial: Trial::new("lease_lock", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> LeaseLocks<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("lease_lock", about, Shape { marks, ..shape() }, LeaseLocks)
 }
 
 /// The exhibit whose store looks at no fence.
-pub fn unfenced() -> LeaseLocks<Lock<Unfenced>> {
+pub fn unfenced() -> Trial<Lock<Unfenced>, LeaseLocks> {
     let about = "whoever has the lock writes, and nobody checks a fence: updates are lost";
-    LeaseLocks::exhibit("naive::lease_lock_unfenced", about)
+    Trial::exhibit("naive::lease_lock_unfenced", about, shape(), LeaseLocks)
 }
 
 /// The exhibit whose lock is a key of Redis that anybody may delete.
-pub fn redis() -> LeaseLocks<Lock<Redis>> {
+pub fn redis() -> Trial<Lock<Redis>, LeaseLocks> {
     let about = "a key set if it is not there, and deleted by whoever once had it: two holders";
-    LeaseLocks::exhibit("naive::lock_redis", about)
+    Trial::exhibit("naive::lock_redis", about, shape(), LeaseLocks)
 }
 
 /// The exhibit whose lock server grants to the smallest of random ids.
-pub fn smallest_id() -> LeaseLocks<Lock<SmallestId>> {
+pub fn smallest_id() -> Trial<Lock<SmallestId>, LeaseLocks> {
     let about = "the smallest of random ids is the holder, also while another one holds";
-    LeaseLocks::exhibit("naive::lock_smallest_id", about)
+    Trial::exhibit("naive::lock_smallest_id", about, shape(), LeaseLocks)
 }
 
 /// The exhibit whose table of locks has a line for each node, and none for a key.
-pub fn first_free_node() -> LeaseLocks<Lock<FirstFreeNode>> {
+pub fn first_free_node() -> Trial<Lock<FirstFreeNode>, LeaseLocks> {
     let about = "whoever finds a free node has the lock, whichever key it is for";
-    LeaseLocks::exhibit("naive::lock_first_free_node", about)
+    Trial::exhibit("naive::lock_first_free_node", about, shape(), LeaseLocks)
 }
 
 /// A holder may be lost, and no clock is worse than holders are told.
@@ -103,13 +94,13 @@ fn shape() -> Shape {
     }
 }
 
-impl<N> Scenario for LeaseLocks<N>
+impl<N> Scenario for Trial<N, LeaseLocks>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         prop_oneof![9 => Just(Object(0)), 1 => Just(Object(1))].prop_map(Op::Increment)
@@ -169,10 +160,6 @@ where
             STORE => "store".to_owned(),
             NodeId(number) => format!("holder {}", number - STORE.0),
         }
-    }
-
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {

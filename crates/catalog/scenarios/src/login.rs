@@ -9,7 +9,7 @@
 //! - **at the end**: no epoch was told to two requests; every request has come to an end; and
 //!   devices believe in no session but the one that the server knows.
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::Verdict;
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, History, What};
@@ -25,13 +25,11 @@ const SERVER: NodeId = NodeId(0);
 const RESOURCE: NodeId = NodeId(1);
 
 /// Logins, acts and logouts over a few devices.
-pub struct Logins<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct Logins;
 
 /// Session epochs as fencing tokens.
-pub fn login() -> Logins<Sessions> {
+pub fn login() -> Trial<Sessions, Logins> {
     let about =
         "exclusive logins: the newest session has the account, by its epoch at the resource";
     let marks = &[
@@ -43,20 +41,13 @@ pub fn login() -> Logins<Sessions> {
         "an act of an earlier session was refused",
         "an earlier session was logged out",
     ];
-    Logins { trial: Trial::new("login", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> Logins<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("login", about, Shape { marks, ..shape() }, Logins)
 }
 
 /// The exhibit whose login is a lock with a TTL.
-pub fn lock() -> Logins<LoginLock> {
+pub fn lock() -> Trial<LoginLock, Logins> {
     let about = "a login that is a lock with a TTL: a late act comes after the next user's";
-    Logins::exhibit("naive::login_lock", about)
+    Trial::exhibit("naive::login_lock", about, shape(), Logins)
 }
 
 /// A device may be lost.
@@ -64,13 +55,13 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-impl<N> Scenario for Logins<N>
+impl<N> Scenario for Trial<N, Logins>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let account = prop_oneof![9 => Just(Account(0)), 1 => Just(Account(1))];
@@ -124,10 +115,6 @@ where
             RESOURCE => "resource".to_owned(),
             NodeId(number) => format!("device {}", number - RESOURCE.0),
         }
-    }
-
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {

@@ -10,7 +10,7 @@
 //!   services count what their logs say; every order has ended.
 
 use crate::is_drawn;
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::conservation::{Ledger, Reservations};
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Anomaly, Judged, Verdict};
@@ -37,7 +37,7 @@ const DRIFT_PPM: u32 = 50_000;
 
 /// Who takes orders.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Entry {
+enum Entry {
     /// One orchestrator.
     Orchestrator,
     /// One coordinator, which asks all services at once.
@@ -47,14 +47,13 @@ pub enum Entry {
 }
 
 /// Orders over three services.
-pub struct Orders<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+#[derive(Clone, Copy)]
+pub struct Orders {
     entry: Entry,
 }
 
 /// A saga.
-pub fn saga() -> Orders<Saga> {
+pub fn saga() -> Trial<Saga, Orders> {
     let about = "orders by saga: paid, sold and shipped, or compensated as if they had never been";
     let marks = &[
         "a compensation came again",
@@ -70,12 +69,12 @@ pub fn saga() -> Orders<Saga> {
         "it was too late to give an order up",
         "the pivot was refused",
     ];
-    let trial = Trial::new("orders_saga", about, Shape { marks, ..shape(Entry::Orchestrator) });
-    Orders { trial, entry: Entry::Orchestrator }
+    let entry = Entry::Orchestrator;
+    Trial::new("orders_saga", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
 /// Leases, fences, and a row for each step.
-pub fn locked() -> Orders<OrdersLock> {
+pub fn locked() -> Trial<OrdersLock, Orders> {
     let about = "orders by lock, fence and dedupe: each is processed once, whatever leases run out";
     let marks = &[
         "a grant came too late to be used",
@@ -91,12 +90,12 @@ pub fn locked() -> Orders<OrdersLock> {
         "restarted lock server extended a lease",
         "the pivot was refused",
     ];
-    let trial = Trial::new("orders_lock", about, Shape { marks, ..shape(Entry::Workers) });
-    Orders { trial, entry: Entry::Workers }
+    let entry = Entry::Workers;
+    Trial::new("orders_lock", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
 /// Try, confirm, cancel.
-pub fn tcc() -> Orders<TryConfirmCancel> {
+pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
     let about = "orders by try, confirm, cancel: all is set aside, then all is taken or given back";
     let marks = &[
         "a call came again",
@@ -110,37 +109,32 @@ pub fn tcc() -> Orders<TryConfirmCancel> {
         "an order was sold out",
         "it was too late to give an order up",
     ];
-    let trial = Trial::new("orders_tcc", about, Shape { marks, ..shape(Entry::Coordinator) });
-    Orders { trial, entry: Entry::Coordinator }
-}
-
-impl<N: Node> Orders<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, entry: Entry, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape(entry)), entry }
-    }
+    let entry = Entry::Coordinator;
+    Trial::new("orders_tcc", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
 /// The exhibit that keeps in memory what it would have to undo.
-pub fn undo_in_memory() -> Orders<SagaUndoInMemory> {
+pub fn undo_in_memory() -> Trial<SagaUndoInMemory, Orders> {
     let about = "undo without a log: a crash forgets what is to be undone, a lost answer too";
-    Orders::exhibit("naive::saga_undo_in_memory", Entry::Orchestrator, about)
+    let entry = Entry::Orchestrator;
+    Trial::exhibit("naive::saga_undo_in_memory", about, shape(entry), Orders { entry })
 }
 
 /// The exhibit whose services do what they are told, as often as they are told.
-pub fn without_rows() -> Orders<TryWithoutRows> {
+pub fn without_rows() -> Trial<TryWithoutRows, Orders> {
     let about = "try, confirm and cancel without a row for the order: late and doubled calls count";
-    Orders::exhibit("naive::try_without_rows", Entry::Coordinator, about)
+    let entry = Entry::Coordinator;
+    Trial::exhibit("naive::try_without_rows", about, shape(entry), Orders { entry })
 }
 
 /// The exhibit that takes a lock for all the protection that an order needs.
-pub fn lock_only() -> Orders<OrderLockOnly> {
+pub fn lock_only() -> Trial<OrderLockOnly, Orders> {
     let about = "a lock alone: its lease runs out in the middle of an order, which is done twice";
     // What is done twice is to be the lease's doing, and not the network's.
     let spared = Faults::of(&[FaultKind::Duplicate]);
-    let mut orders = Orders::exhibit("naive::order_lock_only", Entry::Workers, about);
-    orders.trial.shape.faults = orders.trial.shape.faults.without(spared);
-    orders
+    let entry = Entry::Workers;
+    let shape = Shape { faults: shape(entry).faults.without(spared), ..shape(entry) };
+    Trial::exhibit("naive::order_lock_only", about, shape, Orders { entry })
 }
 
 /// Each node has what no other one has, but for workers: one of them may be lost.
@@ -155,13 +149,13 @@ fn shape(entry: Entry) -> Shape {
     }
 }
 
-impl<N> Scenario for Orders<N>
+impl<N> Scenario for Trial<N, Orders>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     /// The number says what the order is, so that a number stands for one order only.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -191,7 +185,7 @@ where
             };
             ROLES.map(config).to_vec()
         });
-        match self.entry {
+        match self.setup.entry {
             Entry::Orchestrator | Entry::Coordinator => services.boxed(),
             Entry::Workers => (services, 2..=3u16, 50..=600u64)
                 .prop_map(|(nodes, workers, ttl)| shared(&nodes, workers, ttl))
@@ -200,7 +194,7 @@ where
     }
 
     fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
-        match self.entry {
+        match self.setup.entry {
             Entry::Orchestrator | Entry::Coordinator => vec![NodeId(0)],
             Entry::Workers => workers(nodes),
         }
@@ -219,15 +213,11 @@ where
     }
 
     /// One of several workers may be lost.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let nodes = &case.nodes;
         let Some(first) = nodes.first() else { return false };
         let Some(locks) = &first.locks else {
-            return self.entry != Entry::Workers
+            return self.setup.entry != Entry::Workers
                 && nodes.len() == ROLES.len()
                 && is_drawn(case, &[NodeId(0)], |node, first| Config {
                     role: ROLES[node.index()],
@@ -239,7 +229,7 @@ where
                 });
         };
         let (ttl, workers) = (locks.ttl.as_millis() as u64, workers(nodes));
-        self.entry == Entry::Workers
+        self.setup.entry == Entry::Workers
             && nodes.len() > SHARED.len()
             && *nodes == shared(nodes, workers.len() as u16, ttl)
             && first.resend > Duration::ZERO
@@ -266,7 +256,7 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let (mut seen, entry) = (Seen::default(), self.entry);
+        let (mut seen, entry) = (Seen::default(), self.setup.entry);
         move |scene: &dyn Scene<N>| {
             let judged = seen.hear(&scene.history().events).and_then(|()| match scene.changed() {
                 // Where all are asked at once, coins are set aside before items are, or without.

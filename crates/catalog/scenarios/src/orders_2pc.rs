@@ -13,11 +13,11 @@
 //! open, shipped or called off, and not two of these.
 
 use crate::commit::{self, Cast, Commit, Judge};
-use crate::trial::{Trial, told_by_trial};
+use crate::trial::{Trial, common_methods};
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::Outcome;
-use node::{Dice, Map, Node, NodeId};
+use node::{Dice, Map, NodeId};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Ret, Role};
 use protocols::naive::two_phase_commit_d::TwoPhaseCommitD;
@@ -48,28 +48,19 @@ const CANCELLED: u16 = 200;
 type Books = Map<(u16, Key), i64>;
 
 /// Orders, each as one transaction, through one coordinator or two.
-pub struct Orders<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct Orders;
 
 /// Two-phase commit.
-pub fn orders_2pc() -> Orders<TwoPhaseCommit> {
-    Orders::default()
+pub fn orders_2pc() -> Trial<TwoPhaseCommit, Orders> {
+    let about = "orders by two-phase commit: sold, paid and shipped at once, or not at all";
+    Trial::new("orders_2pc", about, shape(), Orders)
 }
 
 /// The exhibit that forgets whom it has prepared.
-pub fn forgetful() -> Orders<TwoPhaseCommitD> {
+pub fn forgetful() -> Trial<TwoPhaseCommitD, Orders> {
     let about = "an order is refused, and nobody tells who has set its items aside";
-    Orders { trial: Trial::exhibit("naive::orders_2pc", about, shape()) }
-}
-
-impl<N: Node> Default for Orders<N> {
-    /// Orders over any commit protocol.
-    fn default() -> Self {
-        let about = "orders by two-phase commit: sold, paid and shipped at once, or not at all";
-        Self { trial: Trial::new("orders_2pc", about, shape()) }
-    }
+    Trial::exhibit("naive::orders_2pc", about, shape(), Orders)
 }
 
 /// Where no node may be lost.
@@ -149,10 +140,10 @@ pub fn cluster(coordinators: u16, timing: &Config) -> Vec<Config> {
     nodes
 }
 
-impl<N: Commit> Scenario for Orders<N> {
+impl<N: Commit> Scenario for Trial<N, Orders> {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
@@ -187,10 +178,6 @@ impl<N: Commit> Scenario for Orders<N> {
             Some(name) => (*name).to_owned(),
             None => cast.role(node),
         }
-    }
-
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {

@@ -3,6 +3,7 @@
 //! the coordinator and any participant.
 
 use crate::commit;
+use crate::trial::Trial;
 use crate::two_phase_commit::FreeVotes;
 use explorer::Shape;
 use node::Dice;
@@ -20,9 +21,9 @@ const MARKS: &[&str] = &[
 ];
 
 /// Gray and Lamport's protocol.
-pub fn paxos_commit() -> FreeVotes<PaxosCommit> {
+pub fn paxos_commit() -> Trial<PaxosCommit, FreeVotes> {
     let about = "Paxos Commit: nobody waits for the lost, F of 2F+1 acceptors and any other node";
-    FreeVotes::new("paxos_commit", about, shape()).agreed_by(acceptors)
+    Trial::new("paxos_commit", about, shape(), FreeVotes { acceptors, ..FreeVotes::PLAIN })
 }
 
 /// Every fault but wall clocks, and nodes that are lost for good.

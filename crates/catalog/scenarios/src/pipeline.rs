@@ -9,7 +9,7 @@
 //!   nothing else, and an input is in the log before its client hears;
 //! - **at the end**: no transaction is open, and every input has its output.
 
-use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::delivery::Delivery;
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
@@ -24,15 +24,16 @@ use std::time::Duration;
 use world::Scene;
 
 /// Inputs to a pipeline, and reads of what it makes of them.
-pub struct Pipeline<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+#[derive(Clone, Copy)]
+pub struct Pipeline {
     fencing: bool,
     offsets: Offsets,
 }
 
+const CORRECT: Pipeline = Pipeline { fencing: true, offsets: Offsets::Inside };
+
 /// Transactions as Kafka has them.
-pub fn transactional() -> Pipeline<PartitionedLog> {
+pub fn transactional() -> Trial<PartitionedLog, Pipeline> {
     let about = "consume, transform, produce: transactions over a partitioned log, as in Kafka";
     let marks = &[
         "a client read up to an open transaction",
@@ -47,29 +48,21 @@ pub fn transactional() -> Pipeline<PartitionedLog> {
         "inputs were processed again after an abort",
         "the transaction of a worker that was replaced was aborted",
     ];
-    let trial = Trial::new("pipeline", about, Shape { marks, ..shape() });
-    Pipeline { trial, fencing: true, offsets: Offsets::Inside }
+    Trial::new("pipeline", about, Shape { marks, ..shape() }, CORRECT)
 }
 
 /// The exhibit in which nobody looks at epochs.
-pub fn unfenced() -> Pipeline<PartitionedLog> {
+pub fn unfenced() -> Trial<PartitionedLog, Pipeline> {
     let about = "nobody looks at epochs: a worker that was replaced goes on and writes again";
-    Pipeline { fencing: false, ..Pipeline::exhibit("naive::pipeline_unfenced", about) }
+    let setup = Pipeline { fencing: false, ..CORRECT };
+    Trial::exhibit("naive::pipeline_unfenced", about, shape(), setup)
 }
 
 /// The exhibit that commits offsets behind the transaction.
-pub fn offsets_apart() -> Pipeline<PartitionedLog> {
+pub fn offsets_apart() -> Trial<PartitionedLog, Pipeline> {
     let about = "offsets are committed behind the transaction: a crash between doubles outputs";
-    let exhibit = Pipeline::exhibit("naive::pipeline_offsets_apart", about);
-    Pipeline { offsets: Offsets::Apart, ..exhibit }
-}
-
-impl<N: Node> Pipeline<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        let trial = Trial::exhibit(name, about, shape());
-        Self { trial, fencing: true, offsets: Offsets::Inside }
-    }
+    let setup = Pipeline { offsets: Offsets::Apart, ..CORRECT };
+    Trial::exhibit("naive::pipeline_offsets_apart", about, shape(), setup)
 }
 
 /// A worker may be lost, and with it whoever processes a partition.
@@ -103,13 +96,13 @@ fn brokers(nodes: &[Config]) -> u16 {
     nodes.first().map_or(0, |first| first.brokers)
 }
 
-impl<N> Scenario for Pipeline<N>
+impl<N> Scenario for Trial<N, Pipeline>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Vec<Appended>, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let partition = prop_oneof![3 => Just(0u8), 1 => 1..PARTITIONS];
@@ -120,7 +113,7 @@ where
     }
 
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
-        let (fencing, offsets) = (self.fencing, self.offsets);
+        let (fencing, offsets) = (self.setup.fencing, self.setup.offsets);
         let trouble = prop_oneof![1 => Just(0u8), 1 => Just(30)];
         let workers = prop_oneof![
             1 => Just(vec![0]),
@@ -187,10 +180,6 @@ where
         }
     }
 
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let Some(first) = case.nodes.first() else { return false };
         let (inputs, workers) = (inputs(&case.nodes), workers(&case.nodes));
@@ -205,7 +194,7 @@ where
         (1..=PARTITIONS).contains(&inputs)
             && (0..inputs).all(|partition| workers.contains(&partition))
             && first.brokers > 0
-            && (first.fencing, first.offsets) == (self.fencing, self.offsets)
+            && (first.fencing, first.offsets) == (self.setup.fencing, self.setup.offsets)
             && case.nodes == cluster(first, first.brokers, workers)
             && case.calls.iter().all(|call| entries.contains(&call.to) && fits(call.op))
             && case.lost().all(|node| self.losable(&case.nodes).contains(&node))

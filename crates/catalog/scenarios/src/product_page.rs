@@ -11,7 +11,7 @@
 //!   there; nothing that was begun is left undone.
 
 use crate::is_drawn;
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::cache::Cache;
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Anomaly, Judged, Verdict};
@@ -28,13 +28,11 @@ use world::Scene;
 const DATABASE: NodeId = NodeId(0);
 
 /// Reads and writes through fronts, over caches and one database.
-pub struct ProductPages<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct ProductPages;
 
 /// Leases, tombstones, invalidation from the commit log.
-pub fn product_page() -> ProductPages<VersionedCache> {
+pub fn product_page() -> Trial<VersionedCache, ProductPages> {
     let about = "a cache beside a database: leases, tombstones, invalidation from the commit log";
     let marks = &[
         "a cache did not answer",
@@ -50,26 +48,19 @@ pub fn product_page() -> ProductPages<VersionedCache> {
         "who had been to the database too early was refused",
         "who had no lease any more was refused",
     ];
-    ProductPages { trial: Trial::new("product_page", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> ProductPages<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("product_page", about, Shape { marks, ..shape() }, ProductPages)
 }
 
 /// The exhibit that deletes the entry, and then writes.
-pub fn delete_then_write() -> ProductPages<CacheDeleteThenWrite> {
+pub fn delete_then_write() -> Trial<CacheDeleteThenWrite, ProductPages> {
     let about = "the entry is deleted, then the page written: who reads between puts it back";
-    ProductPages::exhibit("naive::cache_delete_then_write", about)
+    Trial::exhibit("naive::cache_delete_then_write", about, shape(), ProductPages)
 }
 
 /// The exhibit that deletes it once more a while later.
-pub fn double_delete() -> ProductPages<CacheDoubleDelete> {
+pub fn double_delete() -> Trial<CacheDoubleDelete, ProductPages> {
     let about = "the entry is deleted before the write and a while after: a reader may be slower";
-    ProductPages::exhibit("naive::cache_double_delete", about)
+    Trial::exhibit("naive::cache_double_delete", about, shape(), ProductPages)
 }
 
 /// Everything but the database may be lost.
@@ -77,13 +68,13 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-impl<N> Scenario for ProductPages<N>
+impl<N> Scenario for Trial<N, ProductPages>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     /// Most are about one page; the others are there to push it out of the cache.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -146,10 +137,6 @@ where
     }
 
     /// A client keeps to its front, and one of several fronts may be lost.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let mut asked = Map::new();
         let lost: Vec<NodeId> = case.lost().collect();

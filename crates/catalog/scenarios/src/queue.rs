@@ -10,7 +10,7 @@
 //!   and tasks are empty, and nobody waits.
 
 use crate::is_drawn;
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::delivery::Delivery;
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
@@ -28,13 +28,11 @@ const BROKER: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
 
 /// Jobs through fronts, one broker and workers, done at one store.
-pub struct Jobs<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct Jobs;
 
 /// A durable queue.
-pub fn queue() -> Jobs<DurableQueue> {
+pub fn queue() -> Trial<DurableQueue, Jobs> {
     let about = "jobs through a durable queue: what is accepted is done once and in order, or dead";
     let marks = &[
         "a job was done and given up, and the first one stands",
@@ -52,26 +50,19 @@ pub fn queue() -> Jobs<DurableQueue> {
         "the inbox forgot a job",
         "the inbox knew a job",
     ];
-    Jobs { trial: Trial::new("queue", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> Jobs<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("queue", about, Shape { marks, ..shape() }, Jobs)
 }
 
 /// The exhibit whose workers pop a job, and then process it.
-pub fn pop_then_process() -> Jobs<QueuePopThenProcess> {
+pub fn pop_then_process() -> Trial<QueuePopThenProcess, Jobs> {
     let about = "a job is popped and then processed: a crash between loses it";
-    Jobs::exhibit("naive::queue_pop_then_process", about)
+    Trial::exhibit("naive::queue_pop_then_process", about, shape(), Jobs)
 }
 
 /// The exhibit whose workers acknowledge a job, and then process it.
-pub fn acknowledge_first() -> Jobs<QueueAcknowledgeFirst> {
+pub fn acknowledge_first() -> Trial<QueueAcknowledgeFirst, Jobs> {
     let about = "a job is acknowledged and then processed: a crash between loses it";
-    Jobs::exhibit("naive::queue_acknowledge_first", about)
+    Trial::exhibit("naive::queue_acknowledge_first", about, shape(), Jobs)
 }
 
 /// A worker may be lost.
@@ -79,13 +70,13 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-impl<N> Scenario for Jobs<N>
+impl<N> Scenario for Trial<N, Jobs>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let poison = prop_oneof![15 => Just(false), 1 => Just(true)];
@@ -156,10 +147,6 @@ where
     }
 
     /// One of several workers may be lost.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let fronts: Vec<NodeId> = with_role(&case.nodes, Role::Front).collect();
         is_drawn(case, &fronts, |node, first| {

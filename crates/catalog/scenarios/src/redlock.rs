@@ -11,7 +11,7 @@
 //! **Outside** the same node is an exhibit three times: with wall clocks that jump, with a restart
 //! that is not delayed, and with an eye on what is written.
 
-use crate::trial::{Trial, told_by_trial};
+use crate::trial::{Trial, common_methods};
 use checkers::models::{Mutex, MutexOp, MutexRet};
 use checkers::{Keyed, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Sample, Scenario, Shape};
@@ -62,25 +62,13 @@ impl Profile {
 }
 
 /// Increments through holders that have a key on a majority of servers.
-pub struct Redlocks<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+#[derive(Clone, Copy)]
+pub struct Redlocks {
     profile: Profile,
 }
 
-impl<N: Node> Redlocks<N> {
-    /// Another node in the restricted profile, to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self::outside(name, about, Profile::Restricted)
-    }
-
-    fn outside(name: &'static str, about: &'static str, profile: Profile) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape(profile)), profile }
-    }
-}
-
 /// Redlock where it holds.
-pub fn redlock() -> Redlocks<Redlock> {
+pub fn redlock() -> Trial<Redlock, Redlocks> {
     let about = "Redlock where no clock jumps and nothing is forgotten: one holder at a time";
     let marks = &[
         "a key had run out",
@@ -93,25 +81,28 @@ pub fn redlock() -> Redlocks<Redlock> {
         "a holder stopped at its bound",
     ];
     let profile = Profile::Restricted;
-    Redlocks { trial: Trial::new("redlock", about, Shape { marks, ..shape(profile) }), profile }
+    Trial::new("redlock", about, Shape { marks, ..shape(profile) }, Redlocks { profile })
 }
 
 /// The same where wall clocks jump.
-pub fn clock_jump() -> Redlocks<Redlock> {
+pub fn clock_jump() -> Trial<Redlock, Redlocks> {
     let about = "Redlock where a wall clock jumps: keys run out early, two holders";
-    Redlocks::outside("naive::redlock_clock_jump", about, Profile::Jumps)
+    let profile = Profile::Jumps;
+    Trial::exhibit("naive::redlock_clock_jump", about, shape(profile), Redlocks { profile })
 }
 
 /// The same where a server forgets its keys and answers at once.
-pub fn amnesiac() -> Redlocks<Redlock> {
+pub fn amnesiac() -> Trial<Redlock, Redlocks> {
     let about = "Redlock whose servers keep keys in memory and start again at once: two holders";
-    Redlocks::outside("naive::redlock_amnesiac", about, Profile::Amnesia)
+    let profile = Profile::Amnesia;
+    Trial::exhibit("naive::redlock_amnesiac", about, shape(profile), Redlocks { profile })
 }
 
 /// The same, by what is written: there is no fence.
-pub fn unfenced() -> Redlocks<Redlock> {
+pub fn unfenced() -> Trial<Redlock, Redlocks> {
     let about = "Redlock before a store: it has no fence, and a late write loses an update";
-    Redlocks::outside("naive::redlock_unfenced", about, Profile::Effects)
+    let profile = Profile::Effects;
+    Trial::exhibit("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
 }
 
 /// Where faults are those of a profile, and one node may be lost.
@@ -125,13 +116,13 @@ fn shape(profile: Profile) -> Shape {
     }
 }
 
-impl<N> Scenario for Redlocks<N>
+impl<N> Scenario for Trial<N, Redlocks>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         prop_oneof![9 => Just(Object(0)), 1 => Just(Object(1))].prop_map(Op::Increment)
@@ -140,9 +131,9 @@ where
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         let servers = prop_oneof![3 => Just(3u16), 1 => Just(5)];
         let work = prop_oneof![2 => 1..=20u64, 1 => 20..=400u64];
-        let amnesia = self.profile == Profile::Amnesia;
+        let amnesia = self.setup.profile == Profile::Amnesia;
         // What is late is to be later than the key's end.
-        let longest = if self.profile == Profile::Effects { 150 } else { 500u64 };
+        let longest = if self.setup.profile == Profile::Effects { 150 } else { 500u64 };
         (servers, 2..=4u16, 50..=longest, 5..=150u64, 20..=400u64, work).prop_map(
             move |(servers, holders, ttl, patience, back_off, work)| {
                 let ttl = Duration::from_millis(ttl);
@@ -194,15 +185,12 @@ where
         }
     }
 
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let Some(first) = case.nodes.first() else { return false };
         let nodes = (0..case.nodes.len() as u16).map(NodeId);
         let store = NodeId(first.servers);
-        let silence = if self.profile == Profile::Amnesia { Duration::ZERO } else { first.ttl };
+        let silence =
+            if self.setup.profile == Profile::Amnesia { Duration::ZERO } else { first.ttl };
         matches!(first.servers, 3 | 5)
             && case.nodes.len() > store.index() + 1
             && nodes.zip(&case.nodes).all(|(node, config)| *config == role_of(node, first))
@@ -215,14 +203,15 @@ where
             && case.faults.iter().all(|fault| match fault.kind {
                 Kind::Rate { ppm, .. } => ppm.unsigned_abs() <= u64::from(RATE_PPM),
                 Kind::WallDrift { ppm, .. } => ppm.unsigned_abs() <= WALL_PPM,
-                Kind::WallJump { .. } => self.profile == Profile::Jumps,
+                Kind::WallJump { .. } => self.setup.profile == Profile::Jumps,
                 Kind::Retire { node } | Kind::BitRot { node, permanent: true } => node != store,
                 _ => true,
             })
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut audit = Audit { effects: self.profile == Profile::Effects, ..Audit::default() };
+        let mut audit =
+            Audit { effects: self.setup.profile == Profile::Effects, ..Audit::default() };
         move |scene: &dyn Scene<N>| {
             let store = scene.config(NodeId(0)).map(|config| NodeId(config.servers));
             let verdict = match scene.changed() {
@@ -234,7 +223,7 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        if self.profile != Profile::Restricted || !has_time(run.case) {
+        if self.setup.profile != Profile::Restricted || !has_time(run.case) {
             return Verdict::Holds;
         }
         for node in run.ids().filter(|node| !run.is_retired(*node)) {

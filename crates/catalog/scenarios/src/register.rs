@@ -1,6 +1,6 @@
 //! The quorum register on trial: linearizable, also with a minority lost for good.
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
@@ -13,13 +13,11 @@ use std::time::Duration;
 use world::Scene;
 
 /// Reads and writes of unique values over one set of replicas.
-pub struct QuorumRegisters<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct QuorumRegisters;
 
 /// Multi-writer ABD.
-pub fn register() -> QuorumRegisters<QuorumRegister> {
+pub fn register() -> Trial<QuorumRegister, QuorumRegisters> {
     let about = "quorum register (multi-writer ABD): linearizable, also with a minority lost";
     let marks = &[
         "write-back",
@@ -29,22 +27,13 @@ pub fn register() -> QuorumRegisters<QuorumRegister> {
         "answer to an earlier life",
         "round sent again",
     ];
-    QuorumRegisters { trial: Trial::new("register", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> QuorumRegisters<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("register", about, Shape { marks, ..shape() }, QuorumRegisters)
 }
 
 /// The exhibit whose reads do not write back.
-pub fn without_write_back() -> QuorumRegisters<RegisterWithoutWriteBack> {
-    QuorumRegisters::exhibit(
-        "naive::register_without_write_back",
-        "reads ask a majority and do not write back: two reads can see new, then old",
-    )
+pub fn without_write_back() -> Trial<RegisterWithoutWriteBack, QuorumRegisters> {
+    let about = "reads ask a majority and do not write back: two reads can see new, then old";
+    Trial::exhibit("naive::register_without_write_back", about, shape(), QuorumRegisters)
 }
 
 /// A minority may be lost.
@@ -52,13 +41,13 @@ fn shape() -> Shape {
     Shape { clients: 5, faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-impl<N> Scenario for QuorumRegisters<N>
+impl<N> Scenario for Trial<N, QuorumRegisters>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = prop_oneof![9 => Just(0u8), 1 => Just(1u8)];
@@ -84,10 +73,6 @@ where
     /// A client always asks the same front end: a write never goes to another one (17.2).
     fn entries(&self, nodes: &[Config], client: u16) -> Vec<NodeId> {
         vec![NodeId(client % nodes.len() as u16)]
-    }
-
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {

@@ -9,7 +9,7 @@
 //! - **at the end**: each key's history is linearizable; nothing that was begun is left undone, and
 //!   each range is where the authority wants it.
 
-use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
@@ -28,13 +28,11 @@ const RANGES: u16 = 2;
 const KEYS: u8 = 4;
 
 /// Reads, writes and moves through routers.
-pub struct KeyValue<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct KeyValue;
 
 /// Owners with epochs, who hand over what they have.
-pub fn sharded() -> KeyValue<Shards> {
+pub fn sharded() -> Trial<Shards, KeyValue> {
     let about = "a sharded key-value store: ranges move while clients write, by maps that are old";
     let marks = &[
         "a client came before its range",
@@ -45,20 +43,13 @@ pub fn sharded() -> KeyValue<Shards> {
         "a restarted server went on with a move",
         "a write came again",
     ];
-    KeyValue { trial: Trial::new("sharded_kv", about, Shape { marks, ..shape() }) }
+    Trial::new("sharded_kv", about, Shape { marks, ..shape() }, KeyValue)
 }
 
 /// The exhibit that counts no moves.
-pub fn without_epochs() -> KeyValue<ShardsWithoutEpochs> {
+pub fn without_epochs() -> Trial<ShardsWithoutEpochs, KeyValue> {
     let about = "ranges move and nobody counts how often: late data makes a second owner";
-    KeyValue::exhibit("naive::shards_without_epochs", about)
-}
-
-impl<N: Node> KeyValue<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::exhibit("naive::shards_without_epochs", about, shape(), KeyValue)
 }
 
 /// A router may be lost.
@@ -81,13 +72,13 @@ fn sizes(nodes: &[Config]) -> (u16, u16) {
     (count(Role::Server), count(Role::Router))
 }
 
-impl<N> Scenario for KeyValue<N>
+impl<N> Scenario for Trial<N, KeyValue>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Vec<Step>, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     /// Most are about one key, and its range is the one that moves most.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -140,10 +131,6 @@ where
             Some(Role::Router) => format!("router {}", node.0 - servers),
             None => node.to_string(),
         }
-    }
-
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {

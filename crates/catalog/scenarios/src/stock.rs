@@ -9,7 +9,7 @@
 //!   last one to look; what was done is there; nothing that was begun is left undone.
 
 use crate::is_drawn;
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::conservation::Ledger;
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Model, Verdict, linearizable};
@@ -26,13 +26,11 @@ use world::Scene;
 const STORE: NodeId = NodeId(0);
 
 /// Sales and restockings through workers, over one store.
-pub struct Stock<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
-}
+#[derive(Clone, Copy)]
+pub struct Stock;
 
 /// Versions.
-pub fn optimistic() -> Stock<Optimistic> {
+pub fn optimistic() -> Trial<Optimistic, Stock> {
     let about = "compare-and-set on a row's version, bounded retry, operation ids: linearizable";
     let marks = &[
         "a read found its operation done",
@@ -42,11 +40,11 @@ pub fn optimistic() -> Stock<Optimistic> {
         "given up after conflicts",
         "sold out",
     ];
-    Stock { trial: Trial::new("optimistic", about, Shape { marks, ..shape() }) }
+    Trial::new("optimistic", about, Shape { marks, ..shape() }, Stock)
 }
 
 /// WATCH, MULTI, EXEC.
-pub fn watch() -> Stock<Watch> {
+pub fn watch() -> Trial<Watch, Stock> {
     let about =
         "WATCH, read, MULTI, EXEC on a connection of one's own, operation ids: linearizable";
     let marks = &[
@@ -57,11 +55,11 @@ pub fn watch() -> Stock<Watch> {
         "given up after conflicts",
         "sold out",
     ];
-    Stock { trial: Trial::new("watch", about, Shape { marks, ..shape() }) }
+    Trial::new("watch", about, Shape { marks, ..shape() }, Stock)
 }
 
 /// SELECT … FOR UPDATE.
-pub fn row_lock() -> Stock<RowLock> {
+pub fn row_lock() -> Trial<RowLock, Stock> {
     let about = "SELECT FOR UPDATE, UPDATE, COMMIT on a connection of one's own: linearizable";
     let marks = &[
         "a COMMIT was not answered",
@@ -72,38 +70,31 @@ pub fn row_lock() -> Stock<RowLock> {
         "an update was rolled back",
         "sold out",
     ];
-    Stock { trial: Trial::new("row_lock", about, Shape { marks, ..shape() }) }
-}
-
-impl<N: Node> Stock<N> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self { trial: Trial::exhibit(name, about, shape()) }
-    }
+    Trial::new("row_lock", about, Shape { marks, ..shape() }, Stock)
 }
 
 /// The exhibit that sets what it has computed from what it got.
-pub fn get_set() -> Stock<OptimisticGetSet> {
+pub fn get_set() -> Trial<OptimisticGetSet, Stock> {
     let about = "GET, then SET, without a version: the second of two writers wipes out the first";
-    Stock::exhibit("naive::optimistic_get_set", about)
+    Trial::exhibit("naive::optimistic_get_set", about, shape(), Stock)
 }
 
 /// The exhibit that compares values.
-pub fn by_value() -> Stock<OptimisticByValue> {
+pub fn by_value() -> Trial<OptimisticByValue, Stock> {
     let about = "compares the value and not a version: what is the same again passes for unchanged";
-    Stock::exhibit("naive::optimistic_by_value", about)
+    Trial::exhibit("naive::optimistic_by_value", about, shape(), Stock)
 }
 
 /// The exhibit that never says EXEC.
-pub fn without_exec() -> Stock<WatchWithoutExec> {
+pub fn without_exec() -> Trial<WatchWithoutExec, Stock> {
     let about = "WATCH, MULTI, SET and no EXEC: what is told to be done is queued, and never done";
-    Stock::exhibit("naive::watch_without_exec", about)
+    Trial::exhibit("naive::watch_without_exec", about, shape(), Stock)
 }
 
 /// The exhibit whose lock is one connection's and whose effects are another's.
-pub fn pooled() -> Stock<RowLockPooled> {
+pub fn pooled() -> Trial<RowLockPooled, Stock> {
     let about = "a session's lock through a pool of connections: whoever shares the session has it";
-    Stock::exhibit("naive::row_lock_pooled", about)
+    Trial::exhibit("naive::row_lock_pooled", about, shape(), Stock)
 }
 
 /// A worker may be lost.
@@ -111,13 +102,13 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-impl<N> Scenario for Stock<N>
+impl<N> Scenario for Trial<N, Stock>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     /// Most are about one item, and what is put back is as often as not what was sold.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -171,10 +162,6 @@ where
     }
 
     /// One of several workers may be lost.
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         is_drawn(case, &self.entries(&case.nodes, 0), |node, first| {
             let role = if node == STORE { Role::Store } else { Role::Worker };

@@ -21,8 +21,9 @@
 //! pause, but nobody crashes. Two false suspicions are enough to split it.
 
 use crate::commit;
+use crate::trial::Trial;
 use crate::two_phase_commit::FreeVotes;
-use explorer::{Expected, Shape};
+use explorer::Shape;
 use node::Dice;
 use protocols::commit::{Config, Op};
 use protocols::naive::{
@@ -37,7 +38,7 @@ const CLIENTS: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::ClientCrash]);
 
 /// Skeen's protocol where it holds.
-pub fn three_phase_commit() -> FreeVotes<ThreePhaseCommit> {
+pub fn three_phase_commit() -> Trial<ThreePhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: CLIENTS.and(Faults::of(&[FaultKind::Retire, FaultKind::Duplicate])),
         may_lose: 3,
@@ -52,11 +53,12 @@ pub fn three_phase_commit() -> FreeVotes<ThreePhaseCommit> {
         ..Shape::default()
     };
     let about = "three-phase commit with termination, in synchrony: survivors never wait";
-    FreeVotes::new("three_phase_commit", about, shape).timed(timing, is_synchronous)
+    let setup = FreeVotes { timing, keeps: is_synchronous, ..FreeVotes::PLAIN };
+    Trial::new("three_phase_commit", about, shape, setup)
 }
 
 /// The same where it does not.
-pub fn asynchronous() -> FreeVotes<ThreePhaseCommit> {
+pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: CLIENTS.and(Faults::of(&[
             FaultKind::Delay,
@@ -68,35 +70,29 @@ pub fn asynchronous() -> FreeVotes<ThreePhaseCommit> {
             FaultKind::SlowSync,
             FaultKind::Rate,
         ])),
-        expected: Expected::Violated,
         ..Shape::default()
     };
     let about = "three-phase commit without synchrony: false suspicions split it, and no crash";
-    FreeVotes::new("naive::three_phase_commit_asynchronous", about, shape).timed(timing, |_| true)
+    let setup = FreeVotes { timing, ..FreeVotes::PLAIN };
+    Trial::exhibit("naive::three_phase_commit_asynchronous", about, shape, setup)
 }
 
 /// The exhibit that confirms what it has executed.
-pub fn version_a() -> FreeVotes<ThreePhaseCommitA> {
-    FreeVotes::exhibit(
-        "naive::three_phase_commit_a",
-        "each participant is asked three times and decides, last after it has executed",
-    )
+pub fn version_a() -> Trial<ThreePhaseCommitA, FreeVotes> {
+    let about = "each participant is asked three times and decides, last after it has executed";
+    FreeVotes::exhibit("naive::three_phase_commit_a", about)
 }
 
 /// The exhibit whose third phase undoes the second.
-pub fn version_b() -> FreeVotes<ThreePhaseCommitB> {
-    FreeVotes::exhibit(
-        "naive::three_phase_commit_b",
-        "when all are ready, commits and then rolls back",
-    )
+pub fn version_b() -> Trial<ThreePhaseCommitB, FreeVotes> {
+    let about = "when all are ready, commits and then rolls back";
+    FreeVotes::exhibit("naive::three_phase_commit_b", about)
 }
 
 /// The exhibit that calls a commit a failure.
-pub fn version_c() -> FreeVotes<ThreePhaseCommitC> {
-    FreeVotes::exhibit(
-        "naive::three_phase_commit_c",
-        "commits, and has failed if a confirmation of that is missing",
-    )
+pub fn version_c() -> Trial<ThreePhaseCommitC, FreeVotes> {
+    let about = "commits, and has failed if a confirmation of that is missing";
+    FreeVotes::exhibit("naive::three_phase_commit_c", about)
 }
 
 /// A bound Δ that every network keeps, and most disks.

@@ -19,7 +19,7 @@ mod parcels;
 mod parties;
 mod patients;
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::conservation::Ledger;
 use checkers::isolation::{
     Analysis, Isolation, Level, ListOp, Order, RwOp, list_append, rw_register,
@@ -72,9 +72,8 @@ enum Workload {
 }
 
 /// Transactions through workers, over one store on several tablets.
-pub struct Transactions<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+#[derive(Clone, Copy)]
+pub struct Transactions {
     workload: Workload,
     /// What workers are told to keep.
     isolation: transactions::Isolation,
@@ -82,113 +81,92 @@ pub struct Transactions<N: Node> {
     level: Level,
 }
 
+impl Transactions {
+    /// Runs `workload` under snapshot isolation, and checks for that.
+    fn snapshot(workload: Workload) -> Self {
+        Self { workload, isolation: transactions::Isolation::Snapshot, level: STRONG_SNAPSHOT }
+    }
+
+    /// Runs `workload` with the serializable option, and checks for strict serializability.
+    fn serializable(workload: Workload) -> Self {
+        let isolation = transactions::Isolation::Serializable;
+        Self { workload, isolation, level: Level::STRICT_SERIALIZABLE }
+    }
+}
+
 /// Percolator on lists.
-pub fn percolator() -> Transactions<Percolator> {
+pub fn percolator() -> Trial<Percolator, Transactions> {
     let about =
         "transactions over many servers: primary lock, timestamp oracle, snapshot isolation";
-    Transactions::over(Trial::new("percolator", about, shape()))
+    Trial::new("percolator", about, shape(), Transactions::snapshot(Workload::Lists))
 }
 
 /// The same on registers, whose writes wipe out what was there.
-pub fn registers() -> Transactions<Percolator> {
+pub fn registers() -> Trial<Percolator, Transactions> {
     let about = "the same on registers, where a write leaves nothing of the one before";
-    let trial = Trial::new("percolator_registers", about, shape());
-    Transactions { workload: Workload::Registers, ..Transactions::over(trial) }
+    Trial::new("percolator_registers", about, shape(), Transactions::snapshot(Workload::Registers))
 }
 
 /// The bank, whose sums are snapshots: nobody waits for a transfer to be over.
-pub fn bank() -> Transactions<Percolator> {
+pub fn bank() -> Trial<Percolator, Transactions> {
     let about = "the bank over the same: a sum is read from a snapshot, and locks nothing";
-    let trial = Trial::new("percolator_bank", about, shape());
-    Transactions { workload: Workload::Bank, ..Transactions::over(trial) }
+    Trial::new("percolator_bank", about, shape(), Transactions::snapshot(Workload::Bank))
 }
 
 /// The option that writes back what is only read.
-pub fn serializable() -> Transactions<Percolator> {
+pub fn serializable() -> Trial<Percolator, Transactions> {
     let about = "the same with its serializable option: what is read is written back, as it was";
-    Transactions::over(Trial::new("percolator_serializable", about, shape())).serializable()
+    let setup = Transactions::serializable(Workload::Lists);
+    Trial::new("percolator_serializable", about, shape(), setup)
 }
 
 /// The exhibit that takes snapshot isolation for serializable.
-pub fn write_skew() -> Transactions<Percolator> {
+pub fn write_skew() -> Trial<Percolator, Transactions> {
     let about = "snapshot isolation taken for serializable: two read what the other one writes";
-    let exhibit = Transactions::exhibit("naive::snapshot_isolation", about);
-    Transactions { level: Level::STRICT_SERIALIZABLE, ..exhibit }
+    let setup = Transactions {
+        level: Level::STRICT_SERIALIZABLE,
+        ..Transactions::snapshot(Workload::Lists)
+    };
+    Trial::exhibit("naive::snapshot_isolation", about, shape(), setup)
 }
 
 /// Directories and files, in rows on many servers.
-pub fn file_system() -> Transactions<Percolator> {
+pub fn file_system() -> Trial<Percolator, Transactions> {
     let about = "a file system's metadata over transactions: rename, link, unlink, readdir";
-    Transactions::over(Trial::new("file_system", about, shape())).serializable().of_files()
+    Trial::new("file_system", about, shape(), Transactions::serializable(Workload::FileSystem))
 }
 
 /// The exhibit that keeps such a tree under snapshot isolation.
-pub fn cross_renames() -> Transactions<Percolator> {
+pub fn cross_renames() -> Trial<Percolator, Transactions> {
     let about = "a file system under snapshot isolation: two directories are moved into each other";
-    Transactions::exhibit("naive::file_system_snapshot", about).of_files()
+    let setup = Transactions::snapshot(Workload::FileSystem);
+    Trial::exhibit("naive::file_system_snapshot", about, shape(), setup)
 }
 
 /// Patients' records, which only grow, and the rule that a doctor is on call.
-pub fn patients() -> Transactions<Percolator> {
+pub fn patients() -> Trial<Percolator, Transactions> {
     let about = "patients' records over transactions, and a doctor who stays on call";
-    Transactions::over(Trial::new("patients", about, shape())).serializable().of_patients()
+    Trial::new("patients", about, shape(), Transactions::serializable(Workload::Patients))
 }
 
 /// The exhibit that has the rule looked after by snapshot isolation.
-pub fn both_leave() -> Transactions<Percolator> {
+pub fn both_leave() -> Trial<Percolator, Transactions> {
     let about = "doctors on call under snapshot isolation: each leaves, for another one stays";
-    Transactions::exhibit("naive::on_call_snapshot", about).of_patients()
+    let setup = Transactions::snapshot(Workload::Patients);
+    Trial::exhibit("naive::on_call_snapshot", about, shape(), setup)
 }
 
 /// Parcels, of which scanners tell late, twice and out of order.
-pub fn parcels() -> Transactions<Percolator> {
+pub fn parcels() -> Trial<Percolator, Transactions> {
     let about = "parcels over transactions: events come late, twice and out of order";
-    Transactions::over(Trial::new("parcels", about, shape())).of_parcels()
+    Trial::new("parcels", about, shape(), Transactions::snapshot(Workload::Parcels { looks: true }))
 }
 
 /// The exhibit that believes whatever was said last.
-pub fn last_event() -> Transactions<Percolator> {
+pub fn last_event() -> Trial<Percolator, Transactions> {
     let about = "parcels whose status is what the last event says, however late that comes";
-    let exhibit = Transactions::exhibit("naive::parcels_last_event", about);
-    Transactions { workload: Workload::Parcels { looks: false }, ..exhibit }
-}
-
-impl<N: Node> Transactions<N> {
-    /// Lists, with strong snapshot isolation.
-    fn over(trial: Trial<N>) -> Self {
-        let isolation = transactions::Isolation::Snapshot;
-        Self { trial, workload: Workload::Lists, isolation, level: STRONG_SNAPSHOT }
-    }
-
-    /// The same, with all that one can ask for.
-    #[must_use]
-    pub fn serializable(self) -> Self {
-        let isolation = transactions::Isolation::Serializable;
-        Self { isolation, level: Level::STRICT_SERIALIZABLE, ..self }
-    }
-
-    /// The same, with the metadata of a file system.
-    #[must_use]
-    pub fn of_files(self) -> Self {
-        Self { workload: Workload::FileSystem, ..self }
-    }
-
-    /// The same, with patients' records.
-    #[must_use]
-    pub fn of_patients(self) -> Self {
-        Self { workload: Workload::Patients, ..self }
-    }
-
-    /// The same, with parcels.
-    #[must_use]
-    pub fn of_parcels(self) -> Self {
-        Self { workload: Workload::Parcels { looks: true }, ..self }
-    }
-
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self::over(Trial::exhibit(name, about, shape()))
-    }
+    let setup = Transactions::snapshot(Workload::Parcels { looks: false });
+    Trial::exhibit("naive::parcels_last_event", about, shape(), setup)
 }
 
 /// A worker may be lost.
@@ -287,21 +265,21 @@ fn is_transfer(from: Step, to: Step) -> bool {
     }
 }
 
-impl<N> Scenario for Transactions<N>
+impl<N> Scenario for Trial<N, Transactions>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
-        let workload = self.workload;
+        let workload = self.setup.workload;
         any::<u64>().prop_map(move |key| workload.op(&mut Dice::new(key)))
     }
 
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
-        let isolation = self.isolation;
+        let isolation = self.setup.isolation;
         any::<u64>().prop_map(move |key| {
             let dice = &mut Dice::new(key);
             let mut time = |from, to| Duration::from_millis(from + dice.below(to - from + 1));
@@ -325,7 +303,7 @@ where
 
     /// What the shrinker has left of a bank's operation is made one again.
     fn fit(&self, op: &mut Op, _: &[Config]) {
-        if self.workload == Workload::Bank && !self.workload.has(op) {
+        if self.setup.workload == Workload::Bank && !self.setup.workload.has(op) {
             *op = match op.steps[..] {
                 [Step { key, action: Action::Add(amount) }, to] if amount < 0 && key != to.key => {
                     transfer(key, to.key, -amount)
@@ -365,10 +343,6 @@ where
         }
     }
 
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let (tablets, workers) = sizes(&case.nodes);
         let entries = self.entries(&case.nodes, 0);
@@ -376,11 +350,11 @@ where
         tablets > 0
             && workers > 0
             && case.nodes == cluster(tablets, workers, timing)
-            && timing.isolation == self.isolation
+            && timing.isolation == self.setup.isolation
             && case
                 .calls
                 .iter()
-                .all(|call| entries.contains(&call.to) && self.workload.has(&call.op))
+                .all(|call| entries.contains(&call.to) && self.setup.workload.has(&call.op))
             && (workers > 1 || case.lost().next().is_none())
     }
 
@@ -418,13 +392,13 @@ where
     fn check(&self, run: &Run<N>) -> Verdict {
         let written = written(run);
         let versions = versions(&written);
-        match self.workload {
+        match self.setup.workload {
             Workload::Lists => {
                 let history = last_look(run, &versions, |step, element, list| match step.action {
                     Action::Append => ListOp::Append(step.key, element),
                     _ => ListOp::Read(step.key, list.map(<[i64]>::to_vec)),
                 });
-                judged(&list_append(&history), self.level)
+                judged(&list_append(&history), self.setup.level)
             }
             Workload::Registers => {
                 let history = last_look(run, &versions, |step, element, list| match step.action {
@@ -434,7 +408,7 @@ where
                 let orders: Lists =
                     versions.iter().map(|(key, lists)| (*key, lists.concat())).collect();
                 let orders = orders.iter().map(|(key, order)| (key, order.as_slice()));
-                judged(&rw_register(&history).with_recorded_orders(orders), self.level)
+                judged(&rw_register(&history).with_recorded_orders(orders), self.setup.level)
             }
             Workload::Bank => Verdict::from(sums(run, &versions)),
             Workload::FileSystem => Verdict::from(judge::<FileSystem, N>(run, &written)),

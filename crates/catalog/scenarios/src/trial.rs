@@ -1,5 +1,5 @@
-//! A scenario's name, shape and planted bugs. Its checks are shared by the correct protocol, its
-//! mutants and the article's version.
+//! The type of every scenario in the catalog. A correct protocol, its planted bugs and its naive
+//! versions differ only in their node type, so they share the same checks.
 
 use explorer::{Expected, Planted, Shape};
 use node::{Map, Node, NodeId, Observe};
@@ -12,43 +12,47 @@ pub(crate) const NO_WALL_CLOCKS: Faults = Faults::ALL.without(Faults::of(&[
     FaultKind::WallJump,
 ]));
 
-/// A protocol on trial: what it is called, under which shape, and with which planted bugs.
-pub struct Trial<N: Node> {
-    /// The name in commands, files and tables.
-    pub name: &'static str,
-    /// One line for lists.
-    pub about: &'static str,
-    /// Sizes, faults, promises.
-    pub shape: Shape,
-    /// Planted bugs of the protocol, none unless somebody plants them.
+/// A scenario that runs the node type `N`. Each module of this crate defines a setup type `S`,
+/// which holds its options, and implements [`explorer::Scenario`] for `Trial<N, S>`.
+pub struct Trial<N: Node, S> {
+    pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
+    pub(crate) shape: Shape,
+    pub(crate) setup: S,
+    /// The protocol's planted bugs. The registry fills this in.
     pub mutants: Vec<Planted<N::Op, N::Config>>,
 }
 
-impl<N: Node> Trial<N> {
-    /// One that keeps its promise, unless the shape says otherwise.
-    pub(crate) fn new(name: &'static str, about: &'static str, shape: Shape) -> Self {
-        Self { name, about, shape, mutants: Vec::new() }
+impl<N: Node, S: Clone> Trial<N, S> {
+    /// Creates the scenario of a correct protocol.
+    pub(crate) fn new(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
+        Self { name, about, shape, setup, mutants: Vec::new() }
     }
 
-    /// One that is here to be found broken, and reaches what it may.
-    pub(crate) fn exhibit(name: &'static str, about: &'static str, shape: Shape) -> Self {
-        Self::new(name, about, Shape { expected: Expected::Violated, marks: &[], ..shape })
+    /// Creates a scenario that is expected to fail, and so need not reach any mark.
+    pub(crate) fn exhibit(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
+        Self::new(name, about, Shape { expected: Expected::Violated, marks: &[], ..shape }, setup)
+    }
+
+    /// Returns the same scenario for another node type, such as a patched copy of `N`.
+    pub fn with_node<M: Node>(&self) -> Trial<M, S> {
+        Trial::new(self.name, self.about, self.shape.clone(), self.setup.clone())
     }
 }
 
-/// What a scenario says of itself stands in its trial.
-macro_rules! told_by_trial {
+/// Implements the methods of `Scenario` that are the same for every [`Trial`].
+macro_rules! common_methods {
     () => {
         fn name(&self) -> String {
-            self.trial.name.to_owned()
+            self.name.to_owned()
         }
 
         fn about(&self) -> String {
-            self.trial.about.to_owned()
+            self.about.to_owned()
         }
 
         fn shape(&self) -> explorer::Shape {
-            self.trial.shape.clone()
+            self.shape.clone()
         }
 
         fn mutants(
@@ -57,11 +61,15 @@ macro_rules! told_by_trial {
             explorer::scenario::OpOf<Self>,
             explorer::scenario::ConfigOf<Self>,
         >] {
-            &self.trial.mutants
+            &self.mutants
+        }
+
+        fn shown(&self, node: &Self::Node) -> Option<String> {
+            Some(format!("{:?}", node.view()))
         }
     };
 }
-pub(crate) use told_by_trial;
+pub(crate) use common_methods;
 
 /// How much of each node's log a judge has looked at.
 #[derive(Default)]

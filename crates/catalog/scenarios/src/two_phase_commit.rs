@@ -2,10 +2,10 @@
 //! AC1 to AC5.
 
 use crate::commit::{self, Cast, Commit, Judge};
-use crate::trial::{Trial, told_by_trial};
+use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
-use node::{Dice, Node, NodeId};
+use node::{Dice, NodeId};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Presume};
 use protocols::naive::{
@@ -23,27 +23,36 @@ const KEYS: u16 = 16;
 const OPENING: i64 = 10;
 
 /// Operations with free votes over one coordinator and its participants.
-pub struct FreeVotes<N: Node> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+#[derive(Clone, Copy)]
+pub struct FreeVotes {
     /// How many acceptors there are.
-    acceptors: fn(&mut Dice) -> u16,
+    pub(crate) acceptors: fn(&mut Dice) -> u16,
     /// Timers, and whether a case keeps to what they were made for.
-    timing: fn(&mut Dice) -> Config,
-    keeps: fn(&Case<Op, Config>) -> bool,
+    pub(crate) timing: fn(&mut Dice) -> Config,
+    pub(crate) keeps: fn(&Case<Op, Config>) -> bool,
+}
+
+impl FreeVotes {
+    /// No acceptors, and any timing.
+    pub(crate) const PLAIN: Self =
+        Self { acceptors: |_| 0, timing: commit::timing, keeps: |_| true };
+
+    /// Returns the scenario of a commit protocol that is expected to fail.
+    pub fn exhibit<N: Commit>(name: &'static str, about: &'static str) -> Trial<N, Self> {
+        let shape = Shape { faults: commit::FAULTS, ..Shape::default() };
+        Trial::exhibit(name, about, shape, Self::PLAIN)
+    }
 }
 
 /// Presumed abort.
-pub fn two_phase_commit() -> FreeVotes<TwoPhaseCommit> {
-    FreeVotes::new(
-        "two_phase_commit",
-        "two-phase commit, presumed abort: all participants or none, and nothing in doubt",
-        Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() },
-    )
+pub fn two_phase_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
+    let about = "two-phase commit, presumed abort: all participants or none, and nothing in doubt";
+    let shape = Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() };
+    Trial::new("two_phase_commit", about, shape, FreeVotes::PLAIN)
 }
 
 /// Presumed commit.
-pub fn presumed_commit() -> FreeVotes<TwoPhaseCommit> {
+pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: commit::FAULTS,
         marks: &[
@@ -60,78 +69,37 @@ pub fn presumed_commit() -> FreeVotes<TwoPhaseCommit> {
     };
     let about = "two-phase commit, presumed commit: no acks for it, and none is without a record";
     let timing = |dice: &mut Dice| Config { presume: Presume::Commit, ..commit::timing(dice) };
-    FreeVotes::new("presumed_commit", about, shape).timed(timing, |_| true)
-}
-
-impl<N: Node> FreeVotes<N> {
-    /// Under these faults, whatever the timers.
-    pub(crate) fn new(name: &'static str, about: &'static str, shape: Shape) -> Self {
-        Self::over(Trial::new(name, about, shape))
-    }
-
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        let shape = Shape { faults: commit::FAULTS, ..Shape::default() };
-        Self::over(Trial::exhibit(name, about, shape))
-    }
-
-    fn over(trial: Trial<N>) -> Self {
-        Self { trial, acceptors: |_| 0, timing: commit::timing, keeps: |_| true }
-    }
-
-    /// With timers that were made for some cases alone: it speaks of no others.
-    pub(crate) fn timed(
-        self,
-        timing: fn(&mut Dice) -> Config,
-        keeps: fn(&Case<Op, Config>) -> bool,
-    ) -> Self {
-        Self { timing, keeps, ..self }
-    }
-
-    /// With so many nodes that agree on votes.
-    pub(crate) fn agreed_by(self, acceptors: fn(&mut Dice) -> u16) -> Self {
-        Self { acceptors, ..self }
-    }
+    Trial::new("presumed_commit", about, shape, FreeVotes { timing, ..FreeVotes::PLAIN })
 }
 
 /// The exhibit without a decision.
-pub fn version_a() -> FreeVotes<TwoPhaseCommitA> {
-    FreeVotes::exhibit(
-        "naive::two_phase_commit_a",
-        "no decision: each participant is asked twice and decides",
-    )
+pub fn version_a() -> Trial<TwoPhaseCommitA, FreeVotes> {
+    let about = "no decision: each participant is asked twice and decides";
+    FreeVotes::exhibit("naive::two_phase_commit_a", about)
 }
 
 /// The exhibit that executes before it decides.
-pub fn version_b() -> FreeVotes<TwoPhaseCommitB> {
-    FreeVotes::exhibit(
-        "naive::two_phase_commit_b",
-        "decides by the results, when all have executed",
-    )
+pub fn version_b() -> Trial<TwoPhaseCommitB, FreeVotes> {
+    let about = "decides by the results, when all have executed";
+    FreeVotes::exhibit("naive::two_phase_commit_b", about)
 }
 
 /// The exhibit whose participants pull.
-pub fn version_c() -> FreeVotes<TwoPhaseCommitC> {
-    FreeVotes::exhibit(
-        "naive::two_phase_commit_c",
-        "participants call a coordinator that always says commit",
-    )
+pub fn version_c() -> Trial<TwoPhaseCommitC, FreeVotes> {
+    let about = "participants call a coordinator that always says commit";
+    FreeVotes::exhibit("naive::two_phase_commit_c", about)
 }
 
 /// The exhibit that forgets whom it has prepared.
-pub fn version_d() -> FreeVotes<TwoPhaseCommitD> {
-    FreeVotes::exhibit(
-        "naive::two_phase_commit_d",
-        "a No ends it, and nobody tells those that are prepared",
-    )
+pub fn version_d() -> Trial<TwoPhaseCommitD, FreeVotes> {
+    let about = "a No ends it, and nobody tells those that are prepared";
+    FreeVotes::exhibit("naive::two_phase_commit_d", about)
 }
 
 /// The exhibit that tells the client alone.
-pub fn version_e() -> FreeVotes<TwoPhaseCommitE> {
-    FreeVotes::exhibit(
-        "naive::two_phase_commit_e",
-        "the first one prepared decides, and nobody is told",
-    )
+pub fn version_e() -> Trial<TwoPhaseCommitE, FreeVotes> {
+    let about = "the first one prepared decides, and nobody is told";
+    FreeVotes::exhibit("naive::two_phase_commit_e", about)
 }
 
 /// One to four items; half of them on the participant's first key, so that some meet.
@@ -151,10 +119,10 @@ fn op(dice: &mut Dice) -> Op {
     Op { items: (0..count).map(|_| item(dice)).collect() }
 }
 
-impl<N: Commit> Scenario for FreeVotes<N> {
+impl<N: Commit> Scenario for Trial<N, FreeVotes> {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
@@ -165,8 +133,8 @@ impl<N: Commit> Scenario for FreeVotes<N> {
             let dice = &mut Dice::new(key);
             let balances: Vec<_> = (0..KEYS).map(|key| (Key(key), OPENING)).collect();
             let nodes =
-                commit::cluster(1, 2 + dice.below(3) as u16, &balances, &(self.timing)(dice));
-            commit::with_acceptors(nodes, (self.acceptors)(dice))
+                commit::cluster(1, 2 + dice.below(3) as u16, &balances, &(self.setup.timing)(dice));
+            commit::with_acceptors(nodes, (self.setup.acceptors)(dice))
         })
     }
 
@@ -191,12 +159,8 @@ impl<N: Commit> Scenario for FreeVotes<N> {
         Cast::of(nodes).role(node)
     }
 
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
-        commit::is_addressed(case) && commit::has_majority(case) && (self.keeps)(case)
+        commit::is_addressed(case) && commit::has_majority(case) && (self.setup.keeps)(case)
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {

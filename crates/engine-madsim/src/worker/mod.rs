@@ -28,7 +28,7 @@ pub use run::{carry, serve};
 
 use crate::Request;
 use explorer::{CaseFor, Outcome, Record, Scenario};
-use scenarios::Visitor;
+use registry::Visitor;
 use std::io::{self, BufRead as _, Read as _};
 use worker::Answer;
 use worker::protocol::{Line, MAX_LINE, end_with_host};
@@ -71,7 +71,7 @@ pub fn judge(scenario: &str, case: &str, streams: bool, recording: bool) -> (Out
         }
     }
     let mut find = Find { name: scenario, case, streams, recording, judged: None };
-    exhibits::each(&mut find);
+    registry::each(&mut find);
     find.judged.unwrap_or_else(|| no_case(format!("no scenario {scenario:?}")))
 }
 

@@ -12,7 +12,7 @@
 mod audit;
 pub mod workload;
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, told_by_trial};
+use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use audit::Audit;
 use checkers::{Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -30,12 +30,20 @@ use workload::Workload;
 use world::Scene;
 
 /// Commands and membership changes at a replicated machine.
-pub struct Rafts<N: Node, M: Machine> {
-    /// What it is called, its shape, and its planted bugs.
-    pub trial: Trial<N>,
+pub struct Rafts<M> {
     /// Membership changes are among the operations.
     changes: bool,
     machine: PhantomData<fn() -> M>,
+}
+
+impl<M> Rafts<M> {
+    const WITH_CHANGES: Self = Self { changes: true, machine: PhantomData };
+}
+
+impl<M> Clone for Rafts<M> {
+    fn clone(&self) -> Self {
+        Self { ..*self }
+    }
 }
 
 /// What a campaign over Raft must have reached.
@@ -53,44 +61,29 @@ const MARKS: &[&str] = &[
     "older request met a session",
 ];
 
-impl<N: Node, M: Machine> Rafts<N, M> {
-    /// A protocol that is here to be found broken.
-    pub fn exhibit(name: &'static str, about: &'static str) -> Self {
-        Self::new(Trial::exhibit(name, about, shape()))
-    }
-
-    /// One that holds.
-    fn right(name: &'static str, about: &'static str) -> Self {
-        Self::new(Trial::new(name, about, shape()))
-    }
-
-    fn new(trial: Trial<N>) -> Self {
-        Self { trial, changes: true, machine: PhantomData }
-    }
-}
-
 /// Raft over registers.
-pub fn raft_register() -> Rafts<Raft<Registers>, Registers> {
+pub fn raft_register() -> Trial<Raft<Registers>, Rafts<Registers>> {
     let about = "registers replicated by Raft: linearizable, also with a minority lost";
-    Rafts::right("raft_register", about)
+    Trial::new("raft_register", about, shape(), Rafts::WITH_CHANGES)
 }
 
 /// Raft over locks.
-pub fn raft_lock() -> Rafts<Raft<Locks>, Locks> {
+pub fn raft_lock() -> Trial<Raft<Locks>, Rafts<Locks>> {
     let about = "a lock server replicated by Raft: one holder at a time, growing fences";
-    Rafts::right("raft_lock", about)
+    Trial::new("raft_lock", about, shape(), Rafts::WITH_CHANGES)
 }
 
 /// Raft over a log of decisions.
-pub fn raft_decisions() -> Rafts<Raft<DecisionLog>, DecisionLog> {
+pub fn raft_decisions() -> Trial<Raft<DecisionLog>, Rafts<DecisionLog>> {
     let about = "a log of decisions replicated by Raft: the first decision stands";
-    Rafts::right("raft_decisions", about)
+    Trial::new("raft_decisions", about, shape(), Rafts::WITH_CHANGES)
 }
 
 /// The exhibit that has one server, and nothing on its disk.
-pub fn single_server() -> Rafts<SingleServer<Registers>, Registers> {
+pub fn single_server() -> Trial<SingleServer<Registers>, Rafts<Registers>> {
     let about = "one server without a log or a second copy: a restart forgets what was answered";
-    Rafts { changes: false, ..Rafts::exhibit("naive::single_server", about) }
+    let setup = Rafts { changes: false, machine: PhantomData };
+    Trial::exhibit("naive::single_server", about, shape(), setup)
 }
 
 /// Two servers may be lost, where a majority is left.
@@ -107,7 +100,7 @@ fn shape() -> Shape {
     }
 }
 
-impl<N, M> Scenario for Rafts<N, M>
+impl<N, M> Scenario for Trial<N, Rafts<M>>
 where
     M: Machine + Workload,
     N: Node<Config = Config, Op = Op<M::Command>, Ret = Ret<M::Answer>>
@@ -115,18 +108,18 @@ where
 {
     type Node = N;
 
-    told_by_trial!();
+    common_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op<M::Command>> {
         let command = M::command().prop_map(Op::Command);
         let server = (0..5u16).prop_map(NodeId);
         let change = prop_oneof![server.clone().prop_map(Op::Add), server.prop_map(Op::Remove)];
-        prop_oneof![9 => command, u32::from(self.changes) => change]
+        prop_oneof![9 => command, u32::from(self.setup.changes) => change]
     }
 
     /// The first configuration is the first servers; the others wait to be added.
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
-        let sizes = if self.changes {
+        let sizes = if self.setup.changes {
             &[(3u16, 3u16), (3, 3), (3, 4), (2, 3), (4, 5), (5, 5)][..]
         } else {
             &[(1, 3)]
@@ -153,10 +146,6 @@ where
         }
     }
 
-    fn shown(&self, node: &N) -> Option<String> {
-        Some(format!("{:?}", node.view()))
-    }
-
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let Some(first) = case.nodes.first() else { return false };
         let members: Members = first.members.iter().copied().collect();
@@ -169,7 +158,7 @@ where
             && first.heartbeat > Duration::ZERO
             && members.majority(live.collect())
             && case.calls.iter().all(|call| match &call.op {
-                Op::Add(node) | Op::Remove(node) => self.changes && server(node),
+                Op::Add(node) | Op::Remove(node) => self.setup.changes && server(node),
                 Op::Command(_) => true,
             })
     }

@@ -7,6 +7,7 @@ use explorer::{AnyScenario, Budget, Narrow, Progress, explore, judge, judge_reco
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Presume, Ret, Role, View};
 use scenarios::bank::{bank, in_any_order, wound_wait};
+use scenarios::trial::Trial;
 use scenarios::two_phase_commit::{
     FreeVotes, presumed_commit, two_phase_commit, version_a, version_b, version_c, version_d,
     version_e,
@@ -313,7 +314,7 @@ impl Observe for Timid {
 
 #[test]
 fn ac4_what_nobody_stands_against_must_commit() {
-    let timid: FreeVotes<Timid> = FreeVotes::exhibit("timid", "");
+    let timid: Trial<Timid, FreeVotes> = FreeVotes::exhibit("timid", "");
     let wanted = calm(2, vec![votes(&[Action::Add(1), Action::Add(1)])]);
     assert_eq!(
         judge(&timid, &wanted).verdict.to_string(),

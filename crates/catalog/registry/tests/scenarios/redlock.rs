@@ -6,6 +6,7 @@ use node::{EffectKind, NodeId};
 use protocols::Redlock;
 use protocols::redlock::{Config, Object, Op, Role};
 use scenarios::redlock::{Redlocks, amnesiac, clock_jump, redlock, unfenced};
+use scenarios::trial::Trial;
 use std::time::Duration;
 use world::{
     Address, Call, Case, Clients, Edge, EffectPattern, Fault, FaultKind, Kind, Origin, Place,
@@ -47,7 +48,7 @@ fn case(servers: u16, at: &[Duration]) -> Case<Op, Config> {
     }
 }
 
-fn run(scenario: &Redlocks<Redlock>, case: &Case<Op, Config>) -> (Outcome, Record) {
+fn run(scenario: &Trial<Redlock, Redlocks>, case: &Case<Op, Config>) -> (Outcome, Record) {
     assert!(scenario.valid(case), "the scenario does not accept this case");
     let (outcome, record) = judge_recorded(scenario, case);
     assert!(record.missed.is_empty(), "{:?}", record.missed);

@@ -27,7 +27,7 @@ mod three_phase_commit;
 mod transactions;
 
 use explorer::{AnyScenario, Budget, Narrow, Progress, Report};
-use node::Map;
+use node::{Map, Set};
 use std::time::Duration;
 use world::case::{CASE_VERSION, Case, Clients};
 use world::{Call, FaultKind, Faults, Happening, Network, Seed, TraceEvent};
@@ -104,10 +104,22 @@ fn copies_do_no_harm(scenario: &dyn AnyScenario) {
 fn reboots_do_no_harm() {
     let kinds = [FaultKind::Reboot, FaultKind::Crash, FaultKind::Cut, FaultKind::Delay];
     let narrow = Narrow { faults: Some(Faults::of(&kinds)), ..Narrow::default() };
-    let all = exhibits::registry().into_iter();
+    let all = registry::all().into_iter();
     for scenario in all.filter(|scenario| !scenario.name().starts_with("naive::")) {
         let report = campaign(&*scenario, 100, narrow.clone());
         assert!(report.findings.is_empty(), "{}: {}", scenario.name(), report.verdict());
+    }
+}
+
+#[test]
+fn names_are_unique_and_every_planted_bug_is_registered() {
+    let all = registry::all();
+    let names: Set<String> = all.iter().map(|scenario| scenario.name()).collect();
+    assert_eq!(names.len(), all.len());
+    for bug in &mutants::ALL {
+        let home = all.iter().find(|scenario| scenario.name() == bug.scenario);
+        let listed = home.is_some_and(|home| home.mutants().iter().any(|(id, _)| *id == bug.id));
+        assert!(listed, "{}: register {} with `copies {}`", bug.id, bug.scenario, bug.protocol);
     }
 }
 

@@ -5,10 +5,11 @@ use history::Outcome;
 use node::Map;
 use protocols::QuorumRegister;
 use scenarios::register::QuorumRegisters;
+use scenarios::trial::Trial;
 use std::time::Duration;
 use world::{Address, Origin, Place, Scene, World};
 
-type Register = QuorumRegisters<QuorumRegister>;
+type Register = Trial<QuorumRegister, QuorumRegisters>;
 
 /// How every call ended, by its id. What it read may well depend on what was left out.
 fn outcomes<S: Scenario>(case: &CaseFor<S>) -> Map<u32, &'static str> {

@@ -5,6 +5,7 @@ use explorer::{Outcome, Record, Scenario, judge_recorded};
 use node::{Node, NodeId};
 use protocols::login::{Account, Config, Op, Ret, Role};
 use scenarios::login::{Logins, lock, login};
+use scenarios::trial::Trial;
 use std::time::Duration;
 use world::{Address, Call, Case, Clients, Fault, Kind, Origin, Place};
 
@@ -33,10 +34,10 @@ fn case(calls: &[(u16, Duration, Op)]) -> Case<Op, Config> {
     }
 }
 
-fn run<N>(scenario: &Logins<N>, case: &Case<Op, Config>) -> (Outcome, Record)
+fn run<N>(scenario: &Trial<N, Logins>, case: &Case<Op, Config>) -> (Outcome, Record)
 where
     N: Node<Config = Config, Op = Op, Ret = Ret>,
-    Logins<N>: Scenario<Node = N>,
+    Trial<N, Logins>: Scenario<Node = N>,
 {
     assert!(scenario.valid(case), "the scenario does not accept this case");
     let (outcome, record) = judge_recorded(scenario, case);

@@ -16,7 +16,7 @@ fn corpus(inputs: u64) -> impl Iterator<Item = Vec<u8>> {
 }
 
 fn scenario(name: &str) -> Box<dyn AnyScenario> {
-    let mut all = exhibits::registry().into_iter();
+    let mut all = registry::all().into_iter();
     all.find(|scenario| scenario.name() == name).expect("a scenario of that name")
 }
 
@@ -32,7 +32,7 @@ proptest! {
     fn every_input_is_a_valid_case_and_always_the_same(
         bytes in prop::collection::vec(any::<u8>(), 0..=4096)
     ) {
-        for scenario in exhibits::registry() {
+        for scenario in registry::all() {
             let text = scenario.bytes_text(&bytes, &Narrow::default());
             prop_assert!(text.is_ok(), "{}: {:?}", scenario.name(), text);
             prop_assert_eq!(text, scenario.bytes_text(&bytes, &Narrow::default()));
@@ -42,7 +42,7 @@ proptest! {
     /// What fuzzers are fond of: one byte over and over, and an early end.
     #[test]
     fn so_is_every_dull_input(byte in any::<u8>(), length in 0..=4096usize) {
-        for scenario in exhibits::registry() {
+        for scenario in registry::all() {
             let text = scenario.bytes_text(&vec![byte; length], &Narrow::default());
             prop_assert!(text.is_ok(), "{}: {:?}", scenario.name(), text);
         }
@@ -51,7 +51,7 @@ proptest! {
 
 #[test]
 fn no_bytes_are_the_simplest_case() {
-    for scenario in exhibits::registry() {
+    for scenario in registry::all() {
         let text = scenario.bytes_text(&[], &Narrow::default()).expect("a valid case");
         assert_eq!(text.matches("[[calls]]").count(), 1, "{text}");
         assert_eq!(text.matches("[[faults]]").count(), 0, "{text}");
@@ -61,7 +61,7 @@ fn no_bytes_are_the_simplest_case() {
 #[test]
 fn crash_partition_and_duplicate_request_are_reached_with_effect() {
     let wanted = Faults::of(&[FaultKind::Crash, FaultKind::Cut, FaultKind::DuplicateRequest]);
-    for scenario in exhibits::registry() {
+    for scenario in registry::all() {
         let wanted = wanted.only(scenario.shape().faults);
         let mut reached = Faults::NONE;
         let all = corpus(400).any(|bytes| {

@@ -25,7 +25,7 @@ const WATCHED: [(&str, &[&str]); 16] = [
 
 #[test]
 fn what_should_end_soon_is_measured() {
-    let registry = exhibits::registry();
+    let registry = registry::all();
     for (name, metrics) in WATCHED {
         let scenario = registry.iter().find(|scenario| scenario.name() == name).expect(name);
         let report = campaign(&**scenario, 400, Narrow::default());

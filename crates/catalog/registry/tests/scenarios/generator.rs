@@ -5,7 +5,7 @@ use explorer::{AnyScenario, Budget, Narrow, Progress, campaign_of, seed_of};
 use world::Seed;
 
 fn register() -> Box<dyn AnyScenario> {
-    let mut all = exhibits::registry().into_iter();
+    let mut all = registry::all().into_iter();
     all.find(|scenario| scenario.name() == "register").expect("the register")
 }
 
@@ -70,7 +70,7 @@ fn miscast(mut case: toml::Table) -> Option<toml::Table> {
 fn a_case_that_nobody_draws_is_refused_and_not_judged() {
     let path = std::path::Path::new("miscast.toml");
     let mut refused = 0;
-    for scenario in exhibits::registry() {
+    for scenario in registry::all() {
         let text = scenario.case_text(Seed(7), &Narrow::default());
         let drawn = text.parse().expect("a case is TOML");
         let Some(case) = miscast(drawn) else { continue };

@@ -1,4 +1,9 @@
-//! The measurements.
+//! The shell's overhead on the loopback interface: bank transfers over two-phase commit, with and
+//! without syncs, and a node that only answers, compared with a plain tokio echo of the same
+//! frames. Also shows where the time of a transfer goes.
+//!
+//! Everything runs in one process, on a runtime with two threads. Machines are tasks, and each
+//! client sends its next request as soon as it has a reply.
 
 use bytes::{Buf, Bytes, BytesMut};
 use node::{Context, Cx, Dice, Effect, EffectKind, Incarnation, Node, NodeId, RequestId};
@@ -33,7 +38,7 @@ const ACCOUNTS: u16 = 1000;
 
 const NODES: u16 = 3;
 
-pub fn main() {
+fn main() {
     // `cargo test --benches` and `cargo bench -- --test` only want to know that it runs.
     let quick = std::env::args().any(|arg| arg == "--test");
     let lasts = if quick { Duration::from_millis(50) } else { LASTS };

@@ -7,6 +7,7 @@ use protocols::lease_lock::{Config, Object, Op, Ret, Role};
 use scenarios::lease_lock::{
     LeaseLocks, first_free_node, lease_lock, redis, smallest_id, unfenced,
 };
+use scenarios::trial::Trial;
 use std::time::Duration;
 use world::{
     Address, Call, Case, Clients, Edge, EffectPattern, Fault, Happening, Kind, Origin, Place,
@@ -47,10 +48,10 @@ fn pause_before_the_write(lasts: Duration) -> Fault {
     Fault { id: 0, place, kind: Kind::Pause { node, lasts } }
 }
 
-fn run<N>(scenario: &LeaseLocks<N>, case: &Case<Op, Config>) -> (Outcome, Record)
+fn run<N>(scenario: &Trial<N, LeaseLocks>, case: &Case<Op, Config>) -> (Outcome, Record)
 where
     N: Node<Config = Config, Op = Op, Ret = Ret>,
-    LeaseLocks<N>: Scenario<Node = N>,
+    Trial<N, LeaseLocks>: Scenario<Node = N>,
 {
     assert!(scenario.valid(case), "the scenario does not accept this case");
     judge_recorded(scenario, case)

@@ -1,0 +1,59 @@
+//! Attaches planted bugs to a scenario. Each patch names its scenario in its header.
+
+use explorer::{Expected, Planted, Scenario};
+use mutants::{Bug, Class};
+use node::Node;
+use scenarios::trial::Trial;
+
+/// Returns the scenario with those bugs of the protocol that name it.
+macro_rules! plant {
+    ($scenario:ident, $protocol:ident) => {{
+        #[cfg(feature = "copies")]
+        let planted = $crate::bugs::with_copies($scenario, &mutants::$protocol::COPIES);
+        #[cfg(not(feature = "copies"))]
+        let planted = $crate::bugs::with_names($scenario, stringify!($protocol));
+        planted
+    }};
+}
+pub(crate) use plant;
+
+/// Adds bugs that run a patched copy, of the node type `M`, under the scenario's own checks.
+#[cfg(feature = "copies")]
+pub(crate) fn with_copies<N, M, S>(
+    mut scenario: Trial<N, S>,
+    copies: &[(Bug, world::Make<M>)],
+) -> Trial<N, S>
+where
+    N: Node,
+    M: Node<Op = N::Op, Config = N::Config>,
+    S: Clone,
+    Trial<N, S>: Scenario,
+    Trial<M, S>: Scenario<Node = M>,
+{
+    let name = scenario.name();
+    for (bug, make) in copies.iter().filter(|(bug, _)| bug.scenario == name) {
+        let checks = scenario.with_node::<M>();
+        scenario.mutants.push(Planted::new(bug.id, bug.about(), expected(bug), checks, *make));
+    }
+    scenario
+}
+
+/// Adds bugs that can be listed but not run.
+#[cfg(not(feature = "copies"))]
+pub(crate) fn with_names<N: Node, S>(mut scenario: Trial<N, S>, protocol: &str) -> Trial<N, S>
+where
+    Trial<N, S>: Scenario,
+{
+    let name = scenario.name();
+    for bug in mutants::ALL.iter().filter(|bug| bug.protocol == protocol && bug.scenario == name) {
+        scenario.mutants.push(Planted::unbuilt(bug.id, bug.about(), expected(bug)));
+    }
+    scenario
+}
+
+fn expected(bug: &Bug) -> Expected {
+    match bug.class {
+        Class::Control => Expected::Holds,
+        Class::E | Class::M | Class::H | Class::V => Expected::Violated,
+    }
+}

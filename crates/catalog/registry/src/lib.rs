@@ -1,0 +1,145 @@
+//! The list of all built-in scenarios, each with its planted bugs.
+//!
+//! The heap engine is compiled here once for each node type, which takes most of the build time of
+//! the workspace.
+//!
+//! # Features
+//!
+//! - `copies` compiles the planted bugs. Without it they are listed but cannot run.
+//! - `subset` keeps only the scenarios named in `TRIBUNAL_ONLY` (comma-separated) at compile time,
+//!   which makes on-demand builds fast. Without the feature the variable is ignored.
+
+mod bugs;
+mod subset;
+
+use explorer::{AnyScenario, Scenario};
+
+/// Whether this build can run planted bugs.
+pub const COPIES: bool = cfg!(feature = "copies");
+
+/// Receives each scenario with its concrete type. See [`each`].
+pub trait Visitor {
+    /// Visits one scenario.
+    fn visit<S: Scenario>(&mut self, scenario: S);
+}
+
+/// Returns all scenarios: the correct protocols first, then those that are expected to fail.
+pub fn all() -> Vec<Box<dyn AnyScenario>> {
+    struct Collect(Vec<Box<dyn AnyScenario>>);
+    impl Visitor for Collect {
+        fn visit<S: Scenario>(&mut self, scenario: S) {
+            self.0.push(Box::new(scenario));
+        }
+    }
+    let mut all = Collect(Vec::new());
+    each(&mut all);
+    all.0
+}
+
+/// Defines [`each`] from lines of the form `"name" => module::constructor, copies protocol;`. The
+/// last part names the directory in `mutants/patches` that has the scenario's planted bugs, if any.
+macro_rules! register {
+    ($($name:literal => $module:ident::$constructor:ident $(, copies $protocol:ident)?;)*) => {
+        /// Visits all scenarios in the order of [`all`], for engines that need their node types.
+        pub fn each(visitor: &mut impl Visitor) {
+            // The condition is a constant, so no engine is compiled for an unwanted scenario.
+            $(if const { subset::includes($name) } {
+                let scenario = scenarios::$module::$constructor();
+                assert_eq!(Scenario::name(&scenario), $name);
+                $(let scenario = bugs::plant!(scenario, $protocol);)?
+                visitor.visit(scenario);
+            })*
+        }
+    };
+}
+
+register! {
+    "two_phase_commit" => two_phase_commit::two_phase_commit, copies two_phase_commit;
+    "three_phase_commit" => three_phase_commit::three_phase_commit, copies three_phase_commit;
+    "bank" => bank::bank, copies two_phase_commit;
+    "bank_wound_wait" => bank::wound_wait;
+    "lease_lock" => lease_lock::lease_lock, copies lease_lock;
+    "register" => register::register, copies register;
+    "raft_register" => raft::raft_register, copies raft;
+    "raft_lock" => raft::raft_lock;
+    "raft_decisions" => raft::raft_decisions;
+    "idempotency" => idempotency::idempotency, copies idempotency;
+    "queue" => queue::queue, copies queue;
+    "optimistic" => stock::optimistic, copies optimistic;
+    "watch" => stock::watch, copies watch;
+    "orders_saga" => orders::saga, copies orders_saga;
+    "presumed_commit" => two_phase_commit::presumed_commit, copies two_phase_commit;
+    "paxos_commit" => paxos_commit::paxos_commit, copies paxos_commit;
+    "bank_paxos_commit" => bank::agreed;
+    "product_page" => product_page::product_page, copies product_page;
+    "conditional_requests" => conditional_requests::conditional_requests,
+        copies conditional_requests;
+    "row_lock" => stock::row_lock, copies row_lock;
+    "orders_lock" => orders::locked, copies orders_lock;
+    "redlock" => redlock::redlock, copies redlock;
+    "data_sync" => data_sync::data_sync, copies data_sync;
+    "orders_2pc" => orders_2pc::orders_2pc, copies two_phase_commit;
+    "orders_tcc" => orders::tcc, copies orders_tcc;
+    "login" => login::login, copies login;
+    "percolator" => transactions::percolator, copies percolator;
+    "percolator_registers" => transactions::registers;
+    "percolator_bank" => transactions::bank;
+    "percolator_serializable" => transactions::serializable, copies percolator;
+    "sharded_kv" => sharded_kv::sharded, copies sharded_kv;
+    "coordination" => coordination::coordination, copies coordination;
+    "pipeline" => pipeline::transactional, copies pipeline;
+    "file_system" => transactions::file_system, copies percolator;
+    "patients" => transactions::patients, copies percolator;
+    "parcels" => transactions::parcels, copies percolator;
+
+    // Correct protocols, misconfigured or run outside their fault model.
+    "naive::three_phase_commit_asynchronous" => three_phase_commit::asynchronous;
+    "naive::redlock_clock_jump" => redlock::clock_jump;
+    "naive::redlock_amnesiac" => redlock::amnesiac;
+    "naive::redlock_unfenced" => redlock::unfenced;
+    "naive::snapshot_isolation" => transactions::write_skew;
+    "naive::decision_without_sync" => coordination::without_sync;
+    "naive::lock_plain_node" => coordination::plain_nodes;
+    "naive::pipeline_unfenced" => pipeline::unfenced;
+    "naive::pipeline_offsets_apart" => pipeline::offsets_apart;
+    "naive::file_system_snapshot" => transactions::cross_renames;
+    "naive::on_call_snapshot" => transactions::both_leave;
+    "naive::parcels_last_event" => transactions::last_event;
+
+    // Flawed protocols, from `protocols::naive`.
+    "naive::two_phase_commit_a" => two_phase_commit::version_a;
+    "naive::two_phase_commit_b" => two_phase_commit::version_b;
+    "naive::two_phase_commit_c" => two_phase_commit::version_c;
+    "naive::two_phase_commit_d" => two_phase_commit::version_d;
+    "naive::two_phase_commit_e" => two_phase_commit::version_e;
+    "naive::two_phase_locking" => bank::in_any_order;
+    "naive::three_phase_commit_a" => three_phase_commit::version_a;
+    "naive::three_phase_commit_b" => three_phase_commit::version_b;
+    "naive::three_phase_commit_c" => three_phase_commit::version_c;
+    "naive::lease_lock_unfenced" => lease_lock::unfenced;
+    "naive::lock_redis" => lease_lock::redis;
+    "naive::lock_smallest_id" => lease_lock::smallest_id;
+    "naive::lock_first_free_node" => lease_lock::first_free_node;
+    "naive::idempotency_check_then_act" => idempotency::check_then_act;
+    "naive::idempotency_key_first" => idempotency::key_first;
+    "naive::queue_pop_then_process" => queue::pop_then_process;
+    "naive::queue_acknowledge_first" => queue::acknowledge_first;
+    "naive::optimistic_get_set" => stock::get_set;
+    "naive::optimistic_by_value" => stock::by_value;
+    "naive::watch_without_exec" => stock::without_exec;
+    "naive::saga_undo_in_memory" => orders::undo_in_memory;
+    "naive::cache_delete_then_write" => product_page::delete_then_write;
+    "naive::cache_double_delete" => product_page::double_delete;
+    "naive::etag_on_reads" => conditional_requests::on_reads;
+    "naive::etag_retried" => conditional_requests::retried;
+    "naive::sync_wall_clock" => data_sync::wall_clock;
+    "naive::sync_lamport" => data_sync::lamport;
+    "naive::register_without_write_back" => register::without_write_back;
+    "naive::single_server" => raft::single_server;
+    "naive::row_lock_pooled" => stock::pooled;
+    "naive::order_lock_only" => orders::lock_only;
+    "naive::orders_2pc" => orders_2pc::forgetful;
+    "naive::login_lock" => login::lock;
+    "naive::try_without_rows" => orders::without_rows;
+    "naive::shards_without_epochs" => sharded_kv::without_epochs;
+}

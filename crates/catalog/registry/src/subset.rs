@@ -1,0 +1,48 @@
+//! Selects the scenarios of a build with the feature `subset`.
+
+#[cfg(feature = "subset")]
+const ONLY: Option<&str> = option_env!("TRIBUNAL_ONLY");
+#[cfg(not(feature = "subset"))]
+const ONLY: Option<&str> = None;
+
+/// Returns whether this build includes the scenario.
+pub(crate) const fn includes(name: &str) -> bool {
+    match ONLY {
+        None => true,
+        Some(only) => is_listed(name.as_bytes(), only.as_bytes()),
+    }
+}
+
+/// Returns whether a comma-separated list contains `name`. `str::split` is not a `const fn`.
+const fn is_listed(name: &[u8], list: &[u8]) -> bool {
+    let (mut at, mut matched, mut same) = (0, 0, true);
+    while at < list.len() {
+        if list[at] == b',' {
+            if same && matched == name.len() {
+                return true;
+            }
+            (matched, same) = (0, true);
+        } else {
+            same = same && matched < name.len() && name[matched] == list[at];
+            matched += 1;
+        }
+        at += 1;
+    }
+    same && matched == name.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_names_match() {
+        let listed = |name: &str, list: &str| is_listed(name.as_bytes(), list.as_bytes());
+        for list in ["bank", "bank,queue", "queue,bank", "a,bank,b"] {
+            assert!(listed("bank", list), "{list}");
+        }
+        for list in ["", "ban", "banks", "queue", "xbank,bankx", "bank_wound_wait"] {
+            assert!(!listed("bank", list), "{list}");
+        }
+    }
+}
