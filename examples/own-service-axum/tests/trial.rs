@@ -11,8 +11,8 @@ use tribunal::{Client, Failure, Trial};
 #[serde(crate = "tribunal::serde")]
 struct Buy(u8);
 
-/// Each buyer gets one ticket under almost every fault. Failed syncs are left out, because redb
-/// does not report one that happens while it closes a database.
+/// Each buyer gets one ticket under almost every fault. Failed syncs are left out: after a restart
+/// redb trusts pages that never reached the disk, and a power loss then corrupts the database.
 #[tribunal::test(
     seeds = 200,
     faults = "crash,restart,crash_loop,pause,power_loss,full_disk,slow_sync,cut,delay,\
