@@ -54,7 +54,6 @@ fn main() -> ExitCode {
     }
     trials.push(Trial::test("a_worker_without_the_flag", a_worker_without_the_flag));
     trials.push(Trial::test("strangers_are_refused", strangers_are_refused));
-    trials.push(Trial::test("a_program_without_its_sources", a_program_without_its_sources));
     trials.push(Trial::test("a_worker_that_dies", a_worker_that_dies));
     trials.push(Trial::test("a_case_without_an_end", a_case_without_an_end));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
@@ -158,7 +157,11 @@ fn repros_travel() -> Result<(), Failed> {
 
 /// The worker's side is compiled by nothing but its own build.
 fn passes(verb: &str, arguments: &[&str]) -> Result<(), Failed> {
-    let output = engine_madsim::cargo(verb)?.args(arguments).output()?;
+    let mut cargo = Command::new("cargo");
+    cargo.args([verb, "--locked", "--quiet", "--package", "engine-madsim"]);
+    let target = worker::build::target_directory().ok_or("no target directory")?;
+    worker::build::with_madsim(&mut cargo, &target)?;
+    let output = cargo.args(arguments).output()?;
     if output.status.success() {
         return Ok(());
     }
@@ -178,9 +181,9 @@ fn a_case_has_one_digest(profile: Profile) -> Result<(), Failed> {
         engine.judge("two_phase_commit", &case(index), recording).0.digest
     };
     let first: Vec<u64> = (0..20).map(|index| digest(&*engine, index, false)).collect();
-    let fresh = Madsim::start(profile)?;
+    let fresh = Madsim::start(profile, tests::madsim_worker()?)?;
     for index in (0..20).rev() {
-        let again = digest(&*fresh, index, true);
+        let again = digest(&fresh, index, true);
         let first = first[index as usize];
         if again != first {
             return Err(format!("case {index}: {again:x} in a fresh process, {first:x}").into());
@@ -217,41 +220,23 @@ fn strangers_are_refused() -> Result<(), Failed> {
         ("empty", String::new(), "did not identify itself"),
     ] {
         let program = impostor(name, &says, "cat >/dev/null")?;
-        match Madsim::with(program, Duration::from_secs(5)) {
-            Err(StartError::Worker { reason, .. }) if reason.contains(why) => {}
+        match Madsim::start(Profile::Network, program) {
+            Err(StartError { reason, .. }) if reason.contains(why) => {}
             other => return Err(format!("{name}: expected {why:?}, got {other:?}").into()),
         }
     }
     Ok(())
 }
 
-/// An installed program says how its worker is installed, and takes the one that is.
-fn a_program_without_its_sources() -> Result<(), Failed> {
-    let bin = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("installed/bin");
-    fs::create_dir_all(&bin)?;
-    let worker = bin.join("engine-madsim");
-    let _before = fs::remove_file(&worker);
-    let start = || Madsim::installed(Profile::Network, &bin.join("tribunal"), "/gone".into());
-    let said = start().err().ok_or("there is no worker")?.to_string();
-    for expected in ["no longer at /gone", "cargo install", "--cfg madsim", "installed"] {
-        if !said.contains(expected) {
-            return Err(format!("{expected:?} is not in: {said}").into());
-        }
-    }
-    let other = hello().replace(env!("CARGO_PKG_VERSION"), "0.0.9");
-    fs::rename(impostor("older", &other, "cat >/dev/null")?, &worker)?;
-    let said = start().err().ok_or("its worker is of another version")?.to_string();
-    if !said.contains("to Tribunal 0.0.9") {
-        return Err(said.into());
-    }
-    fs::copy(engine_madsim::build()?, &worker)?;
-    let verdict = start()?.judge("two_phase_commit", &case(1), false).0.verdict;
-    if verdict == Verdict::Holds { Ok(()) } else { Err(verdict.to_string().into()) }
+fn impatient(program: PathBuf) -> Result<Madsim, Failed> {
+    let mut engine = Madsim::start(Profile::Network, program)?;
+    engine.deadline = Duration::from_millis(500);
+    Ok(engine)
 }
 
 /// What an engine with such a worker says of a case.
 fn verdict_of(program: PathBuf) -> Result<Verdict, Failed> {
-    let engine = Madsim::with(program, Duration::from_millis(500))?;
+    let engine = impatient(program)?;
     Ok(engine.judge("two_phase_commit", &case(1), false).0.verdict)
 }
 
@@ -271,7 +256,7 @@ fn a_worker_that_dies() -> Result<(), Failed> {
 /// The worker is killed, and the next one is asked.
 fn a_case_without_an_end() -> Result<(), Failed> {
     let hangs = impostor("hangs", &hello(), "read line; exec sleep 60")?;
-    let engine: Arc<dyn Engine> = Arc::new(Madsim::with(hangs, Duration::from_millis(300))?);
+    let engine: Arc<dyn Engine> = Arc::new(impatient(hangs)?);
     for _ in 0..2 {
         let verdict = engine.judge("two_phase_commit", &case(1), false).0.verdict;
         expect(&verdict, "progress / livelock")?;

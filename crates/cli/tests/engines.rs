@@ -60,7 +60,10 @@ fn explore(scenario: &dyn AnyScenario, engine: Arc<dyn Engine>) -> Report {
 /// Its worker is built by the first who needs it.
 fn madsim() -> Result<Arc<dyn Engine>, Failed> {
     static ENGINE: OnceLock<Result<Arc<dyn Engine>, String>> = OnceLock::new();
-    let start = || Madsim::start(Profile::Network).map_err(|error| error.to_string());
+    let start = || -> Result<Arc<dyn Engine>, String> {
+        let worker = engine_madsim::program(None).build(&mut |_| {}).map_err(|e| e.to_string())?;
+        Ok(Arc::new(Madsim::start(Profile::Network, worker).map_err(|e| e.to_string())?))
+    };
     Ok(ENGINE.get_or_init(start).clone()?)
 }
 

@@ -20,7 +20,7 @@
 //!
 //! # Faults
 //!
-//! Every kind of [`FaultKind`] works over our network. Three differ in what they touch:
+//! Every kind of [`FaultKind`](world::FaultKind) works over our network. Three differ in what they touch:
 //!
 //! - `power_loss` and `torn_write` take bytes and not records: any of those that were not synced,
 //!   and of the names that were not synced.
@@ -47,66 +47,13 @@
 //! finding of the checker `log`.
 
 #[cfg(not(madsim))]
-mod build;
-#[cfg(not(madsim))]
 mod host;
+mod profile;
 mod request;
 #[cfg(madsim)]
 pub mod worker;
 
 #[cfg(not(madsim))]
-pub use build::{build, cargo, is_unbuilt};
-#[cfg(not(madsim))]
-pub use host::{Madsim, StartError};
+pub use host::{Madsim, StartError, program};
+pub use profile::Profile;
 pub use request::Request;
-
-use world::{FaultKind, Faults};
-
-/// What carries the frames.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Profile {
-    /// Our network: every kind of fault.
-    Network,
-    /// madsim's TCP under the shell's connections.
-    Tcp,
-}
-
-impl Profile {
-    /// Both.
-    pub const ALL: [Self; 2] = [Self::Network, Self::Tcp];
-
-    /// The engine's name in commands and repros.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Network => "madsim",
-            Self::Tcp => "madsim-tcp",
-        }
-    }
-
-    /// What it runs, in one line.
-    pub const fn about(self) -> &'static str {
-        match self {
-            Self::Network => "the protocol inside its tokio server, simulated",
-            Self::Tcp => "the same with its connections, over madsim's TCP",
-        }
-    }
-
-    /// The kinds of faults that it has.
-    pub const fn kinds(self) -> Faults {
-        match self {
-            Self::Network => Faults::ALL,
-            Self::Tcp => Faults::ALL.without(OF_MESSAGES),
-        }
-    }
-}
-
-/// What madsim's TCP cannot do to a frame: it knows segments and no frames, loses and doubles
-/// nothing, and all its links are alike.
-const OF_MESSAGES: Faults = Faults::of(&[
-    FaultKind::Delay,
-    FaultKind::Loss,
-    FaultKind::Duplicate,
-    FaultKind::Reorder,
-    FaultKind::Corrupt,
-    FaultKind::SlowLink,
-]);

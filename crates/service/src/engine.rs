@@ -17,7 +17,8 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use worker::protocol::{MAX_LINE, end_with_host};
+use worker::child::exit_with_host;
+use worker::protocol::MAX_LINE;
 use worker::{Answer, Worker};
 use world::Faults;
 
@@ -67,7 +68,7 @@ fn folder() -> PathBuf {
 
 /// Lets the trial end when the test does that has started it, with its nodes' folders.
 pub(crate) fn end_with_test() {
-    end_with_host(|| remove(&folder()));
+    exit_with_host(|| remove(&folder()));
 }
 
 /// What a test's body declares, and the engine for its cases.
@@ -112,14 +113,14 @@ where
     let Request { case, folder, recording } = serde_json::from_str(&line)?;
     let all = folder.parent().map(Path::to_owned).unwrap_or_default();
     // A trial that was killed has removed nothing.
-    end_with_host(move || remove(&all));
+    exit_with_host(move || remove(&all));
     let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
         Ok(case) => alone(|| stage::run(body, &case, &folder, recording)),
         Err(error) => {
             (Outcome::violated("engine", "no such case", error.message()), Record::default())
         }
     };
-    host.say(&Answer { outcome, record })
+    host.send(&Answer { outcome, record })
 }
 
 /// Runs something on a thread of its own: the first hash table of a thread is seeded by what it

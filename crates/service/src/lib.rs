@@ -63,6 +63,17 @@ pub const NOT_EXERCISED: [&str; 4] = [
     "bad bits: disks and connections deliver what was written",
 ];
 
+/// Checks that trials can run on this platform.
+///
+/// # Errors
+/// Says which platform they need.
+pub fn supported() -> Result<(), String> {
+    match cfg!(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")) {
+        true => Ok(()),
+        false => Err("service trials need 64-bit Linux with glibc: use a container".to_owned()),
+    }
+}
+
 /// Parses a list such as `crash,cut,pause`. An empty list means every kind but `reboot`, because
 /// adding that would change the case of every seed.
 ///

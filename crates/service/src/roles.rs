@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::{self, Stdio};
 use std::time::Duration;
-use worker::protocol::Line;
+use worker::child::Host;
 use worker::{Silence, Worker};
 
 /// Names what a test program is there for; without it, the test as cargo runs it.
@@ -54,7 +54,7 @@ impl Command {
     pub fn take(text: &str) -> io::Result<Self> {
         let command: Self = serde_json::from_str(text)?;
         std::env::set_current_dir(&command.here)?;
-        worker::protocol::answer_at_input()?;
+        worker::child::print_to_stdin()?;
         Ok(command)
     }
 }
@@ -79,13 +79,13 @@ pub fn within(name: &str) -> &str {
 ///
 /// # Errors
 /// When the output fails.
-pub fn open(role: &str) -> io::Result<Line> {
+pub fn open(role: &str) -> io::Result<Host> {
     // libtest may have left a line open, with the test's name.
     io::stdout().write_all(b"\n")?;
     if role == TRIAL {
         crate::engine::end_with_test();
     }
-    Line::open(role)
+    Host::connect(role)
 }
 
 /// The program of this process, to run one test of it in that role.
@@ -106,7 +106,7 @@ pub fn trial(name: &str, manifest: &str) -> Result<Told, String> {
     command.current_dir(manifest).stderr(Stdio::inherit());
     let mut trial = Worker::start(&mut command).map_err(|error| wrong(error.to_string()))?;
     trial.greet(TRIAL, false, BEFORE).map_err(wrong)?;
-    trial.line(PATIENCE).map_err(|silence| match silence {
+    trial.receive(PATIENCE).map_err(|silence| match silence {
         Silence::Ended(how) => {
             wrong(format!("the process ended before it reported an outcome ({how})"))
         }

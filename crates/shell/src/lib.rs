@@ -26,7 +26,7 @@ mod clock;
 mod disk;
 mod identity;
 mod observer;
-#[cfg(not(madsim))]
+#[cfg(all(unix, not(madsim)))]
 mod real;
 mod server;
 mod timers;
@@ -39,7 +39,7 @@ pub use clock::Clock;
 pub use disk::Disk;
 pub use identity::Identity;
 pub use observer::{Edge, Observer};
-#[cfg(not(madsim))]
+#[cfg(all(unix, not(madsim)))]
 pub use real::{Files, OpenError, SystemClock, terminated};
 pub use server::{End, Error, Event, Refused, Server};
 pub use transport::Transport;

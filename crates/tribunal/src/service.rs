@@ -135,7 +135,8 @@ where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    service::kinds(test.faults).map_err(|why| format!("{}: {why}", test.name))?;
+    let checked = service::supported().and_then(|()| service::kinds(test.faults));
+    checked.map_err(|why| format!("{}: {why}", test.name))?;
     let told = run(test, &body);
     if told.passes { Ok(told.text) } else { Err(told.text) }
 }
@@ -154,7 +155,7 @@ where
         Some(CASE) => exit(ended(service::answer(body))),
         Some(TRIAL) => exit(ended(open(TRIAL).and_then(|mut host| {
             let told = catch_unwind(AssertUnwindSafe(|| told(test, body)));
-            host.say(&told.map_err(|_| Error::other("a panic, see above"))?)
+            host.send(&told.map_err(|_| Error::other("a panic, see above"))?)
         }))),
         Some(COMMAND) => exit(command(test, &body)),
         _ => roles::trial(test.name, test.manifest).unwrap_or_else(|why| {

@@ -1,172 +1,140 @@
-//! A worker process. It gets one request at a time, with a deadline.
+//! The host's end of the protocol: a worker process that gets one request at a time.
 
 use crate::protocol::{Answer, Hello, MAX_LINE};
 use explorer::Outcome;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::time::Duration;
 
-/// How long a worker may take to say who it is.
-const GREETING: Duration = Duration::from_secs(30);
+/// How long a worker may take to start.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A running worker. It ends with this value.
+/// A running worker. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Worker {
     child: Child,
     input: ChildStdin,
-    output: ChildStdout,
-    /// What has been read and not used.
-    read: Vec<u8>,
+    lines: Receiver<Vec<u8>>,
 }
 
-/// Why there is no answer. The worker is of no more use.
+/// The reason why a worker did not answer. The worker cannot be used again.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Silence {
-    /// It took longer than that.
+    /// This much time passed.
     Deadline(Duration),
-    /// It has ended: how.
+    /// The process ended with this status.
     Ended(String),
-    /// It said something else: what is wrong with it.
+    /// The worker sent something that is not the expected message.
     Nonsense(String),
 }
 
 impl Worker {
-    /// Starts a worker, which has still to say who it is. It stands in a process group of its own:
-    /// a terminal's Ctrl-C is for who has started it, and a worker that dies of it is no finding.
+    /// Starts a worker. Call [`greet`](Self::greet) next.
     ///
     /// # Errors
-    /// When it cannot be started.
+    /// If the process cannot be spawned.
     pub fn start(command: &mut Command) -> io::Result<Self> {
-        use std::os::unix::process::CommandExt as _;
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
-        let mut child = command.spawn()?;
-        let (Some(input), Some(output)) = (child.stdin.take(), child.stdout.take()) else {
-            return Err(io::Error::other("it has no pipes"));
-        };
-        Ok(Self { child, input, output, read: Vec::new() })
+        // Ctrl-C is for the host. In the host's process group it would kill the worker mid-case.
+        #[cfg(unix)]
+        std::os::unix::process::CommandExt::process_group(command, 0);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let input = child.stdin.take().expect("standard input is piped");
+        let output = child.stdout.take().expect("standard output is piped");
+        let (send, lines) = sync_channel(1);
+        let worker = Self { child, input, lines };
+        std::thread::Builder::new().spawn(move || forward_lines(output, &send))?;
+        Ok(worker)
     }
 
-    /// Lets it say who it is, and that it was built for madsim if it must be. Of what stands around
-    /// it, so many lines may come before that.
+    /// Waits for the worker's greeting and checks it, skipping up to `skip` other lines.
     ///
     /// # Errors
-    /// Says why it is not this worker.
-    pub fn greet(&mut self, worker: &str, madsim: bool, before: usize) -> Result<(), String> {
-        let mut greeting = self.line::<Hello>(GREETING);
-        for _ in 0..before {
+    /// Explains why the process is not the expected worker.
+    pub fn greet(&mut self, worker: &str, madsim: bool, skip: usize) -> Result<(), String> {
+        let mut greeting = self.receive::<Hello>(STARTUP_TIMEOUT);
+        for _ in 0..skip {
             if !matches!(greeting, Err(Silence::Nonsense(_))) {
                 break;
             }
-            greeting = self.line(GREETING);
+            greeting = self.receive(STARTUP_TIMEOUT);
         }
         let hello = greeting.map_err(|silence| match silence {
-            Silence::Deadline(time) => format!("it has said nothing for {time:?}"),
+            Silence::Deadline(time) => format!("it did not start within {time:?}"),
             Silence::Ended(how) => format!("it ended before it identified itself ({how})"),
             Silence::Nonsense(what) => format!("it did not identify itself: {what}"),
         })?;
         hello.check(worker, madsim)
     }
 
-    /// Asks it to run a case.
+    /// Sends a request and waits for its answer.
     ///
     /// # Errors
-    /// When it does not answer.
-    pub fn ask(&mut self, request: &impl Serialize, within: Duration) -> Result<Answer, Silence> {
-        let line = serde_json::to_vec(request).map(|mut line| {
-            line.push(b'\n');
-            line
-        });
-        let line = line.map_err(|error| Silence::Nonsense(error.to_string()))?;
+    /// If no valid answer arrives in time.
+    pub fn ask(&mut self, request: &impl Serialize, timeout: Duration) -> Result<Answer, Silence> {
+        let mut line = serde_json::to_vec(request).map_err(|e| Silence::Nonsense(e.to_string()))?;
+        line.push(b'\n');
         if self.input.write_all(&line).is_err() {
-            return Err(self.ended());
+            return Err(self.reap());
         }
-        self.line(within)
+        self.receive(timeout)
     }
 
-    /// The next line that it says.
+    /// Waits for the next message.
     ///
     /// # Errors
-    /// When it says nothing, or something else.
-    #[expect(clippy::disallowed_methods, reason = "a deadline in real time")]
-    pub fn line<T: DeserializeOwned>(&mut self, within: Duration) -> Result<T, Silence> {
-        let deadline = Instant::now() + within;
-        let mut searched = 0;
-        loop {
-            if let Some(end) = self.read[searched..].iter().position(|byte| *byte == b'\n') {
-                let rest = self.read.split_off(searched + end + 1);
-                let line = std::mem::replace(&mut self.read, rest);
-                return serde_json::from_slice(&line).map_err(|error| {
-                    let start = String::from_utf8_lossy(&line[..line.len().min(80)]).into_owned();
-                    Silence::Nonsense(format!("{:?}: {error}", start.trim_end()))
-                });
-            }
-            searched = self.read.len();
-            if searched > MAX_LINE {
-                return Err(Silence::Nonsense(format!("a line of more than {MAX_LINE} bytes")));
-            }
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return Err(Silence::Deadline(within));
-            }
-            match self.wait(left).and_then(|ready| if ready { self.take() } else { Ok(1) }) {
-                Ok(0) | Err(_) => return Err(self.ended()),
-                Ok(_) => {}
-            }
+    /// If no valid message arrives in time.
+    pub fn receive<T: DeserializeOwned>(&mut self, timeout: Duration) -> Result<T, Silence> {
+        match self.lines.recv_timeout(timeout) {
+            Ok(line) => serde_json::from_slice(&line).map_err(|error| {
+                let start = String::from_utf8_lossy(&line[..line.len().min(80)]);
+                Silence::Nonsense(format!("{:?}: {error}", start.trim_end()))
+            }),
+            Err(RecvTimeoutError::Timeout) => Err(Silence::Deadline(timeout)),
+            Err(RecvTimeoutError::Disconnected) => Err(self.reap()),
         }
     }
 
-    /// Waits until there is something to read; false if there is nothing so soon.
-    fn wait(&self, left: Duration) -> io::Result<bool> {
-        let time = Timespec::try_from(left).map_err(io::Error::other)?;
-        match poll(&mut [PollFd::new(&self.output, PollFlags::IN)], Some(&time)) {
-            Ok(ready) => Ok(ready > 0),
-            Err(rustix::io::Errno::INTR) => Ok(false),
-            Err(error) => Err(error.into()),
+    fn reap(&mut self) -> Silence {
+        let _already_dead = self.child.kill();
+        Silence::Ended(self.child.wait().map_or_else(|e| e.to_string(), |how| how.to_string()))
+    }
+}
+
+/// Reads on a thread of its own, because the standard library cannot read a pipe with a timeout.
+fn forward_lines(output: ChildStdout, lines: &SyncSender<Vec<u8>>) {
+    let mut output = BufReader::new(output);
+    loop {
+        let mut line = Vec::new();
+        let read = output.by_ref().take(MAX_LINE as u64).read_until(b'\n', &mut line);
+        if !matches!(read, Ok(1..)) || lines.send(line).is_err() {
+            return;
         }
-    }
-
-    fn take(&mut self) -> io::Result<usize> {
-        let mut chunk = [0; 1 << 16];
-        let count = self.output.read(&mut chunk)?;
-        self.read.extend_from_slice(&chunk[..count]);
-        Ok(count)
-    }
-
-    fn ended(&mut self) -> Silence {
-        // Its output has ended; one that goes on without it is of no use.
-        let _gone = self.child.kill();
-        Silence::Ended(match self.child.wait() {
-            Ok(status) => status.to_string(),
-            Err(error) => error.to_string(),
-        })
     }
 }
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // It may have ended by itself.
-        let _gone = self.child.kill();
-        let _status = self.child.wait();
+        self.reap();
     }
 }
 
 impl Silence {
-    /// A case that its worker does not survive is a finding.
+    /// Converts this to the outcome of the case that the worker was running.
     pub fn outcome(self) -> Outcome {
         match self {
             Self::Deadline(time) => Outcome::violated(
                 "progress",
                 "livelock",
-                format!("the run does not end within {time:?} of real time"),
+                format!("the run did not end within {time:?} of real time"),
             ),
             Self::Ended(how) => {
-                Outcome::violated("worker", "died", format!("the run ends its worker ({how})"))
+                Outcome::violated("worker", "died", format!("the worker process died ({how})"))
             }
             Self::Nonsense(what) => {
-                Outcome::violated("worker", "no answer", format!("the worker says {what}"))
+                Outcome::violated("worker", "no answer", format!("the worker sent {what}"))
             }
         }
     }

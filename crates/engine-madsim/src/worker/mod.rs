@@ -26,20 +26,20 @@ mod tests;
 pub use port::Wire;
 pub use run::{carry, serve};
 
-use crate::Request;
+use crate::request::{Request, WORKER};
 use explorer::{CaseFor, Outcome, Record, Scenario};
-use registry::Visitor;
 use std::io::{self, BufRead as _, Read as _};
 use worker::Answer;
-use worker::protocol::{Line, MAX_LINE, end_with_host};
+use worker::child::{Host, exit_with_host};
+use worker::protocol::MAX_LINE;
 
 /// Answers cases until the input ends.
 ///
 /// # Errors
 /// When the input or the output fails, or a line is no request.
-pub fn main() -> io::Result<()> {
-    let mut host = Line::open(env!("CARGO_PKG_NAME"))?;
-    end_with_host(|| ());
+pub fn main(scenarios: &Scenarios) -> io::Result<()> {
+    let mut host = Host::connect(WORKER)?;
+    exit_with_host(|| ());
     let mut input = io::stdin().lock();
     let mut line = String::new();
     loop {
@@ -47,32 +47,31 @@ pub fn main() -> io::Result<()> {
         if input.by_ref().take(MAX_LINE as u64).read_line(&mut line)? == 0 {
             return Ok(());
         }
-        let Request { scenario, case, streams, recording } = serde_json::from_str(&line)?;
-        let (outcome, record) = judge(&scenario, &case, streams, recording);
-        host.say(&Answer { outcome, record })?;
+        let (outcome, record) = scenarios.judge(&serde_json::from_str(&line)?);
+        host.send(&Answer { outcome, record })?;
     }
 }
 
-/// Runs and judges a case, which is TOML, of the scenario of that name.
-pub fn judge(scenario: &str, case: &str, streams: bool, recording: bool) -> (Outcome, Record) {
-    struct Find<'a> {
-        name: &'a str,
-        case: &'a str,
-        streams: bool,
-        recording: bool,
-        judged: Option<(Outcome, Record)>,
+/// The scenarios that a worker can run.
+#[derive(Default)]
+pub struct Scenarios(Vec<(String, Runner)>);
+
+type Runner = Box<dyn Fn(&Request) -> (Outcome, Record)>;
+
+impl Scenarios {
+    /// Adds a scenario.
+    pub fn add<S: Scenario>(&mut self, scenario: S) {
+        let name = scenario.name();
+        let run = move |it: &Request| judge_text(&scenario, &it.case, it.streams, it.recording);
+        self.0.push((name, Box::new(run)));
     }
-    impl Visitor for Find<'_> {
-        fn visit<S: Scenario>(&mut self, scenario: S) {
-            if self.judged.is_none() && scenario.name() == self.name {
-                let Self { case, streams, recording, .. } = *self;
-                self.judged = Some(judge_text(&scenario, case, streams, recording));
-            }
+
+    fn judge(&self, request: &Request) -> (Outcome, Record) {
+        match self.0.iter().find(|(name, _)| *name == request.scenario) {
+            Some((_, run)) => run(request),
+            None => no_case(format!("no scenario {:?}", request.scenario)),
         }
     }
-    let mut find = Find { name: scenario, case, streams, recording, judged: None };
-    registry::each(&mut find);
-    find.judged.unwrap_or_else(|| no_case(format!("no scenario {scenario:?}")))
 }
 
 fn judge_text<S: Scenario>(

@@ -1,0 +1,84 @@
+//! `tribunal ask`: one operation for a cluster that `tribunal serve` runs.
+
+use super::serve;
+use crate::exit::Failure;
+use crate::resolve::scenarios::{Registry, find};
+use clap::Args;
+use std::path::{Path, PathBuf};
+
+/// Send an operation to a cluster that `serve` runs (exit code 0: done, 1: refused, 2: no answer)
+#[derive(Args)]
+#[command(after_help = "Examples:\n  \
+    tribunal ask register '{ Read = { key = 0 } }' --data /var/tmp/register\n  \
+    tribunal ask register '{ Write = { key = 0, value = 7 } }' --data /var/tmp/register --node 1")]
+pub(crate) struct Arguments {
+    /// The scenario, by name
+    scenario: String,
+    /// The operation in TOML or JSON; `serve` prints an example
+    operation: String,
+    /// The folder that `serve` was given
+    #[arg(long, value_name = "DIR", required_unless_present = "config")]
+    data: Option<PathBuf>,
+    /// The file that describes the cluster, in place of --data
+    #[arg(long, value_name = "FILE", conflicts_with = "data")]
+    config: Option<PathBuf>,
+    /// The node to ask first, counted from 0 [default: the scenario's choice]
+    #[arg(long, allow_negative_numbers = true, value_name = "I")]
+    node: Option<u16>,
+}
+
+impl Arguments {
+    /// The file that describes the cluster.
+    fn file(&self) -> PathBuf {
+        let data = self.data.as_deref().unwrap_or(Path::new(""));
+        self.config.clone().unwrap_or_else(|| data.join(serve::FILE))
+    }
+}
+
+#[cfg(not(feature = "real"))]
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let scenario = find(registry, &arguments.scenario)?;
+    // Before the minutes that a build takes.
+    let file = arguments.file();
+    std::fs::metadata(&file)
+        .map_err(|error| Failure::file(format!("{}: {error}", file.display())))?;
+    crate::resolve::rebuild::reexec_with(crate::resolve::rebuild::Part::Real, &[scenario])
+        .map(|never| match never {})
+}
+
+#[cfg(feature = "real")]
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    use crate::exit;
+    use crate::terminal::print::say;
+    use explorer::real::{self, Answered, AskError};
+
+    let scenario = find(registry, &arguments.scenario)?;
+    let cluster = serve::folder::Cluster::of(&arguments.file());
+    cluster.is_of(&arguments.scenario)?;
+    cluster.is_its_own()?;
+    let first = arguments.node.map(node::NodeId);
+    let answered = real::ask(scenario, &arguments.file(), first, value(&arguments.operation));
+    let answered = answered.map_err(|error| match error {
+        AskError::Cluster(error) => error.into(),
+        AskError::Operation { .. } => Failure::usage(error.to_string()),
+    })?;
+    let (code, text) = match answered {
+        Answered::Ok(ret) => (exit::HOLDS, format!("ok {ret}")),
+        Answered::Fail(reason) => (exit::VIOLATED, format!("fail {reason}")),
+        Answered::Unknown => (
+            exit::UNKNOWN,
+            "no answer: the operation may take effect now, later or never".to_owned(),
+        ),
+    };
+    say(text)?;
+    Ok(code)
+}
+
+/// An operation as TOML has it, or JSON. A word alone is the name of one.
+#[cfg(feature = "real")]
+fn value(text: &str) -> toml::Value {
+    let table = format!("op = {text}").parse::<toml::Table>().ok();
+    let toml = table.and_then(|mut table| table.remove("op"));
+    let value = toml.or_else(|| serde_json::from_str(text).ok());
+    value.unwrap_or_else(|| toml::Value::String(text.to_owned()))
+}

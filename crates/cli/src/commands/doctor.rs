@@ -1,0 +1,63 @@
+//! `tribunal doctor`: looks for what breaks the trial of an async service, and says what to do.
+//!
+//! A service runs on trial as it is, over a simulated kernel that it reaches through the C library.
+//! What goes past that stands in its sources (`sources`) or in packages that it is built from
+//! (`packages`).
+
+mod packages;
+mod sources;
+
+use crate::exit::{self, Failure};
+use crate::terminal::print::say;
+use clap::Args;
+use std::path::{Path, PathBuf};
+
+/// Find code in an async service that cannot be simulated (exit code 0: none, 1: some)
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal doctor\n  tribunal doctor my-service")]
+pub(crate) struct Arguments {
+    /// The folder of the package
+    #[arg(default_value = ".")]
+    folder: PathBuf,
+}
+
+/// Something that was found.
+struct Finding {
+    /// A trial fails of it; anything else is good to know.
+    breaks: bool,
+    /// Where: a file and its line, or a package.
+    place: String,
+    /// What is there.
+    what: String,
+    /// What to do.
+    advice: &'static str,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
+    let folder = &arguments.folder;
+    let manifest = folder.join("Cargo.toml");
+    if !manifest.is_file() {
+        let shown = folder.display();
+        return Err(Failure::file(format!("{shown}: no Cargo.toml: expected a package's folder")));
+    }
+    let mut findings = packages::look(&manifest)?;
+    findings.extend(sources::look(folder)?);
+    let broken = findings.iter().filter(|finding| finding.breaks).count();
+    findings.sort_by_key(|finding| !finding.breaks);
+    for Finding { breaks, place, what, advice } in &findings {
+        let sign = if *breaks { "BREAKS" } else { "note  " };
+        say(format!("{sign}  {place}: {what}\n          {advice}"))?;
+    }
+    say(match broken {
+        0 => format!("{}: nothing that breaks a trial", shown(folder)),
+        some => format!("{}: problems that break a trial: {some}", shown(folder)),
+    })?;
+    Ok(if broken == 0 { exit::HOLDS } else { exit::VIOLATED })
+}
+
+fn shown(folder: &Path) -> String {
+    match folder.canonicalize() {
+        Ok(folder) => folder.display().to_string(),
+        Err(_) => folder.display().to_string(),
+    }
+}

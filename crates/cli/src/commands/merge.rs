@@ -1,0 +1,36 @@
+//! `tribunal merge`: combines the results of a campaign's shards.
+
+use super::explore;
+use crate::exit::Failure;
+use crate::report::shards::Shares;
+use crate::resolve::scenarios::Registry;
+use clap::Args;
+use std::path::PathBuf;
+
+/// Combine the results of a search that was divided with --shard
+#[derive(Args)]
+#[command(
+    after_help = "Examples:\n  tribunal explore bank --seeds 1000000 --shard 1/2 --out 1.jsonl\n  \
+    tribunal explore bank --seeds 1000000 --shard 2/2 --out 2.jsonl\n  \
+    tribunal merge 1.jsonl 2.jsonl"
+)]
+pub(crate) struct Arguments {
+    /// The file of every shard, from `explore --shard I/N --out FILE`
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+    #[command(flatten)]
+    output: explore::Output,
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let mut shares = Shares::default();
+    let out = arguments.output.out.as_ref().and_then(|out| out.canonicalize().ok());
+    for file in &arguments.files {
+        if out.is_some() && file.canonicalize().ok() == out {
+            let file = file.display();
+            return Err(Failure::usage(format!("--out would overwrite {file}, which merge reads")));
+        }
+        shares.read(file)?;
+    }
+    explore::merged(registry, shares, arguments.output.clone())
+}

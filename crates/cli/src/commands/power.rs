@@ -1,0 +1,276 @@
+//! `tribunal power`: measures how fast each strategy finds planted bugs.
+
+mod measured;
+mod table;
+
+use crate::exit::{self, Failure};
+use crate::report::json::JSON_VERSION;
+use crate::report::results::Out;
+use crate::resolve::rebuild::{Part, reexec_with};
+use crate::resolve::scenarios::{Registry, find};
+use crate::terminal::print::say;
+use crate::terminal::progress;
+use crate::terminal::suggest::suggestion;
+use crate::terminal::width::fit;
+use clap::Args;
+use explorer::{AnyScenario, Budget, Expected, Narrow, Progress, Report, Strategy};
+use measured::{Measured, SpeedUp, summary};
+use node::MutationKind;
+use serde_json::json;
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use world::Mutant;
+
+/// Measure how soon each strategy finds planted bugs
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal power login product_page\n  \
+    tribunal power raft_register --mutants C2,C5 --strategies aimed --campaigns 10")]
+pub(crate) struct Arguments {
+    /// Scenarios by name [default: all that are expected to hold]
+    scenarios: Vec<String>,
+    /// Planted bugs, separated by commas [default: the scenario's own, or else the generic ones]
+    #[arg(long, value_name = "IDS", value_delimiter = ',')]
+    mutants: Vec<String>,
+    /// Strategies, separated by commas
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "random,portfolio")]
+    #[arg(value_parser = super::values::strategy)]
+    strategies: Vec<Strategy>,
+    /// How many campaigns to run per bug; a version that should hold gets one
+    #[arg(long, allow_negative_numbers = true, value_name = "N", default_value = "3")]
+    campaigns: NonZero<u16>,
+    /// The maximum number of cases per campaign
+    #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 60_000)]
+    seeds: u64,
+    /// Print JSON lines instead of a table
+    #[arg(long)]
+    json: bool,
+    /// Write the results into the table of a Markdown page; its text and other rows stay
+    #[arg(long, value_name = "FILE")]
+    table: Option<PathBuf>,
+}
+
+/// A planted bug, or a scenario without one.
+struct Row {
+    name: String,
+    about: String,
+    /// What each strategy came to, and how that is beside random cases.
+    of: Vec<(Measured, Option<SpeedUp>)>,
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let holding =
+        || registry.iter().filter(|scenario| scenario.shape().expected == Expected::Holds);
+    let chosen: Vec<&dyn AnyScenario> = match &arguments.scenarios[..] {
+        [] => holding().map(|scenario| &**scenario).collect(),
+        names => names.iter().map(|name| find(registry, name)).collect::<Result<_, _>>()?,
+    };
+    let bugs = chosen.iter().map(|scenario| bugs(*scenario, &arguments.mutants));
+    let bugs: Vec<Vec<Mutant>> = bugs.collect();
+    for id in &arguments.mutants {
+        let known = |mutant: &Mutant| mutant.to_string() == *id;
+        if !bugs.iter().flatten().any(known) {
+            let all = chosen.iter().flat_map(|scenario| scenario.mutants());
+            let all = all.map(|(id, _)| id).chain(MutationKind::ALL.map(MutationKind::name));
+            let message = format!("no mutant {id:?} there{}", suggestion(all, id));
+            return Err(Failure::usage(message));
+        }
+    }
+    let unbuilt = |(scenario, bugs): (&&dyn AnyScenario, &Vec<Mutant>)| {
+        let own = |bug: &Mutant| matches!(bug, Mutant::Own(id) if !scenario.is_built(id));
+        bugs.iter().any(own)
+    };
+    if chosen.iter().zip(&bugs).any(unbuilt) {
+        reexec_with(Part::Copies, &chosen)?;
+    }
+    // What cannot be written at the end should be known at the start.
+    let page =
+        arguments.table.as_deref().map(|path| page(path, &arguments.strategies)).transpose()?;
+    let stop = progress::stop_on_interrupt()?;
+    let mut rows = Vec::new();
+    'all: for (scenario, bugs) in chosen.iter().zip(&bugs) {
+        for bug in std::iter::once(None).chain(bugs.iter().map(Some)) {
+            let row = row(*scenario, bug, arguments, &stop);
+            if stop.load(Ordering::Relaxed) {
+                eprintln!("tribunal: interrupted; the results above are complete");
+                break 'all;
+            }
+            show(*scenario, bug, arguments, &row)?;
+            rows.push(row);
+        }
+    }
+    for (nth, strategy) in arguments.strategies.iter().enumerate().filter(|_| !arguments.json) {
+        let bugs: Vec<_> =
+            rows.iter().filter_map(|row| Some((&*row.name, row.of[nth].1?))).collect();
+        summary(strategy.name(), &bugs).map_or(Ok(()), |summary| say(fit(&summary)))?;
+    }
+    if let Some((text, out)) = page.filter(|_| !rows.is_empty()) {
+        out.write(&table::update(&text, &arguments.strategies, &rows))?;
+    }
+    let all = rows.iter().flat_map(|row| &row.of).map(|(measured, _)| measured);
+    let mut green = all.filter(|one| one.expected == Expected::Holds);
+    let alarm = green.clone().any(|one| !one.found.is_empty());
+    let unknown = green.any(|one| !one.holds) || stop.load(Ordering::Relaxed);
+    Ok(match (alarm, unknown) {
+        (true, _) => exit::VIOLATED,
+        (false, true) => exit::UNKNOWN,
+        (false, false) => exit::HOLDS,
+    })
+}
+
+/// What a page says now, and where its next version is written.
+fn page(path: &Path, strategies: &[Strategy]) -> Result<(String, Out), Failure> {
+    let text = if path.is_file() { std::fs::read_to_string(path) } else { Ok(String::new()) };
+    let text = text.map_err(|error| Failure::unreadable(path, &error))?;
+    let asked: Vec<&str> = strategies.iter().map(|one| one.name()).collect();
+    if let Some(others) = table::strategies(&text).filter(|known| *known != asked) {
+        let (path, others) = (path.display(), others.join(","));
+        return Err(Failure::usage(format!(
+            "the table in {path} has other columns: use --strategies {others}, or another file"
+        )));
+    }
+    Ok((text, Out::create(path)?))
+}
+
+fn row(
+    scenario: &dyn AnyScenario,
+    bug: Option<&Mutant>,
+    arguments: &Arguments,
+    stop: &AtomicBool,
+) -> Row {
+    let all = measure(scenario, bug, arguments, stop);
+    let random = arguments.strategies.iter().position(|one| *one == Strategy::Random);
+    let speed = |(nth, strategy): (usize, &Strategy)| {
+        let (own, random) = (&all[nth], &all[random.filter(|random| *random != nth)?]);
+        // Where both ran the very same cases, times differ only by noise.
+        let same = own.found.len() == own.campaigns as usize
+            && own.found.iter().all(|cases| strategy.drawn_at_random(*cases) == *cases);
+        if same { own.over(own) } else { own.over(random) }
+    };
+    let speeds: Vec<_> = arguments.strategies.iter().enumerate().map(speed).collect();
+    let (name, about) = match bug.map(ToString::to_string) {
+        None => (scenario.name(), "without a planted bug"),
+        Some(id) => {
+            let own = scenario.mutants().into_iter().find(|(own, _)| *own == id);
+            (format!("{} + {id}", scenario.name()), own.map_or("fits every protocol", |own| own.1))
+        }
+    };
+    Row { name, about: about.to_owned(), of: all.into_iter().zip(speeds).collect() }
+}
+
+/// The planted bugs of a scenario that are asked for.
+fn bugs(scenario: &dyn AnyScenario, asked: &[String]) -> Vec<Mutant> {
+    let own = scenario.mutants().into_iter().map(|(id, _)| Mutant::Own(id.to_owned()));
+    let own: Vec<Mutant> = own.collect();
+    let generic = MutationKind::ALL.map(Mutant::from);
+    let wanted = |bug: &Mutant| asked.contains(&bug.to_string());
+    match (asked.is_empty(), own.is_empty()) {
+        (false, _) => own.into_iter().chain(generic).filter(wanted).collect(),
+        (true, false) => own,
+        // A handler that runs twice does no harm: links make copies of messages anyway.
+        (true, true) => {
+            let twice = Mutant::from(MutationKind::HandleTwice);
+            generic.into_iter().filter(|bug| *bug != twice).collect()
+        }
+    }
+}
+
+/// Campaigns of every strategy, one on each core.
+fn measure(
+    scenario: &dyn AnyScenario,
+    bug: Option<&Mutant>,
+    arguments: &Arguments,
+    stop: &AtomicBool,
+) -> Vec<Measured> {
+    let Arguments { strategies, seeds, .. } = arguments;
+    let expected = scenario.expected(bug);
+    let campaigns =
+        if expected == Expected::Holds { 1 } else { u32::from(arguments.campaigns.get()) };
+    let run = |strategy, campaign: u32, progress| {
+        let narrow = Narrow { mutant: bug.cloned(), ..Narrow::default() };
+        let (campaign, jobs) = (Some(campaign.into()), NonZero::new(1));
+        let budget =
+            Budget { strategy, campaign, jobs, narrow, first: true, ..Budget::seeds(*seeds) };
+        let begin = cpu_time();
+        let report = scenario.explore(&budget, progress);
+        (report, cpu_time().saturating_sub(begin))
+    };
+    let tasks = strategies.len() * campaigns as usize;
+    let running: Vec<Progress> = (0..tasks).map(|_| Progress::default()).collect();
+    let look = |_| {
+        if stop.load(Ordering::Relaxed) {
+            running.iter().for_each(|progress| progress.stop.store(true, Ordering::Relaxed));
+        }
+    };
+    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let work = || {
+        loop {
+            let task = next.fetch_add(1, Ordering::Relaxed);
+            let Some(progress) = running.get(task).filter(|_| !stop.load(Ordering::Relaxed)) else {
+                return;
+            };
+            let (strategy, campaign) = (task / campaigns as usize, task % campaigns as usize);
+            let (report, time) = run(strategies[strategy], 1 + campaign as u32, progress);
+            let mut done = done.lock().unwrap_or_else(PoisonError::into_inner);
+            done.push((strategy, report, time));
+        }
+    };
+    progress::watched(look, || {
+        std::thread::scope(|scope| {
+            (0..cores.min(tasks)).for_each(|_| drop(scope.spawn(work)));
+        });
+    });
+    let done: Vec<(usize, Report, Duration)> =
+        done.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let of = |strategy: usize| {
+        let own = done.iter().filter(|(of, ..)| *of == strategy);
+        let found = own.clone().filter(|(_, report, _)| report.verdict().is_violated());
+        let mut found: Vec<u64> = found.map(|(_, report, _)| report.cases).collect();
+        found.sort_unstable();
+        let time = own.clone().map(|(.., time)| *time).sum();
+        let holds = own.clone().all(|(_, report, _)| report.verdict().holds());
+        Measured { found, campaigns, time, expected, holds }
+    };
+    (0..strategies.len()).map(of).collect()
+}
+
+/// How long this thread has run.
+fn cpu_time() -> Duration {
+    cpu_time::ThreadTime::now().as_duration()
+}
+
+fn show(
+    scenario: &dyn AnyScenario,
+    bug: Option<&Mutant>,
+    arguments: &Arguments,
+    row: &Row,
+) -> Result<(), Failure> {
+    for (strategy, (measured, speed)) in arguments.strategies.iter().zip(&row.of) {
+        let strategy = strategy.name();
+        if arguments.json {
+            let speed = speed.map(|speed| match speed {
+                SpeedUp::Times(times) => json!(times),
+                SpeedUp::Gained | SpeedUp::Lost => json!(speed.text()),
+            });
+            let mutant = bug.map(ToString::to_string);
+            say(json!({
+                "version": JSON_VERSION, "holds": measured.holds,
+                "should_hold": measured.expected == Expected::Holds,
+                "kind": "power", "scenario": scenario.name(), "mutant": mutant,
+                "strategy": strategy, "campaigns": measured.campaigns, "found": measured.found,
+                "share": measured.interval(), "median": measured.median(),
+                "seconds": measured.time.as_secs_f64(), "speed_up": speed,
+            })
+            .to_string())?;
+            continue;
+        }
+        let ([share, what, time], name) = (measured.cells(), &row.name);
+        let speed = speed.map(SpeedUp::text).unwrap_or_default();
+        let line = format!("{name:<36} {strategy:<9} {share:<19} {what:<18} {time:>9} {speed:>7}");
+        say(fit(line.trim_end()))?;
+    }
+    Ok(())
+}

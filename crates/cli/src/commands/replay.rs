@@ -1,0 +1,164 @@
+//! `tribunal replay`: runs a saved case again and tells its story.
+
+use crate::exit::{self, Failure};
+use crate::resolve::scenarios::Registry;
+use crate::resolve::{engines, repros};
+use crate::terminal::print::say;
+use clap::Args;
+use explorer::{Replay, Replayed, repro, story};
+use std::io::IsTerminal as _;
+use std::path::Path;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt as _;
+use world::{Happening, TraceEvent};
+
+/// Run a saved case again (exit code 1: fails as saved, 0: passes, 2: behaves differently)
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal replay 4f1c\n  \
+    RUST_LOG=tribunal=debug tribunal replay tests/repros/bank/4f1c2a90.toml --until 120")]
+pub(crate) struct Arguments {
+    /// A saved case: its path, or the first letters of its file name
+    pub(crate) repro: String,
+    /// Print every event, not only the story
+    #[arg(long)]
+    trace: bool,
+    /// Print every event up to the one with this number
+    #[arg(long, allow_negative_numbers = true, value_name = "EVENT")]
+    until: Option<usize>,
+    /// Compare with another saved case, and print the first event that differs
+    #[arg(long, value_name = "OTHER")]
+    diff: Option<String>,
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let path = repros::resolve(&arguments.repro)?;
+    let replay = load(registry, &path)?;
+    log(&replay, arguments.until);
+    if let Some(other) = &arguments.diff {
+        let other = load(registry, &repros::resolve(other)?)?;
+        say(difference(&replay, &other))?;
+        return Ok(exit::HOLDS);
+    }
+    if arguments.trace || arguments.until.is_some() && !is_logging() {
+        let most = arguments.until.map_or(usize::MAX, |event| event.saturating_add(1));
+        for (index, event) in replay.events.iter().enumerate().take(most) {
+            say(format!("{index:>5} {}", describe(event, &replay.names)))?;
+        }
+    } else {
+        say(replay.story.join("\n"))?;
+    }
+    say(format!("  verdict  {}", replay.outcome.verdict))?;
+    let same = || format!("digest {}, as saved", replay.expected_digest);
+    let digest = replay.note().unwrap_or_else(same);
+    say(format!("  digest   {}", digest.trim_start_matches("digest ")))?;
+    let code = match &replay.replayed {
+        Replayed::Reproduces => {
+            say("  replay   reproduces")?;
+            exit::VIOLATED
+        }
+        Replayed::Passes => {
+            say("  replay   passes")?;
+            exit::HOLDS
+        }
+        Replayed::Drifted(why) => {
+            say(format!("  replay   drifted: {why}"))?;
+            say(format!("  refit    {}", repros::command(&["shrink", "--refit"], &path)))?;
+            exit::UNKNOWN
+        }
+    };
+    Ok(code)
+}
+
+/// Runs the repro of a file.
+pub(crate) fn load(registry: &Registry, path: &Path) -> Result<Replay, Failure> {
+    let text = repro::read(path)?;
+    let header = repro::header(path, &text)?;
+    let scenario = repros::scenario(registry, &header.case.scenario, path)?;
+    let engine = engines::for_case(scenario, &header, &text)?;
+    Ok(scenario.replay_on(engine.as_ref(), path, &text)?)
+}
+
+pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
+    let name = |node: node::NodeId| names.get(node.index()).map_or("", String::as_str);
+    let peer = match (event.peer, event.what) {
+        (None, _) => String::new(),
+        // What a fault names is whom a message never reached.
+        (Some(peer), Happening::Send | Happening::Reply | Happening::Fault) => {
+            format!(" to {}", name(peer))
+        }
+        (Some(peer), _) => format!(" from {}", name(peer)),
+    };
+    format!(
+        "{:>10} {:<14} {:<10} {}{peer}",
+        story::time(event.at),
+        name(event.node),
+        event.what,
+        event.text
+    )
+}
+
+fn difference(one: &Replay, other: &Replay) -> String {
+    let pairs = one.events.iter().zip(&other.events).enumerate();
+    for (index, (a, b)) in pairs {
+        if (a.at, a.node, a.what, &a.text) != (b.at, b.node, b.what, &b.text) {
+            let (a, b) = (describe(a, &one.names), describe(b, &other.names));
+            return format!("first different event: {index}\n  - {a}\n  + {b}\n");
+        }
+    }
+    match one.events.len().abs_diff(other.events.len()) {
+        0 => "no event differs\n".to_owned(),
+        more => format!("the runs match until one ends; the other has {more} more events\n"),
+    }
+}
+
+/// The events as `tracing` events: virtual time, node and life on every line. Silent unless
+/// `RUST_LOG` asks.
+fn log(replay: &Replay, until: Option<usize>) {
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(std::io::stderr)
+        .with_ansi(coloured())
+        .without_time();
+    let subscriber = tracing_subscriber::registry().with(asked()).with(lines);
+    tracing::subscriber::with_default(subscriber, || {
+        let most = until.map_or(usize::MAX, |event| event.saturating_add(1));
+        for event in replay.events.iter().take(most) {
+            let at = story::time(event.at);
+            let node = replay.names.get(event.node.index()).map_or("", String::as_str);
+            let (incarnation, what) = (event.incarnation, event.what);
+            let text = &event.text;
+            match what {
+                Happening::Fault | Happening::Heal | Happening::Boot => {
+                    tracing::warn!(target: "tribunal", %at, node, incarnation, "{what} {text}");
+                }
+                Happening::Invoke | Happening::Ok | Happening::Fail | Happening::Info => {
+                    tracing::info!(target: "tribunal", %at, node, incarnation, "{what} {text}");
+                }
+                _ => tracing::debug!(target: "tribunal", %at, node, incarnation, "{what} {text}"),
+            }
+        }
+    });
+}
+
+/// Whether the events are told as a log, which has its end there too.
+fn is_logging() -> bool {
+    std::env::var_os("RUST_LOG").is_some()
+}
+
+/// What `RUST_LOG` asks for.
+#[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]
+fn asked() -> Targets {
+    let Ok(text) = std::env::var("RUST_LOG") else { return Targets::new() };
+    text.parse().unwrap_or_else(|error| {
+        eprintln!("RUST_LOG={text:?}: {error}: expected a filter such as tribunal=debug");
+        Targets::new()
+    })
+}
+
+/// Whether logs carry colours: on a terminal, unless `NO_COLOR` is set, and wherever
+/// `CLICOLOR_FORCE` is.
+#[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]
+fn coloured() -> bool {
+    let set = |name: &str| std::env::var(name).is_ok_and(|value| !value.is_empty() && value != "0");
+    let refused = std::env::var("NO_COLOR").is_ok_and(|value| !value.is_empty());
+    !refused && (set("CLICOLOR_FORCE") || std::io::stderr().is_terminal())
+}

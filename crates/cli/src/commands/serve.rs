@@ -1,0 +1,53 @@
+//! `tribunal serve`: nodes of a scenario as processes on this machine, over TCP and files.
+
+#[cfg(feature = "real")]
+pub(crate) mod folder;
+#[cfg(feature = "real")]
+mod processes;
+
+use crate::exit::Failure;
+use crate::resolve::scenarios::{Registry, find};
+use clap::Args;
+use std::path::PathBuf;
+use world::Seed;
+
+/// The file in a cluster's folder that describes it.
+pub(crate) const FILE: &str = "cluster.toml";
+
+/// Run a scenario's cluster as processes on this machine, or with --node one node of it
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal serve bank --data /var/tmp/bank\n  \
+    tribunal serve bank --node 0 --config /var/tmp/bank/cluster.toml")]
+pub(crate) struct Arguments {
+    /// The scenario, by name
+    scenario: String,
+    /// Run only this node, in this process: 0 is the first
+    #[arg(long, value_name = "I", requires = "config", conflicts_with = "data")]
+    #[arg(allow_negative_numbers = true)]
+    node: Option<u16>,
+    /// The file that describes the cluster: `cluster.toml` in its folder
+    #[arg(long, value_name = "FILE", requires = "node")]
+    config: Option<PathBuf>,
+    /// The folder for the cluster's data; a cluster that is already there is restarted [default: a
+    /// temporary folder]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// The seed that chooses a new cluster's configuration, such as 0x29
+    #[arg(long, value_name = "S", conflicts_with = "node")]
+    seed: Option<Seed>,
+    /// A new file that tells an engine what the node does
+    #[arg(long, value_name = "FILE", requires = "node", hide = true)]
+    journal: Option<PathBuf>,
+    /// End when standard input does
+    #[arg(long, requires = "node", hide = true)]
+    leashed: bool,
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let scenario = find(registry, &arguments.scenario)?;
+    #[cfg(feature = "real")]
+    return processes::run(scenario, arguments);
+    #[cfg(not(feature = "real"))]
+    crate::resolve::rebuild::reexec_with(crate::resolve::rebuild::Part::Real, &[scenario])
+        .map(|never| match never {})
+}

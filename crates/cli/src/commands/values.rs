@@ -1,0 +1,37 @@
+//! Parsers for argument values that several commands take.
+
+use crate::terminal::suggest::suggestion;
+use explorer::Strategy;
+use std::time::Duration;
+use world::{FaultKind, Faults};
+
+/// A time as people type it; without a unit it is seconds.
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+    let seconds = text.parse().ok().map(Duration::from_secs);
+    // Nobody means months and years.
+    let time = seconds
+        .or_else(|| humantime::parse_duration(text).ok().filter(|_| !text.contains(['M', 'y'])));
+    time.ok_or_else(|| "expected a time such as 30s, 5m or 1h30m".into())
+}
+
+pub(crate) fn strategy(name: &str) -> Result<Strategy, String> {
+    name.parse().map_err(|_: String| {
+        let all = Strategy::ALL.map(Strategy::name);
+        format!("no strategy {name:?}{}; there are {}", suggestion(all, name), all.join(", "))
+    })
+}
+
+pub(crate) fn faults(text: &str) -> Result<Faults, String> {
+    let mut kinds = Faults::NONE;
+    if text != "none" {
+        for name in text.split(',') {
+            let name = name.trim();
+            kinds.add(name.parse().map_err(|_: String| {
+                let all: Vec<&str> = FaultKind::ALL.iter().map(|kind| kind.name()).collect();
+                let nearest = suggestion(all.iter().copied(), name);
+                format!("no kind of fault {name:?}{nearest}; there are {}", all.join(", "))
+            })?);
+        }
+    }
+    Ok(kinds)
+}

@@ -1,0 +1,148 @@
+//! `tribunal view`: the page of a saved case or of a recorded history, and a run in the formats of
+//! other tools.
+
+mod links;
+mod mermaid;
+mod perfetto;
+mod shiviz;
+#[cfg(test)]
+mod tests;
+
+use super::check::{self, Against};
+use super::replay::load;
+use crate::exit::{self, Failure};
+use crate::resolve::repros;
+use crate::resolve::scenarios::{Registry, find};
+use crate::terminal::paste;
+use crate::terminal::print::say;
+use clap::{Args, ValueEnum};
+use explorer::page::{Inside, Run};
+use explorer::{Replay, repro, story};
+use std::path::{Path, PathBuf};
+
+/// Where pages go, in the folder that cargo builds in.
+const FOLDER: &str = "tribunal/view";
+
+/// Write a page that shows what happens in a saved case, or in a recorded history
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal view 4f1c --as mermaid\n  \
+    tribunal view history.edn --model cas-register --out failure.html")]
+pub(crate) struct Arguments {
+    /// A saved case (its path, or the first letters of its file name), or a recorded history
+    #[arg(value_name = "REPRO|HISTORY")]
+    pub(crate) shown: String,
+    /// The output format
+    #[arg(long = "as", value_name = "FORMAT", default_value = "html")]
+    format: Written,
+    /// The output file [default: below target/tribunal/view]
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    #[command(flatten, next_help_heading = "For a recorded history")]
+    against: Against,
+}
+
+/// What a run can be written as.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum Written {
+    /// A self-contained HTML page
+    Html,
+    /// The story that `replay` prints
+    Story,
+    /// A trace that Perfetto and Chrome open
+    Perfetto,
+    /// A log for ShiViz
+    Shiviz,
+    /// A sequence diagram for an issue, of at most 60 arrows
+    Mermaid,
+    /// All data of the HTML page
+    Json,
+}
+
+impl Written {
+    fn ending(self) -> &'static str {
+        match self {
+            Self::Html => "html",
+            Self::Story => "txt",
+            Self::Perfetto => "perfetto.json",
+            Self::Shiviz => "shiviz.log",
+            Self::Mermaid => "mmd",
+            Self::Json => "json",
+        }
+    }
+
+    fn text(self, run: &Run<'_>, replay: &Replay) -> String {
+        match self {
+            Self::Html => run.html(),
+            Self::Story => replay.story.join("\n") + "\n",
+            Self::Perfetto => perfetto::trace(run).to_string(),
+            Self::Shiviz => shiviz::log(run),
+            Self::Mermaid => mermaid::diagram(run),
+            Self::Json => run.data().to_string(),
+        }
+    }
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let (path, text) = if is_history(&arguments.shown) {
+        (PathBuf::from(&arguments.shown), history(arguments)?)
+    } else {
+        let path = repros::resolve(&arguments.shown)?;
+        if arguments.against.is_named() {
+            let shown = path.display();
+            return Err(Failure::usage(format!(
+                "{shown} is a saved case, which its scenario checks: leave out --model, --txn and \
+                 --checker"
+            )));
+        }
+        let text = case(registry, arguments, &path)?;
+        (path, text)
+    };
+    let default = || {
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        paste::target().join(FOLDER).join(format!("{name}.{}", arguments.format.ending()))
+    };
+    let out = arguments.out.clone().unwrap_or_else(default);
+    page::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
+    say(out.display().to_string())?;
+    Ok(exit::HOLDS)
+}
+
+/// Whether a name is that of a file which is no saved case.
+fn is_history(name: &str) -> bool {
+    let path = Path::new(name);
+    let is_case = |path| repro::read(path).is_ok_and(|text| repro::header(path, &text).is_ok());
+    path.is_file() && path.extension().is_none_or(|ending| ending != "toml") && !is_case(path)
+}
+
+fn history(arguments: &Arguments) -> Result<String, Failure> {
+    if arguments.format != Written::Html {
+        let shown = &arguments.shown;
+        return Err(Failure::usage(format!("{shown} is a history: expected --as html")));
+    }
+    check::html(&arguments.shown, &arguments.against)
+}
+
+fn case(registry: &Registry, arguments: &Arguments, path: &Path) -> Result<String, Failure> {
+    let text = repro::read(path)?;
+    let name = repro::header(path, &text)?.case.scenario;
+    let replay = load(registry, path)?;
+    let whole = matches!(arguments.format, Written::Html | Written::Json);
+    let inside = match whole {
+        true => Inside::of(find(registry, &name)?, path, &text),
+        false => Inside::default(),
+    };
+    let mutant = repros::mutant(&text).map(|mutant| mutant.to_string());
+    let run = Run {
+        title: story::title(&name, mutant.as_deref()),
+        verdict: &replay.outcome.verdict,
+        command: repros::command(&["replay"], path),
+        facts: vec![
+            ("saved", path.display().to_string()),
+            ("digest", repro::hex(replay.outcome.digest)),
+        ],
+        names: &replay.names,
+        events: &replay.events,
+        inside: &inside,
+    };
+    Ok(arguments.format.text(&run, &replay))
+}

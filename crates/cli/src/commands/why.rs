@@ -1,0 +1,90 @@
+//! `tribunal why`: what a saved failure needs, and the step after which nothing saves the run.
+
+use super::replay::describe;
+use crate::exit::{self, Failure};
+use crate::resolve::scenarios::Registry;
+use crate::resolve::{engines, repros};
+use crate::terminal::print::say;
+use crate::terminal::width::fit;
+use clap::Args;
+use explorer::why::{Part, Why, Without};
+use explorer::{repro, story};
+
+/// Explain a saved failure: the operations and faults it needs, and its point of no return
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal why 4f1c\n  \
+    tribunal why tests/repros/bank/4f1c2a90.toml")]
+pub(crate) struct Arguments {
+    /// A saved case: its path, or the first letters of its file name
+    repro: String,
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let path = repros::resolve(&arguments.repro)?;
+    let text = repro::read(&path)?;
+    let header = repro::header(&path, &text)?;
+    if let Some(engine) = &header.engine {
+        let shown = path.display();
+        return Err(Failure::usage(format!(
+            "{shown} runs on {engine}: `why` works only for cases on the heap engine"
+        )));
+    }
+    let scenario = repros::scenario(registry, &header.case.scenario, &path)?;
+    // It may name a planted bug that another build has.
+    engines::for_case(scenario, &header, &text)?;
+    let Some(why) = scenario.why(&path, &text)? else {
+        say("  verdict  holds: there is nothing to explain")?;
+        return Ok(exit::HOLDS);
+    };
+    say(fit(&tell(&why).join("\n")))?;
+    Ok(exit::VIOLATED)
+}
+
+/// What is known, in lines.
+pub(crate) fn tell(why: &Why) -> Vec<String> {
+    let mut lines = vec![format!("  verdict  {}", why.anomaly)];
+    let (needed, rest): (Vec<&Part>, Vec<&Part>) =
+        why.parts.iter().partition(|part| part.without == Without::Passes);
+    if !needed.is_empty() {
+        lines.push("  needs    each of these: without any one of them the run passes".into());
+        lines.extend(needed.iter().map(|part| format!("             {}", part.what)));
+    }
+    for part in rest {
+        let without = match &part.without {
+            Without::Passes => continue,
+            Without::Same => "the run fails the same way".to_owned(),
+            Without::Otherwise(how) => format!("the run ends in another way: {how}"),
+            Without::Impossible => "there is nothing left to run".to_owned(),
+        };
+        lines.push(format!("  without  {}: {without}", part.what));
+    }
+    if let Some(nearest) = &why.nearest {
+        lines.push(format!("  passes   {}; the first difference:", nearest.change));
+        let event = |event: Option<&_>| {
+            event.map_or("the run is over".to_owned(), |event| describe(event, &why.names))
+        };
+        lines.push(format!("           - {}", event(why.events.get(nearest.first))));
+        lines.push(format!("           + {}", event(nearest.events.get(nearest.first))));
+    }
+    match &why.turning {
+        None if why.futures.is_empty() => {
+            let why = "the run is too long to repeat with other random choices";
+            lines.push(format!("  sealed   not known: {why}"));
+        }
+        None => lines.push("  sealed   little by little: no single step decides it".into()),
+        Some(turning) => {
+            let (before, after) = (turning.before, turning.after);
+            let events = why.events.get(before.events..after.events).unwrap_or_default();
+            let at = events.first().map_or(String::new(), |event| story::time(event.at));
+            lines.push(format!(
+                "  sealed   at {at}: of {} random continuations, {} fail the same way if they \
+                 start before this step, and {} if they start after it",
+                after.tried, before.failed, after.failed
+            ));
+            lines.extend(
+                events.iter().map(|event| format!("             {}", describe(event, &why.names))),
+            );
+        }
+    }
+    lines
+}

@@ -1,0 +1,8 @@
+//! A campaign's results as text, JSON and HTML.
+
+pub(crate) mod html;
+pub(crate) mod json;
+pub(crate) mod results;
+pub(crate) mod shards;
+pub(crate) mod summary;
+pub(crate) mod text;

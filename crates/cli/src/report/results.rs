@@ -1,0 +1,117 @@
+//! Writes a command's results to standard output and to a file of JSON lines.
+
+use crate::exit::Failure;
+use crate::report::json::JSON_VERSION;
+use crate::terminal::print::say;
+use serde_json::{Value, json};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use tempfile::TempPath;
+
+/// JSON lines, on standard output or in a file or both.
+pub(crate) struct Results {
+    printing: bool,
+    file: Option<Out>,
+    /// What could not be written first. The run goes on: its verdict is worth more.
+    failed: Option<Failure>,
+}
+
+/// An output file that replaces the old one only once it is complete.
+pub(crate) struct Out {
+    path: PathBuf,
+    file: File,
+    /// The temporary name of `file`. A destination such as `/dev/stderr` is written directly.
+    temporary: Option<TempPath>,
+}
+
+impl Results {
+    pub(crate) fn open(printing: bool, path: Option<&Path>) -> Result<Self, Failure> {
+        Ok(Self { printing, file: path.map(Out::create).transpose()?, failed: None })
+    }
+
+    pub(crate) fn line(&mut self, line: &Value) -> Result<(), Failure> {
+        if let Some(out) = &mut self.file
+            && let Err(error) = writeln!(out.file, "{line}")
+        {
+            let failure = failure(&out.path, &error);
+            self.file = None;
+            self.failed(failure);
+        }
+        if self.printing { say(line.to_string()) } else { Ok(()) }
+    }
+
+    /// Says which scenarios an interrupt has left untried.
+    pub(crate) fn not_run(&mut self, scenarios: Vec<String>) -> Result<(), Failure> {
+        eprintln!("tribunal: interrupted: not run: {}", scenarios.join(", "));
+        self.line(&json!({
+            "version": JSON_VERSION,
+            "kind": "interrupted",
+            "not_run": scenarios,
+        }))
+    }
+
+    /// Keeps what went wrong for the end.
+    pub(crate) fn failed(&mut self, failure: Failure) {
+        self.failed.get_or_insert(failure);
+    }
+
+    /// Puts the file in its place, and says what could not be written.
+    pub(crate) fn close(self) -> Result<(), Failure> {
+        let placed = self.file.map_or(Ok(()), |out| out.commit());
+        self.failed.map_or(placed, Err)
+    }
+}
+
+impl Out {
+    pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
+        let (file, temporary) = open(path).map_err(|error| failure(path, &error))?;
+        Ok(Self { path: path.to_owned(), file, temporary })
+    }
+
+    /// Writes the whole file and commits it.
+    pub(crate) fn write(mut self, text: &str) -> Result<(), Failure> {
+        self.file.write_all(text.as_bytes()).map_err(|error| failure(&self.path, &error))?;
+        self.commit()
+    }
+
+    fn commit(self) -> Result<(), Failure> {
+        let Some(temporary) = self.temporary else { return Ok(()) };
+        let synced = self.file.sync_all();
+        let renamed = synced.and_then(|()| Ok(temporary.persist(behind(&self.path))?));
+        renamed.map_err(|error| failure(&self.path, &error))
+    }
+}
+
+fn open(path: &Path) -> io::Result<(File, Option<TempPath>)> {
+    let old = fs::metadata(path).ok();
+    match &old {
+        Some(old) if !old.is_file() => return Ok((File::create(path)?, None)),
+        Some(old) if old.permissions().readonly() => {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
+        _ => {}
+    }
+    let destination = std::path::absolute(behind(path))?;
+    let directory = destination.parent().unwrap_or(&destination);
+    fs::create_dir_all(directory)?;
+    // Unlike a temporary file, this one gets the usual permissions.
+    let create = |path: &Path| File::create_new(path);
+    let (file, name) = tempfile::Builder::new().make_in(directory, create)?.into_parts();
+    if let Some(old) = old {
+        file.set_permissions(old.permissions())?;
+    }
+    Ok((file, Some(name)))
+}
+
+/// Follows a symbolic link, even a dangling one, so that the link itself is not replaced.
+fn behind(path: &Path) -> PathBuf {
+    let beside = |to| path.parent().unwrap_or(Path::new("")).join(to);
+    path.canonicalize()
+        .or_else(|_| fs::read_link(path).map(beside))
+        .unwrap_or_else(|_| path.to_owned())
+}
+
+fn failure(path: &Path, error: &io::Error) -> Failure {
+    Failure::file(format!("{}: {error}", path.display()))
+}

@@ -1,0 +1,258 @@
+//! A campaign's results as text: the table, the details and each failure.
+
+use crate::resolve::repros;
+use crate::terminal::width::{cut, width};
+use explorer::story::{plural, size, title};
+use explorer::{Exhibit, Finding, Report, Swept, repro};
+use node::MutationKind;
+use std::path::Path;
+
+/// The table, as wide as it may be: what a terminal has no room for is left out, the least first.
+pub(crate) struct Table {
+    name: usize,
+    verdict: usize,
+    faults: bool,
+    speed: bool,
+    /// Rows are grouped under headings that say which verdict is expected.
+    grouped: bool,
+}
+
+impl Table {
+    /// For the terminal, if there is one.
+    pub(crate) fn fitting(grouped: bool) -> Self {
+        let width = width();
+        let name = width.saturating_sub(42).clamp(16, 40);
+        let verdict = width.saturating_sub(name + 12).clamp(8, 30);
+        Self { name, verdict, faults: width >= 98, speed: width >= 108, grouped }
+    }
+
+    /// Its head.
+    pub(crate) fn head(&self) -> String {
+        self.line("scenario", "cases", "faults", "verdict", "cases/s")
+    }
+
+    /// A scenario's line.
+    pub(crate) fn row(&self, report: &Report) -> String {
+        let verdict = match report.verdict() {
+            explorer::Verdict::Holds => "holds".to_owned(),
+            explorer::Verdict::Unknown(_) => "UNKNOWN".to_owned(),
+            explorer::Verdict::Violated(anomaly) if self.grouped && is_expected(report) => {
+                format!("caught: {}", anomaly.class)
+            }
+            explorer::Verdict::Violated(anomaly) => format!("violated: {}", anomaly.class),
+        };
+        let verdict = if is_expected(report) { verdict } else { format!("{verdict} (!)") };
+        self.row_with(report, &verdict)
+    }
+
+    /// The line of a shard. Only `merge` can say that the scenario holds.
+    pub(crate) fn shard_row(&self, report: &Report) -> String {
+        match report.cases {
+            _ if !report.findings.is_empty() => self.row(report),
+            _ if report.interrupted => self.row_with(report, "interrupted"),
+            0 => self.row_with(report, "no cases for this shard"),
+            _ => self.row_with(report, "no failure in this shard"),
+        }
+    }
+
+    fn row_with(&self, report: &Report, verdict: &str) -> String {
+        let drawn = report.faults.len();
+        let effective = report.faults.values().filter(|tally| tally.effective > 0).count();
+        self.line(
+            &title(&report.scenario, report.mutant.as_deref()),
+            &report.cases.to_string(),
+            &format!("{effective} of {drawn} kinds"),
+            verdict,
+            &report.cases_per_second().to_string(),
+        )
+    }
+
+    fn line(&self, name: &str, cases: &str, faults: &str, verdict: &str, speed: &str) -> String {
+        let Self { name: width, verdict: rest, .. } = *self;
+        // Without a terminal, nothing is cut.
+        let cut = |text: &str, width| if self.speed { text.to_owned() } else { cut(text, width) };
+        let mut line = format!("{:<width$} {cases:>9}  ", cut(name, width));
+        if self.faults {
+            line.push_str(&format!("{faults:<14}  "));
+        }
+        line.push_str(&format!("{:<rest$}", cut(verdict, rest)));
+        if self.speed {
+            line.push_str(&format!(" {speed:>9}"));
+        }
+        line.trim_end().to_owned()
+    }
+}
+
+/// Whether a verdict is the expected one. `handle_twice` need not be found: a correct protocol
+/// tolerates duplicate messages.
+pub(crate) fn is_expected(report: &Report) -> bool {
+    report.is_expected() || bears_it(report)
+}
+
+fn bears_it(report: &Report) -> bool {
+    let twice = MutationKind::HandleTwice.name();
+    let mutant = report.mutant.as_deref().and_then(|mutant| mutant.split('(').next());
+    mutant == Some(twice) && report.verdict().holds()
+}
+
+/// What a campaign saw, beyond its line: kinds and marks. `seeds` are the cases that it was to run.
+pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
+    let mut text = String::new();
+    let faults: Vec<String> = report
+        .faults
+        .iter()
+        .map(|(kind, tally)| format!("{kind} {}/{}", tally.effective, tally.drawn))
+        .collect();
+    text.push_str(&wrapped("faults with effect / drawn (cases)", &faults));
+    let marks: Vec<String> =
+        report.marks.iter().map(|(mark, count)| format!("{mark} {count}")).collect();
+    text.push_str(&wrapped("marks (cases)", &marks));
+    for (metric, of) in &report.metrics {
+        text.push_str(&format!("  {metric}: {of}\n"));
+    }
+    let (begun, ok) = report.operations;
+    text.push_str(&format!(
+        "  {begun} operations, {ok} of them ok; {} messages delivered in {} steps\n",
+        report.deliveries, report.steps
+    ));
+    let cases = if report.cases == 1 { "" } else { " of all cases" };
+    text.push_str(&format!("  digest {}{cases}\n", repro::hex(report.digest)));
+    if let Some(swept) = report.swept {
+        let kinds: Vec<String> = swept.kinds.iter().map(|kind| kind.to_string()).collect();
+        text.push_str(&wrapped("faults of the sweep", &kinds));
+    }
+    for sentence in meaning(report) {
+        text.push_str(&format!("  {sentence}\n"));
+    }
+    text.push_str(&wrapped("rare marks, in fewer than 1 of 1000 cases", &report.rare()));
+    let late = "marks first reached in the last tenth of the cases (try more cases)";
+    text.push_str(&wrapped(late, &report.late));
+    if report.interrupted {
+        let of = seeds.map(|seeds| format!(" of {seeds}")).unwrap_or_default();
+        text.push_str(&format!("  interrupted after {}{of} cases\n", report.cases));
+    }
+    if bears_it(report) {
+        text.push_str("  as expected: a correct protocol tolerates duplicate messages\n");
+    }
+    let variant = report.mutant.as_deref().and_then(|id| id.strip_suffix(')')?.split_once('('));
+    if let Some((_, variant)) = variant.filter(|_| report.verdict().holds()) {
+        text.push_str(&format!(
+            "  no bug was planted unless a record, message or timer is called {variant:?}\n"
+        ));
+    }
+    for reason in &report.vacuous {
+        text.push_str(&format!("  {reason}\n"));
+    }
+    for Finding { anomaly, count, .. } in &report.known {
+        let signature = anomaly.signature();
+        text.push_str(&format!("  ignored by --except: {signature}, in {count} cases\n"));
+    }
+    if let Some(reason) = &report.reason {
+        text.push_str(&format!("  {} cases undecided: {reason}\n", report.unknown));
+    }
+    text
+}
+
+/// What a campaign has shown, and what it has not.
+pub(crate) fn meaning(report: &Report) -> Vec<String> {
+    let mut sentences = Vec::new();
+    let random = |cases| report.strategy.drawn_at_random(cases);
+    if let Some(bound) = report.bound() {
+        let cases = match random(report.cases) {
+            all if all == report.cases => format!("{all} cases"),
+            some => format!("{some} random cases"),
+        };
+        sentences.push(format!(
+            "none of {cases} failed: the failure rate is below 1 in {bound}, at 95 % confidence"
+        ));
+    }
+    if let Some(shown) = report.shown_by_sweep() {
+        sentences.extend([shown, Swept::limits()]);
+    }
+    if report.cases == 0 {
+        sentences.push("no case was tried".to_owned());
+    } else if report.faults.is_empty() && report.verdict().holds() {
+        sentences.push("no case had a fault".to_owned());
+    }
+    for Finding { index, seed, .. } in &report.findings {
+        if random(index + 1) == random(*index) {
+            sentences.push(format!(
+                "a strategy made the case of seed {seed}: replay runs it again, --seed does not"
+            ));
+        }
+    }
+    sentences
+}
+
+/// What an engine's faults have come to, in every campaign so far.
+pub(crate) fn totals(totals: &[(&'static str, u64)]) -> String {
+    let totals: Vec<String> = totals.iter().map(|(what, n)| format!("{n} {what}")).collect();
+    format!("  faults with an effect so far: {}\n", totals.join(", "))
+}
+
+fn wrapped(head: &str, items: &[String]) -> String {
+    if items.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("  {head}:");
+    let mut used = usize::MAX;
+    for item in items {
+        if used.saturating_add(item.len()) > width().min(100) {
+            text.push_str("\n   ");
+            used = 3;
+        }
+        text.push_str(&format!(" {item} ·"));
+        used += item.len() + 3;
+    }
+    text.truncate(text.len() - " ·".len());
+    text.push('\n');
+    text
+}
+
+/// A failure: what it is, its story, and always the same last lines.
+pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
+    let Exhibit { scenario, mutant, anomaly, nodes, before, after, runs, story, .. } = exhibit;
+    let (seed, digest) = (exhibit.small_seed, exhibit.small_digest);
+    let mut text = format!(
+        "{}   VIOLATED   {anomaly}\n  seed {seed} · digest {} · shrunk to {}, {}\n",
+        title(scenario, mutant.as_deref()),
+        repro::hex(digest),
+        plural(*nodes, "node"),
+        size(*after),
+    );
+    for line in story {
+        text.push_str(line);
+        text.push('\n');
+    }
+    let (found, before, after) = (exhibit.seed, size(*before), size(*after));
+    text.push_str(&format!("  shrunk   seed {found}, {before} → {after} ({runs} runs)\n"));
+    if let Some(saved) = saved.filter(|_| exhibit.cut_short) {
+        let again = repros::command(&["shrink"], saved);
+        text.push_str(&format!("  go on    {again}\n"));
+    }
+    if let Some(saved) = saved {
+        // Where a case of its signature was saved before, that one is kept.
+        text.push_str(&match exhibit.is_saved_as(saved) {
+            true => format!("  saved    {}\n", saved.display()),
+            false => format!(
+                "  known    {}, another case of this signature; --repros DIR saves this one\n",
+                saved.display()
+            ),
+        });
+        text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
+        text.push_str(&format!("  view     {}\n", repros::command(&["view"], saved)));
+        text.push_str(&format!("  why      {}\n", repros::command(&["why"], saved)));
+    }
+    text
+}
+
+/// A failure that is saved as it was found, without its story.
+pub(crate) fn further_failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
+    let Exhibit { scenario, mutant, anomaly, .. } = exhibit;
+    let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
+    if let Some(saved) = saved {
+        text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
+        text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));
+    }
+    text
+}

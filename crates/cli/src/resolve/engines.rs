@@ -1,0 +1,189 @@
+//! Where cases run: the engines that `--engine` and repros name. madsim knows the built-in
+//! scenarios alone.
+
+use crate::exit::{self, Failure};
+use crate::resolve::rebuild::{self, Part};
+use crate::resolve::repros;
+use crate::terminal::suggest::suggestion;
+#[cfg(feature = "built-in")]
+use engine_madsim::{Madsim, Profile};
+use explorer::engine::{REAL, REAL_KINDS};
+#[cfg(feature = "real")]
+use explorer::real::Real;
+use explorer::repro::Header;
+use explorer::{AnyScenario, Engine, Outcome, Record};
+use std::sync::{Arc, Mutex, PoisonError};
+use world::{Faults, Mutant};
+
+/// The engine for scenarios that cannot run on the heap engine, such as services.
+static DEFAULT: Mutex<Option<Arc<dyn Engine>>> = Mutex::new(None);
+
+pub(crate) fn set_default(engine: Option<Arc<dyn Engine>>) {
+    *DEFAULT.lock().unwrap_or_else(PoisonError::into_inner) = engine;
+}
+
+fn default() -> Option<Arc<dyn Engine>> {
+    DEFAULT.lock().unwrap_or_else(PoisonError::into_inner).clone()
+}
+
+/// An engine's name, what it runs, and the kinds of faults that it has.
+type Entry = (&'static str, &'static str, Faults);
+
+/// Every engine.
+pub(crate) fn engines() -> Vec<Entry> {
+    [vec![("heap", "a fast simulation of the protocol alone", Faults::ALL)], others()].concat()
+}
+
+/// Whether there is an engine of that name beside the heap engine.
+pub(crate) fn is_another(name: &str) -> bool {
+    others().iter().any(|(other, ..)| *other == name)
+}
+
+/// The engine of that name; the heap engine, which needs no starting, is none and has none. If none
+/// is named, it is the one that the scenarios have brought: they run nowhere else. What must be
+/// built is built for these scenarios alone, or for all if there are none.
+pub(crate) fn named(
+    name: Option<&str>,
+    only: &[&dyn AnyScenario],
+) -> Result<Option<Arc<dyn Engine>>, Failure> {
+    let name = match name {
+        None => return Ok(default()),
+        Some("heap") => return Ok(None),
+        Some(name) => name,
+    };
+    start(name, only)?.map(Some).ok_or_else(|| {
+        let names: Vec<String> = engines().iter().map(|(name, ..)| format!("{name:?}")).collect();
+        let nearest = suggestion(engines().iter().map(|(name, ..)| *name), name);
+        let names = names.join(", ");
+        Failure::usage(format!("no engine {name:?}{nearest}; the engines are {names}"))
+    })
+}
+
+/// The engine that a saved case names, with what it needs in this process.
+pub(crate) fn for_case(
+    scenario: &dyn AnyScenario,
+    header: &Header,
+    text: &str,
+) -> Result<Option<Arc<dyn Engine>>, Failure> {
+    let (name, mutant) = (header.engine.as_deref(), repros::mutant(text));
+    // Other engines have no planted bugs but the generic ones: none need be started to say so.
+    if matches!(mutant, Some(Mutant::Own(_)))
+        && let Some((name, _, kinds)) =
+            others().into_iter().find(|(other, ..)| Some(*other) == name)
+    {
+        return Ok(Some(Arc::new(Unstarted { name, kinds })));
+    }
+    prepare(&[scenario], mutant.as_ref(), name)?;
+    // It is the file that names it.
+    named(name, &[scenario]).map_err(|failure| match failure.code {
+        exit::USAGE => Failure::bad_input(failure.message),
+        _ => failure,
+    })
+}
+
+/// Makes sure that this program can run `mutant` on `engine`. If not, another one takes over.
+pub(crate) fn prepare(
+    scenarios: &[&dyn AnyScenario],
+    mutant: Option<&Mutant>,
+    engine: Option<&str>,
+) -> Result<(), Failure> {
+    if let Some(Mutant::Own(id)) = mutant {
+        // Other engines refuse a protocol's own bugs, so there is nothing to build.
+        if engine.is_some_and(is_another) {
+            return Ok(());
+        }
+        let is_missing = |scenario: &&dyn AnyScenario| {
+            scenario.mutants().iter().any(|(known, _)| known == id) && !scenario.is_built(id)
+        };
+        if scenarios.iter().any(is_missing) {
+            rebuild::reexec_with(Part::Copies, scenarios)?;
+        }
+    }
+    if engine == Some(REAL) && !cfg!(feature = "real") {
+        rebuild::reexec_with(Part::Real, scenarios)?;
+    }
+    Ok(())
+}
+
+/// An engine that has nothing to run.
+#[derive(Debug)]
+struct Unstarted {
+    name: &'static str,
+    kinds: Faults,
+}
+
+impl Engine for Unstarted {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn kinds(&self) -> Faults {
+        self.kinds
+    }
+
+    fn is_deterministic(&self) -> bool {
+        true
+    }
+
+    fn judge(&self, scenario: &str, _: &str, _: bool) -> (Outcome, Record) {
+        (Outcome::violated("engine", "not started", scenario), Record::default())
+    }
+}
+
+/// Those beside the heap engine, whether or not they are in this build.
+fn others() -> Vec<Entry> {
+    #[cfg(feature = "built-in")]
+    let simulated = Profile::ALL.map(|profile| (profile.name(), profile.about(), profile.kinds()));
+    #[cfg(not(feature = "built-in"))]
+    let simulated = [];
+    let real = (REAL, "processes over TCP and files, on this machine", REAL_KINDS);
+    simulated.into_iter().chain([real]).collect()
+}
+
+fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>>, Failure> {
+    if let Some(engine) = default().filter(|engine| engine.name() == name) {
+        return Ok(Some(engine));
+    }
+    #[cfg(feature = "real")]
+    if name == REAL {
+        return Ok(Some(Arc::new(Real::new(this_program()?, std::env::temp_dir()))));
+    }
+    #[cfg(feature = "built-in")]
+    if let Some(profile) = Profile::ALL.into_iter().find(|profile| profile.name() == name) {
+        let engine = Madsim::start(profile, madsim_worker(only)?);
+        return Ok(Some(Arc::new(engine.map_err(|error| Failure::ours(error.to_string()))?)));
+    }
+    let _ = (name, only);
+    Ok(None)
+}
+
+#[cfg(any(feature = "built-in", feature = "real"))]
+fn this_program() -> Result<std::path::PathBuf, Failure> {
+    let program = std::env::current_exe();
+    program.map_err(|error| Failure::ours(format!("cannot find this program: {error}")))
+}
+
+/// Builds madsim's worker or, if the sources are gone, finds one installed beside this program.
+#[cfg(feature = "built-in")]
+fn madsim_worker(only: &[&dyn AnyScenario]) -> Result<std::path::PathBuf, Failure> {
+    const ABOUT: &str = "the madsim worker";
+    if cfg!(not(unix)) {
+        return Err(Failure::usage(format!("madsim: unsupported on {}", std::env::consts::OS)));
+    }
+    let only = rebuild::names(only);
+    let program = engine_madsim::program(only.as_deref());
+    let installed = this_program()?.with_file_name(program.bin);
+    match rebuild::build(&program, ABOUT) {
+        Ok(built) => Ok(built),
+        Err(_) if installed.is_file() && worker::build::target_directory().is_none() => {
+            Ok(installed)
+        }
+        Err(error @ worker::build::Error::Failed(_)) => Err(rebuild::failure(ABOUT, &error)),
+        Err(error) => Err(Failure::file(format!(
+            "cannot build {ABOUT}: {error}. To install one as {}, run this in a clone of version \
+             {}: RUSTFLAGS='--cfg madsim' cargo install --locked --path crates/engine-madsim",
+            installed.display(),
+            env!("CARGO_PKG_VERSION"),
+        ))),
+    }
+}

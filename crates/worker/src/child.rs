@@ -1,0 +1,102 @@
+//! The worker's end of the protocol. Workers run only on Unix; elsewhere these calls fail.
+
+use crate::protocol::Hello;
+use serde::Serialize;
+use std::fs::File;
+use std::io::{self, Write as _};
+
+/// A worker's connection to its host.
+#[derive(Debug)]
+pub struct Host(File);
+
+impl Host {
+    /// Takes over standard output and sends the greeting. Anything printed from now on goes to
+    /// standard error, so that it cannot be mistaken for a message.
+    ///
+    /// # Errors
+    /// If standard output cannot be duplicated or written.
+    pub fn connect(worker: &str) -> io::Result<Self> {
+        let mut host = Self(os::take_stdout()?);
+        host.send(&Hello::ours(worker))?;
+        Ok(host)
+    }
+
+    /// Sends one message.
+    ///
+    /// # Errors
+    /// If the host has gone.
+    pub fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
+        let mut line = serde_json::to_vec(message)?;
+        line.push(b'\n');
+        self.0.write_all(&line)
+    }
+}
+
+/// Runs `clean_up` and exits once the host has closed our standard input, however the host ends.
+#[expect(clippy::disallowed_methods, reason = "the thread is no part of a run")]
+pub fn exit_with_host(clean_up: impl FnOnce() + Send + 'static) {
+    std::thread::spawn(|| {
+        if os::wait_for_hangup().is_ok() {
+            clean_up();
+            std::process::exit(1);
+        }
+    });
+}
+
+pub use os::print_to_stdin;
+
+#[cfg(unix)]
+mod os {
+    use rustix::event::{PollFd, PollFlags, poll};
+    use rustix::stdio::dup2_stdout;
+    use std::fs::File;
+    use std::io;
+
+    pub(super) fn take_stdout() -> io::Result<File> {
+        let output = rustix::io::fcntl_dupfd_cloexec(io::stdout(), 3)?;
+        dup2_stdout(io::stderr())?;
+        Ok(output.into())
+    }
+
+    pub(super) fn wait_for_hangup() -> io::Result<usize> {
+        // With no events requested, `poll` returns only on a hangup.
+        let input = io::stdin();
+        let wait = || poll(&mut [PollFd::new(&input, PollFlags::empty())], None);
+        Ok(rustix::io::retry_on_intr(wait)?)
+    }
+
+    /// Redirects standard output to the descriptor that was passed as standard input. A host uses
+    /// this to see a test program's output without the lines that libtest prints first.
+    ///
+    /// # Errors
+    /// If standard input is closed.
+    pub fn print_to_stdin() -> io::Result<()> {
+        Ok(dup2_stdout(io::stdin())?)
+    }
+}
+
+#[cfg(not(unix))]
+mod os {
+    use std::fs::File;
+    use std::io;
+
+    fn unsupported<T>() -> io::Result<T> {
+        Err(io::Error::new(io::ErrorKind::Unsupported, "worker processes need Linux or macOS"))
+    }
+
+    pub(super) fn take_stdout() -> io::Result<File> {
+        unsupported()
+    }
+
+    pub(super) fn wait_for_hangup() -> io::Result<usize> {
+        unsupported()
+    }
+
+    /// Redirects standard output on Unix.
+    ///
+    /// # Errors
+    /// Always, on this platform.
+    pub fn print_to_stdin() -> io::Result<()> {
+        unsupported()
+    }
+}
