@@ -4,5 +4,5 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Lints first: what clippy rewrites still has to be formatted.
-cargo clippy --fix --allow-dirty --allow-staged --workspace --exclude bench-peers --all-targets
+cargo clippy --fix --allow-dirty --allow-staged --workspace --all-targets
 cargo fmt --all

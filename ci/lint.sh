@@ -1,10 +1,18 @@
 #!/usr/bin/env bash
-# Lints every crate, test and example. Any warning fails.
+# Formatting, lints, type checks and rustdoc, fastest first. Any warning fails.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# The fuzz targets have their own workspace. Check that its lock file is up to date.
+cargo fmt --all --check
+cargo fmt --manifest-path fuzz/Cargo.toml --check
+shellcheck .ci/run ci/*.sh
+
+# The page's TypeScript: types, lints, and whether the committed bundle matches its source.
+(cd crates/page/web && npm ci --silent && npm run --silent check)
+
+# The fuzz targets are a workspace of their own, with their own lock file.
 cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null
 
-# The side-by-side benchmarks are left out, because they build other simulators.
-exec cargo clippy --workspace --exclude bench-peers --all-targets --features tests/copies --locked -- -D warnings
+features=cli/real,cli/on-demand,tribunal/real,observe/trial,tests/engines
+cargo clippy --workspace --all-targets --features "$features" --locked -- -D warnings
+RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --lib --features "$features" --locked

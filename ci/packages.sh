@@ -7,6 +7,7 @@ export CI="${CI:-true}"
 export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 
 room=$(mktemp -d)
+export XDG_CACHE_HOME=$room/cache
 trap 'rm -rf "$room"' EXIT
 cargo run -- init "$room/my-protocol"
 cp Cargo.lock "$room/my-protocol" # the versions that are built here
@@ -46,7 +47,7 @@ mkdir "$room/stage/.cargo"
 printf '[registries.local]\nindex = "file://%s"\n' "$index" > "$room/stage/.cargo/config.toml"
 (
   cd "$room/stage"
-  mapfile -t crates < <(grep -hm1 '^name = ' crates/*/Cargo.toml | cut -d'"' -f2)
+  mapfile -t crates < <(grep -hm1 '^name = ' crates/{.,catalog}/*/Cargo.toml | cut -d'"' -f2)
   cargo package --quiet --no-verify --allow-dirty --registry local --target-dir "$room/packed" \
     "${crates[@]/#/--package=}"
 )
@@ -61,7 +62,3 @@ status=0 # a planted bug is found
 [ "$status" = 1 ]
 "$published" init "$room/from-registry"
 (cd "$room/from-registry" && cargo test)
-
-cargo test -p kernel
-cargo clippy -p tribunal --test service --locked -- -D warnings
-cargo test -p tribunal --test service

@@ -1,18 +1,12 @@
 #!/usr/bin/env bash
-# Tests the HTML pages. The committed bundle must match its source. Pages of saved cases, histories
-# and a campaign must open in Chromium without network requests or errors. Needs Node and Debian's
-# package chromium.
+# Tests the HTML pages. Pages of saved cases, histories and a campaign must open in Chromium without
+# network requests or errors. Needs Node and Debian's package chromium.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 room=$(mktemp -d)
 trap 'rm -rf "$room"' EXIT
-(cd crates/page/web && npm ci --silent && cp page.js "$room/committed.js" && npm run --silent build)
-if ! cmp crates/page/web/page.js "$room/committed.js"; then
-  echo 'page: page.js is not what its source makes: commit what "npm run build" has written' >&2
-  exit 1
-fi
-
+(cd crates/page/web && npm ci --silent)
 cargo build --release
 # Planted bugs are built once, for all scenarios that have a saved one.
 planted=$(find tests/repros/mutants -mindepth 1 -maxdepth 1 -printf '%f,')

@@ -20,6 +20,23 @@ jobs:
   verify:
     name: verify
     runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    permissions:
+      contents: read # to check the sources out
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Install the toolchain
+        run: |
+          rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
+          rustup default "$TOOLCHAIN"
+      - name: The gate
+        run: .ci/run
+
+  platforms:
+    name: macOS, arm64 Linux and Windows compile
+    runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
       contents: read # to check the sources out
@@ -29,27 +46,10 @@ jobs:
           persist-credentials: false
       - name: Install the toolchain
         run: |
-          rustup toolchain install "$TOOLCHAIN" --profile minimal --component rustfmt
+          rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: The gate
-        run: .ci/run
-
-  lints:
-    name: lints
-    runs-on: ubuntu-24.04
-    timeout-minutes: 20
-    permissions:
-      contents: read # to check the sources out
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - name: Install the toolchain
-        run: |
-          rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
-          rustup default "$TOOLCHAIN"
-      - name: Every crate, test and example
-        run: ci/lint.sh
+      - name: Type-check for each
+        run: ci/platforms.sh --install
 
   engines:
     name: madsim and processes

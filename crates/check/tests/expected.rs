@@ -1,20 +1,17 @@
-//! Histories that others recorded, with verdicts that are not ours. They are no part of this
-//! project: where they are not, the test says so.
+//! Histories that others recorded, with their verdicts. The data is not part of this repository, so
+//! without it these tests are ignored.
 
+use libtest_mimic::{Arguments, Trial};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
-/// The folder `shared`: above this checkout, or where the environment says.
-fn shared(test: &str) -> Option<PathBuf> {
-    #[expect(clippy::disallowed_methods, reason = "a test's own setting, which no run sees")]
-    let named = std::env::var("TRIBUNAL_SHARED").ok().map(PathBuf::from);
+/// Finds the directory `shared`: at `TRIBUNAL_SHARED`, or above this checkout.
+fn shared() -> Option<PathBuf> {
+    let named = std::env::var_os("TRIBUNAL_SHARED").map(PathBuf::from);
     let above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
-    let found = named.into_iter().chain(above.map(|folder| folder.join("shared")));
-    let found = found.into_iter().find(|folder| folder.join("found/EXPECTED.tsv").is_file());
-    if found.is_none() {
-        eprintln!("skipped: {test}: no folder `shared` above this checkout, nor TRIBUNAL_SHARED");
-    }
-    found
+    let mut candidates = named.into_iter().chain(above.map(|folder| folder.join("shared")));
+    candidates.find(|folder| folder.join("found/EXPECTED.tsv").is_file())
 }
 
 /// The exit code of `tribunal check FILE FLAGS`, and what it said.
@@ -57,14 +54,15 @@ fn hold(folder: &Path) {
     assert!(complaints.is_empty(), "{}{} wrong", complaints.concat(), complaints.len());
 }
 
-#[test]
-fn histories_of_other_projects_get_their_verdicts() {
-    let Some(shared) = shared("histories of other projects") else { return };
-    hold(&shared.join("histories"));
-}
-
-#[test]
-fn what_people_have_gets_its_verdict() {
-    let Some(shared) = shared("what people have") else { return };
-    hold(&shared.join("found"));
+fn main() -> ExitCode {
+    let trials = ["histories", "found"].map(|name| {
+        let folder = shared().map(|shared| shared.join(name));
+        let missing = folder.is_none();
+        let run = || {
+            hold(&folder.ok_or("no directory `shared` above this checkout, nor TRIBUNAL_SHARED")?);
+            Ok(())
+        };
+        Trial::test(format!("{name}_get_their_expected_verdicts"), run).with_ignored_flag(missing)
+    });
+    libtest_mimic::run(&Arguments::from_args(), trials.into()).exit_code()
 }

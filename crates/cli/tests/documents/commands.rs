@@ -84,8 +84,9 @@ fn cheap<'a>(typed: &[&'a str]) -> Vec<&'a str> {
     let limits: &[_] = match verb {
         "explore" if words.contains(&"real") => &[("--seeds", "4")],
         "explore" if words.contains(&"madsim") => &[("--seeds", "100")],
-        "explore" => &[("--seeds", "20")],
-        "power" => &[("--seeds", "20"), ("--campaigns", "1"), ("--mutants", "drop_force")],
+        // Enough to reach every mark, so that the verdict is not unknown.
+        "explore" => &[("--seeds", "1500")],
+        "power" => &[("--seeds", "500"), ("--campaigns", "1"), ("--mutants", "drop_force")],
         "shrink" => &[("--budget", "1s")],
         _ => &[],
     };
@@ -151,7 +152,7 @@ impl Reader {
             fs::write(file, text).expect("a file of ours");
         }
         if words.contains(&"whole.jsonl") {
-            let shard = ["explore", "register", "--seeds=20", "--shard=1/1", "--out=whole.jsonl"];
+            let shard = ["explore", "register", "--seeds=500", "--shard=1/1", "--out=whole.jsonl"];
             self.tribunal(&shard).output().expect("the binary runs");
         }
     }
@@ -168,20 +169,26 @@ impl Reader {
 
     fn run(&mut self, words: &[&str]) -> Result<(), String> {
         self.prepare(words);
-        let expected: &[i32] = match words {
-            [.., "--help"] => &[0],
+        let is_broken = |word: &&str| *word == "--mutant" || word.starts_with("naive::");
+        let expected = match words {
+            [.., "--help"] => 0,
             ["serve", ..] => return self.serve(words),
             // Without a model it lists those that fit.
-            ["check", _] => &[64],
-            // So few cases can give any verdict.
-            ["explore" | "merge" | "power" | "check", ..] => &[0, 1, 2],
-            ["replay" | "why" | "shrink", ..] => &[1],
-            _ => &[0],
+            ["check", _] => 64,
+            // These files have a stale read or a write skew; see `prepare`.
+            ["check", file, ..] => i32::from(*file == "history.edn" || file.ends_with(".jsonl")),
+            ["explore", rest @ ..] => i32::from(rest.iter().any(is_broken)),
+            ["replay" | "why" | "shrink", ..] => 1,
+            _ => 0,
         };
         let output = self.tribunal(words).output().expect("the binary runs");
         match output.status.code() {
-            Some(code) if expected.contains(&code) => Ok(()),
-            _ => Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr))),
+            Some(code) if code == expected => Ok(()),
+            _ => Err(format!(
+                "{}, expected {expected}: {}",
+                output.status,
+                String::from_utf8_lossy(&output.stderr)
+            )),
         }
     }
 }
