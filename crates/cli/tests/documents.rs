@@ -11,6 +11,32 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const PAGE: &str = include_str!("../../../docs/first-bug.md");
+const README: &str = include_str!("../../../README.md");
+
+/// `cargo test` compiles and runs the file that the README quotes.
+#[test]
+fn the_readme_quotes_its_test_exactly() {
+    let block = README.split_once("```rust\n").and_then(|(_, rest)| rest.split_once("```"));
+    let (block, _) = block.expect("a Rust block");
+    let source = include_str!("../../tribunal/tests/readme.rs");
+    let start = source.find("\nuse ").expect("an import") + 1;
+    let end = source.find("\n// Not in the README").expect("the end of the quoted part");
+    assert_eq!(block, &source[start..end]);
+}
+
+#[test]
+fn the_readme_catalog_names_real_scenarios() {
+    let list = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["list", "--names"]).output();
+    let list = String::from_utf8(list.expect("the binary runs").stdout).expect("UTF-8");
+    let catalog = README.split("\n## ").find(|section| section.starts_with("The catalog"));
+    let rows = catalog.expect("the catalog").lines().filter(|line| line.starts_with('|'));
+    let names: Vec<String> =
+        rows.flat_map(spans).filter(|name| !name.starts_with("placement::")).collect();
+    assert!(!names.is_empty());
+    for name in names {
+        assert!(list.lines().any(|known| known == name), "no scenario {name}");
+    }
+}
 
 #[test]
 fn the_first_failure_is_what_is_printed() {
