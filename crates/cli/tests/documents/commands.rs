@@ -63,7 +63,7 @@ fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
         (_, "--data", _) => "DIR",
         ("check", _, "FILE") => "history.edn",
         ("merge", _, "FILE") => "whole.jsonl",
-        ("doctor", _, "FOLDER") => ".",
+        ("doctor", _, "PATH") => ".",
         (.., "FILE") => REPRO,
         (.., "REPRO" | "ID") => "c5538e8b",
         (.., "SCENARIO" | "NAME") => "register",
