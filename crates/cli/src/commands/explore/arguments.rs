@@ -1,0 +1,129 @@
+//! The arguments of `tribunal explore`.
+
+use crate::commands::values::{duration, faults, strategy};
+use crate::report::shards::Shares;
+use crate::resolve::repros;
+use clap::{Args, Parser};
+use explorer::{Shard, Strategy};
+use std::num::NonZero;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use world::{FaultKind, Faults, Mutant, Seed};
+
+/// Search scenarios for failures; without a name, search all of them
+#[derive(Args, Clone, Default)]
+#[command(after_help = "Examples:\n  tribunal explore bank --seeds 100000\n  \
+    tribunal explore two_phase_commit --mutant send_before_force")]
+pub(crate) struct Arguments {
+    /// Scenarios by name; `tribunal list` shows them
+    pub(super) scenarios: Vec<String>,
+    /// How many cases to run per scenario [default: 20000, or fewer if there are many scenarios]
+    #[arg(long, allow_negative_numbers = true, value_name = "N")]
+    pub(super) seeds: Option<u64>,
+    /// How long to search each scenario, such as 30s or 1h30m
+    #[arg(long, value_name = "TIME", conflicts_with = "seeds", value_parser = duration)]
+    pub(super) budget: Option<Duration>,
+    /// Run only the case of this seed, such as 0x29
+    #[arg(long, value_name = "S", conflicts_with_all = ["seeds", "budget"])]
+    pub(super) seed: Option<Seed>,
+    /// Allow at most N faults per case, and no random message faults on top of them
+    #[arg(long, allow_negative_numbers = true, value_name = "N")]
+    pub(super) max_faults: Option<u16>,
+    /// Allow only these kinds of faults, separated by commas, or `none`
+    #[arg(long, value_name = "KINDS", value_parser = faults)]
+    pub(super) faults: Option<Faults>,
+    /// The engine that runs the cases; `tribunal list` shows them [default: heap]
+    #[arg(long, value_name = "ENGINE")]
+    pub(super) engine: Option<String>,
+    /// Plant a bug; `tribunal list` shows them
+    #[arg(long, value_name = "ID")]
+    pub(super) mutant: Option<Mutant>,
+    /// Try a different set of cases: any number, decimal or 0x…
+    #[arg(long, value_name = "C")]
+    pub(super) campaign: Option<Seed>,
+    /// How many threads to use; the result is the same for any number
+    #[arg(long, allow_negative_numbers = true, value_name = "J")]
+    pub(super) jobs: Option<NonZero<usize>>,
+    /// How to choose cases: random; guided (continue from rare events); aimed (related faults);
+    /// lanes (slow links); reacting (faults in response to the run); portfolio (all of these); or
+    /// sweep (every single fault, then pairs) [default: portfolio]
+    #[arg(long, value_name = "S", value_parser = strategy)]
+    pub(super) strategy: Option<Strategy>,
+    /// End each scenario at its first violation
+    #[arg(long)]
+    pub(super) first: bool,
+    /// Ignore failures with this signature, such as a known bug; can be repeated
+    #[arg(long, value_name = "SIGNATURE")]
+    pub(super) except: Vec<String>,
+    /// Run part I of N, such as 2/7, to divide a search among machines; `merge` combines their
+    /// --out files
+    #[arg(long, value_name = "I/N", conflicts_with_all = ["budget", "seed", "report"])]
+    pub(super) shard: Option<Shard>,
+    /// The shards' results, when merging. No case is run then.
+    #[arg(skip)]
+    pub(super) shares: Option<Arc<Shares>>,
+    #[command(flatten)]
+    pub(super) output: Output,
+}
+
+/// What becomes of a campaign's result.
+#[derive(Args, Clone, Default)]
+pub(crate) struct Output {
+    /// Do not shrink failing cases
+    #[arg(long)]
+    pub(super) no_shrink: bool,
+    /// Print JSON lines instead of tables and stories
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Write the JSON lines to a file too
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    /// Write an HTML report into this folder, with a page for each failure
+    #[arg(long, value_name = "DIR")]
+    pub(super) report: Option<PathBuf>,
+    /// Where to save failing cases [default: tests/repros; in CI or with --mutant,
+    /// target/tribunal/repros]
+    #[arg(long, value_name = "DIR")]
+    pub(super) repros: Option<PathBuf>,
+}
+
+/// Arguments by themselves, as a shard has written them.
+#[derive(Parser)]
+#[command(no_binary_name = true)]
+pub(super) struct Asked {
+    #[command(flatten)]
+    pub(super) arguments: Arguments,
+}
+
+impl Arguments {
+    /// Where repros go. Those of planted bugs stay out of the source tree, unless `--repros` asks.
+    pub(super) fn root(&self) -> PathBuf {
+        match (&self.output.repros, &self.mutant) {
+            (None, Some(_)) => PathBuf::from(repros::TEMPORARY),
+            (chosen, _) => repros::root(chosen.as_deref()),
+        }
+    }
+
+    /// Those on which the result depends, as they are typed.
+    pub(super) fn asked(&self) -> Vec<String> {
+        let mut words = self.scenarios.clone();
+        let mut say = |flag: &str, value: Option<String>| {
+            words.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
+        };
+        let kinds = |faults: Faults| match faults.iter().map(FaultKind::name).collect::<Vec<_>>() {
+            none if none.is_empty() => "none".to_owned(),
+            some => some.join(","),
+        };
+        say("--seeds", self.seeds.map(|seeds| seeds.to_string()));
+        say("--campaign", self.campaign.map(|campaign| campaign.to_string()));
+        say("--strategy", self.strategy.map(|strategy| strategy.name().to_owned()));
+        say("--faults", self.faults.map(kinds));
+        say("--max-faults", self.max_faults.map(|most| most.to_string()));
+        say("--mutant", self.mutant.as_ref().map(ToString::to_string));
+        say("--engine", self.engine.clone());
+        self.except.iter().for_each(|known| say("--except", Some(known.clone())));
+        words.extend(self.first.then(|| "--first".to_owned()));
+        words
+    }
+}
