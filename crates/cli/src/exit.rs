@@ -1,5 +1,5 @@
-//! Exit codes, and the one line that goes with a failure. CI must tell "found a bug" from "the tool
-//! broke".
+//! Exit codes and the commands' error type. CI must be able to distinguish "found a bug" from "the
+//! tool broke".
 
 use explorer::ReproError;
 use std::io;
@@ -7,22 +7,22 @@ use std::path::Path;
 
 /// Every property holds, or every verdict was the expected one.
 pub(crate) const HOLDS: u8 = 0;
-/// A property is broken.
+/// A property is violated.
 pub(crate) const VIOLATED: u8 = 1;
-/// Nothing was proved.
+/// The result is inconclusive.
 pub(crate) const UNKNOWN: u8 = 2;
-/// The command line, or an operation type that does not survive its own file.
+/// The command line is wrong, or an operation type does not round-trip through a case file.
 pub(crate) const USAGE: u8 = 64;
-/// An input file.
+/// An input file has invalid content.
 pub(crate) const BAD_INPUT: u8 = 65;
-/// Our own fault.
-pub(crate) const OUR_FAULT: u8 = 70;
-/// A file or the network.
+/// An internal error.
+pub(crate) const INTERNAL: u8 = 70;
+/// A file or network error.
 pub(crate) const FILE: u8 = 74;
 /// Two runs of one case differ.
 pub(crate) const NONDETERMINISM: u8 = 75;
 
-/// Why a command could not do its work.
+/// An error that ends a command, with its exit code.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) code: u8,
@@ -42,7 +42,7 @@ impl Failure {
         Self { code: FILE, message: message.into() }
     }
 
-    /// A text file could not be read. Bytes that are not text are bad content, not a bad file.
+    /// Converts an error from reading a text file. Invalid UTF-8 is bad input, not an I/O error.
     pub(crate) fn unreadable(path: &Path, error: &io::Error) -> Self {
         let shown = path.display();
         match error.kind() {
@@ -53,8 +53,8 @@ impl Failure {
         }
     }
 
-    pub(crate) fn ours(message: impl Into<String>) -> Self {
-        Self { code: OUR_FAULT, message: message.into() }
+    pub(crate) fn internal(message: impl Into<String>) -> Self {
+        Self { code: INTERNAL, message: message.into() }
     }
 }
 

@@ -1,4 +1,4 @@
-//! `tribunal ask`: one operation for a cluster that `tribunal serve` runs.
+//! `tribunal ask`: sends one operation to a cluster that `tribunal serve` runs.
 
 use super::serve;
 use crate::exit::Failure;
@@ -16,10 +16,10 @@ pub(crate) struct Arguments {
     scenario: String,
     /// The operation in TOML or JSON; `serve` prints an example
     operation: String,
-    /// The folder that `serve` was given
+    /// The directory that was passed to `serve`
     #[arg(long, value_name = "DIR", required_unless_present = "config")]
     data: Option<PathBuf>,
-    /// The file that describes the cluster, in place of --data
+    /// The cluster's configuration file, instead of --data
     #[arg(long, value_name = "FILE", conflicts_with = "data")]
     config: Option<PathBuf>,
     /// The node to ask first, counted from 0 [default: the scenario's choice]
@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// The file that describes the cluster.
+    /// Returns the path of the cluster's configuration file.
     fn file(&self) -> PathBuf {
         let data = self.data.as_deref().unwrap_or(Path::new(""));
         self.config.clone().unwrap_or_else(|| data.join(serve::FILE))
@@ -38,7 +38,7 @@ impl Arguments {
 #[cfg(not(feature = "real"))]
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let scenario = find(registry, &arguments.scenario)?;
-    // Before the minutes that a build takes.
+    // Report a missing file now, not after a build that takes minutes.
     let file = arguments.file();
     std::fs::metadata(&file)
         .map_err(|error| Failure::file(format!("{}: {error}", file.display())))?;
@@ -49,15 +49,16 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 #[cfg(feature = "real")]
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     use crate::exit;
-    use crate::terminal::print::say;
+    use crate::terminal::print::print_line;
     use explorer::real::{self, Answered, AskError};
 
     let scenario = find(registry, &arguments.scenario)?;
-    let cluster = serve::folder::Cluster::of(&arguments.file());
-    cluster.is_of(&arguments.scenario)?;
-    cluster.is_its_own()?;
+    let cluster = serve::cluster::Cluster::read(&arguments.file());
+    cluster.check_scenario(&arguments.scenario)?;
+    cluster.check_listeners()?;
     let first = arguments.node.map(node::NodeId);
-    let answered = real::ask(scenario, &arguments.file(), first, value(&arguments.operation));
+    let answered =
+        real::ask(scenario, &arguments.file(), first, parse_operation(&arguments.operation));
     let answered = answered.map_err(|error| match error {
         AskError::Cluster(error) => error.into(),
         AskError::Operation { .. } => Failure::usage(error.to_string()),
@@ -70,13 +71,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             "no answer: the operation may take effect now, later or never".to_owned(),
         ),
     };
-    say(text)?;
+    print_line(text)?;
     Ok(code)
 }
 
-/// An operation as TOML has it, or JSON. A word alone is the name of one.
+/// Parses an operation as TOML or JSON. Anything else is taken as the name of a unit variant.
 #[cfg(feature = "real")]
-fn value(text: &str) -> toml::Value {
+fn parse_operation(text: &str) -> toml::Value {
     let table = format!("op = {text}").parse::<toml::Table>().ok();
     let toml = table.and_then(|mut table| table.remove("op"));
     let value = toml.or_else(|| serde_json::from_str(text).ok());

@@ -1,28 +1,28 @@
-//! `tribunal check`: the package `check`, on this command line. A command line can do without it.
+//! `tribunal check`: forwards to the `check` crate, which is an optional dependency.
 
 use crate::exit::Failure;
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 
 #[cfg(not(feature = "recorded"))]
 use absent as check;
 pub(crate) use check::{Against, Arguments};
 
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
-    let said = check::run(arguments).map_err(refused)?;
-    say(said.text)?;
-    Ok(said.code)
+    let output = check::run(arguments).map_err(to_failure)?;
+    print_line(output.text)?;
+    Ok(output.code)
 }
 
-/// The page of a recorded history.
+/// Renders the HTML page of a recorded history.
 pub(crate) fn html(history: &str, against: &Against) -> Result<String, Failure> {
-    Ok(check::html(history, against).map_err(refused)?.text)
+    Ok(check::html(history, against).map_err(to_failure)?.text)
 }
 
-fn refused(check::Refused { code, message }: check::Refused) -> Failure {
+fn to_failure(check::Refused { code, message }: check::Refused) -> Failure {
     Failure { code, message }
 }
 
-/// What stands for the package `check` where it is not built in.
+/// Stands in for the `check` crate in builds without the feature `recorded`.
 #[cfg(not(feature = "recorded"))]
 mod absent {
     use crate::exit::USAGE;
@@ -45,7 +45,7 @@ mod absent {
         }
     }
 
-    pub(crate) struct Said {
+    pub(crate) struct Output {
         pub(crate) text: String,
         pub(crate) code: u8,
     }
@@ -55,13 +55,13 @@ mod absent {
         pub(crate) message: String,
     }
 
-    pub(crate) fn run(_: &Arguments) -> Result<Said, Refused> {
+    pub(crate) fn run(_: &Arguments) -> Result<Output, Refused> {
         let message = "this build cannot check recorded histories: add the feature \"recorded\" \
                        to tribunal in Cargo.toml, or use an installed `tribunal`";
         Err(Refused { code: USAGE, message: message.to_owned() })
     }
 
-    pub(crate) fn html(_: &str, _: &Against) -> Result<Said, Refused> {
+    pub(crate) fn html(_: &str, _: &Against) -> Result<Output, Refused> {
         run(&Arguments { _rest: Vec::new() })
     }
 }

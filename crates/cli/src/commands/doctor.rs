@@ -8,7 +8,7 @@ mod packages;
 mod sources;
 
 use crate::exit::{self, Failure};
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use clap::Args;
 use std::path::{Path, PathBuf};
 
@@ -46,9 +46,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     findings.sort_by_key(|finding| !finding.breaks);
     for Finding { breaks, place, what, advice } in &findings {
         let sign = if *breaks { "BREAKS" } else { "note  " };
-        say(format!("{sign}  {place}: {what}\n          {advice}"))?;
+        print_line(format!("{sign}  {place}: {what}\n          {advice}"))?;
     }
-    say(match broken {
+    print_line(match broken {
         0 => format!("{}: nothing that breaks a trial", shown(folder)),
         some => format!("{}: problems that break a trial: {some}", shown(folder)),
     })?;

@@ -1,20 +1,20 @@
-//! `tribunal explore`: searches for the seed that breaks a scenario.
+//! `tribunal explore`: runs a campaign for each scenario, and reports and saves its failures.
 
 mod arguments;
 
 use crate::exit::{self, Failure};
 use crate::report::html::Pages;
 use crate::report::results::Results;
-use crate::report::shards::{self, Shares};
+use crate::report::shards::{self, ShardResults};
 use crate::report::text::{self, Table, is_expected};
 use crate::report::{json, summary::Summary};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{engines, repros};
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use crate::terminal::suggest::suggestion;
-use crate::terminal::width::fit;
+use crate::terminal::width::wrap;
 use crate::terminal::{paste, progress};
-use arguments::Asked;
+use arguments::RecordedArguments;
 pub(crate) use arguments::{Arguments, Output};
 use clap::Parser as _;
 use explorer::any::On;
@@ -28,20 +28,27 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use world::Mutant;
 
-/// Cases of a scenario when nothing is said.
+/// The default number of cases per scenario.
 const DEFAULT_SEEDS: u64 = 20_000;
 /// The default number of cases for all scenarios together: about a minute's work.
 const ALL_SEEDS: u64 = 200_000;
+/// How many failures per scenario are shrunk and printed in full. Later ones often share a cause.
+const MAX_STORIES: usize = 5;
 
 /// Reports the shards' results, as if one machine had run the campaign.
-pub(crate) fn merged(registry: &Registry, shares: Shares, output: Output) -> Result<u8, Failure> {
-    let Asked { arguments } = Asked::try_parse_from(shares.asked()).map_err(|_| {
-        Failure::bad_input(format!(
-            "the shards record arguments that explore does not accept: {:?}",
-            shares.asked()
-        ))
-    })?;
-    run(registry, &Arguments { shares: Some(Arc::new(shares)), output, ..arguments })
+pub(crate) fn merge(
+    registry: &Registry,
+    shard_results: ShardResults,
+    output: Output,
+) -> Result<u8, Failure> {
+    let RecordedArguments { arguments } =
+        RecordedArguments::try_parse_from(shard_results.arguments()).map_err(|_| {
+            Failure::bad_input(format!(
+                "the shards record arguments that explore does not accept: {:?}",
+                shard_results.arguments()
+            ))
+        })?;
+    run(registry, &Arguments { shard_results: Some(Arc::new(shard_results)), output, ..arguments })
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
@@ -56,64 +63,66 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let engine = arguments.engine.as_deref();
     let narrowed = arguments.max_faults.is_some()
         || arguments.seed.is_some()
-        || engine.is_some_and(engines::is_another);
+        || engine.is_some_and(engines::is_non_heap);
     if narrowed && arguments.strategy.is_some_and(|strategy| strategy != Strategy::Random) {
         let message = "--engine, --max-faults and --seed run only random cases: omit --strategy";
         return Err(Failure::usage(message));
     }
-    if let Some(other) = engine.filter(|engine| engines::is_another(engine)) {
-        leave_out_bounded(&mut chosen, other, !arguments.scenarios.is_empty())?;
+    if let Some(other) = engine.filter(|engine| engines::is_non_heap(engine)) {
+        drop_synchronous(&mut chosen, other, !arguments.scenarios.is_empty())?;
     }
     for scenario in &chosen {
-        planted(*scenario, arguments.mutant.as_ref(), engine)?;
+        check_mutant(*scenario, arguments.mutant.as_ref(), engine)?;
     }
-    if let Some(shares) = &arguments.shares {
-        shares.check(&chosen)?;
+    if let Some(shard_results) = &arguments.shard_results {
+        shard_results.check(&chosen)?;
     }
     let Output { json, out, report, .. } = &arguments.output;
     if arguments.shard.is_some() && !json && out.is_none() {
         let message = "a shard must save its result for `merge`: add --out FILE";
         return Err(Failure::usage(message));
     }
-    // Unless time decides.
-    let seeds = arguments.budget.is_none().then(|| arguments.seeds.unwrap_or(enough(&chosen)));
+    // With a time budget, the number of cases is unlimited.
+    let seeds =
+        arguments.budget.is_none().then(|| arguments.seeds.unwrap_or(default_seeds(&chosen)));
     let arguments = &Arguments { seeds, ..arguments.clone() };
     engines::prepare(&chosen, arguments.mutant.as_ref(), engine)?;
     let only = if arguments.scenarios.is_empty() { &[][..] } else { &chosen };
-    let engine = engines::named(engine, only)?;
-    // What cannot be written at the end should be known at the start.
-    repros::writable(&arguments.root())?;
+    let engine = engines::open(engine, only)?;
+    // Check the outputs now, so that a long campaign does not fail at its end.
+    repros::check_writable(&arguments.repro_root())?;
     let mut results = Results::open(*json, out.as_deref())?;
     let mut pages = report.as_deref().map(Pages::open).transpose()?;
     let stop = progress::stop_on_interrupt()?;
-    let mut written = Written { results: &mut results, pages: pages.as_mut() };
-    let code = campaigns(&chosen, arguments, engine.as_ref(), &stop, &mut written);
-    // Where nobody hears the results, no part of them takes the place of a whole file.
-    let unheard = matches!(&code, Err(failure) if failure.code == exit::FILE);
-    let closed = if unheard { Ok(()) } else { results.close() };
+    let mut outputs = Outputs { results: &mut results, pages: pages.as_mut() };
+    let code = run_campaigns(&chosen, arguments, engine.as_ref(), &stop, &mut outputs);
+    // If standard output failed, the results are incomplete and must not replace the old file.
+    let stdout_failed = matches!(&code, Err(failure) if failure.code == exit::FILE);
+    let closed = if stdout_failed { Ok(()) } else { results.close() };
     let page = pages.map(Pages::close).transpose();
     let code = code?;
     closed?;
     if let Some(page) = page?.filter(|_| !json) {
-        say(format!("  report   {}", page.display()))?;
+        print_line(format!("  report   {}", page.display()))?;
     }
     Ok(code)
 }
 
-/// How many cases of each when nothing is said. An exhibit ends with its first few.
-fn enough(chosen: &[&dyn AnyScenario]) -> u64 {
+/// Returns the default cases per scenario. Exhibits stop at their first failure and do not count.
+fn default_seeds(chosen: &[&dyn AnyScenario]) -> u64 {
     let holding = chosen.iter().filter(|scenario| scenario.shape().expected == Expected::Holds);
     DEFAULT_SEEDS.min(ALL_SEEDS / holding.count().max(1) as u64)
 }
 
-/// What a campaign writes beside the repros.
-struct Written<'a> {
+/// The JSON lines and HTML pages that campaigns write.
+struct Outputs<'a> {
     results: &'a mut Results,
     pages: Option<&'a mut Pages>,
 }
 
-/// A promise that rests on a bound for messages is put to the heap engine, which keeps one.
-fn leave_out_bounded(
+/// Drops the scenarios that assume bounded message delays, which only the heap engine guarantees.
+/// Fails instead if the user named one.
+fn drop_synchronous(
     chosen: &mut Vec<&dyn AnyScenario>,
     engine: &str,
     named: bool,
@@ -125,120 +134,126 @@ fn leave_out_bounded(
         if named {
             return Err(Failure::usage(format!("{why}: the heap engine does")));
         }
-        eprintln!("{why}: left out");
+        eprintln!("{why}: skipped");
     }
     Ok(())
 }
 
-/// Whether the bug is a generic one, or the scenario's own, which only the heap engine has.
-fn planted(
+/// Checks that the scenario has this mutant, and that the engine can run it.
+fn check_mutant(
     scenario: &dyn AnyScenario,
     mutant: Option<&Mutant>,
     engine: Option<&str>,
 ) -> Result<(), Failure> {
-    let Some(Mutant::Own(asked)) = mutant else { return Ok(()) };
-    if let Some(name) = engine.filter(|engine| engines::is_another(engine)) {
-        return Err(Failure::usage(format!("{name} has no mutant {asked:?}: use the heap engine")));
+    let Some(Mutant::Own(requested)) = mutant else { return Ok(()) };
+    if let Some(name) = engine.filter(|engine| engines::is_non_heap(engine)) {
+        return Err(Failure::usage(format!(
+            "{name} has no mutant {requested:?}: use the heap engine"
+        )));
     }
     let own = scenario.mutants().into_iter().map(|(id, _)| id);
-    if own.clone().any(|id| id == asked) {
+    if own.clone().any(|id| id == requested) {
         return Ok(());
     }
     let all = own.chain(MutationKind::ALL.map(MutationKind::name));
     Err(Failure::usage(format!(
-        "{} has no mutant {asked:?}{}; `{}` shows all",
+        "{} has no mutant {requested:?}{}; `{}` shows all",
         scenario.name(),
-        suggestion(all, asked),
+        suggestion(all, requested),
         paste::line(&["list"])
     )))
 }
 
-fn campaigns(
+/// Runs and reports one campaign per scenario. Returns the exit code.
+fn run_campaigns(
     chosen: &[&dyn AnyScenario],
     arguments: &Arguments,
     engine: On<'_>,
     stop: &AtomicBool,
-    written: &mut Written<'_>,
+    outputs: &mut Outputs<'_>,
 ) -> Result<u8, Failure> {
     let mut code = exit::HOLDS;
     let named = !arguments.scenarios.is_empty();
-    let root = arguments.root();
-    let mut unseen: Vec<&String> = arguments.except.iter().collect();
+    let root = arguments.repro_root();
+    let mut unmatched: Vec<&String> = arguments.except.iter().collect();
     let json = arguments.output.json;
     let grouped = !named && !json && arguments.shard.is_none() && arguments.mutant.is_none();
-    let (table, mut summary) = (Table::fitting(grouped), Summary::default());
+    let (table, mut summary) = (Table::new(grouped), Summary::default());
     if !json {
-        say(table.head())?;
+        print_line(table.header())?;
     }
     for (index, scenario) in chosen.iter().enumerate() {
         if stop.load(Ordering::Relaxed) {
-            let left = chosen[index..].iter().map(|scenario| scenario.name()).collect();
-            written.results.not_run(left)?;
+            let remaining = chosen[index..].iter().map(|scenario| scenario.name()).collect();
+            outputs.results.report_not_run(remaining)?;
             code = worse(code, exit::UNKNOWN);
-            unseen.clear();
+            unmatched.clear();
             break;
         }
         if let Some(heading) = summary.heading(scenario.shape().expected).filter(|_| grouped) {
-            say(fit(heading))?;
+            print_line(wrap(heading))?;
         }
         let drafts = Drafts::new(&root, &scenario.name(), &narrow(arguments, engine));
         let expected = arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
-        let shown = Some(&drafts).filter(|_| named || !expected);
-        let (report, share) = campaign(*scenario, arguments, engine, stop, shown);
-        let is_whole = share.is_none();
-        written.results.line(&match share {
-            Some(share) => shards::line(&arguments.asked(), &scenario.name(), share),
+        let live_drafts = Some(&drafts).filter(|_| named || !expected);
+        let (report, share) = run_campaign(*scenario, arguments, engine, stop, live_drafts);
+        let is_complete = share.is_none();
+        outputs.results.write_line(&match share {
+            Some(share) => shards::line(&arguments.to_words(), &scenario.name(), share),
             None => json::report_json(&report),
         })?;
         if !json {
-            say(if is_whole { table.row(&report) } else { table.shard_row(&report) })?;
-            if is_whole && (named || !is_expected(&report)) {
-                say(fit(&text::details(&report, arguments.seeds)))?;
+            print_line(if is_complete { table.row(&report) } else { table.shard_row(&report) })?;
+            if is_complete && (named || !is_expected(&report)) {
+                print_line(wrap(&text::details(&report, arguments.seeds)))?;
             }
         }
         let totals = engine.as_ref().map(|engine| engine.totals()).unwrap_or_default();
         if !json && !totals.is_empty() {
-            say(fit(&text::totals(&totals)))?;
+            print_line(wrap(&text::totals(&totals)))?;
         }
         if let Some(broken) = &report.broken {
-            return Err(unfit(&report, broken));
+            return Err(campaign_error(&report, broken));
         }
-        let saved = show_failures(*scenario, &report, arguments, engine, stop, &drafts, written)?;
+        let saved = report_failures(*scenario, &report, arguments, engine, stop, &drafts, outputs)?;
         summary.add(scenario.shape().expected, &report, saved.as_deref());
-        if let Some(pages) = &mut written.pages {
-            pages.scenario(&report);
+        if let Some(pages) = &mut outputs.pages {
+            pages.add_scenario(&report);
         }
-        unseen.retain(|one| report.known.iter().all(|f| f.anomaly.signature() != **one));
-        code = worse(code, if is_whole { judge(&report, named) } else { partly(&report, named) });
+        unmatched.retain(|one| report.known.iter().all(|f| f.anomaly.signature() != **one));
+        code = worse(
+            code,
+            if is_complete { exit_code(&report, named) } else { shard_exit_code(&report, named) },
+        );
     }
     if grouped {
-        say(summary.text())?;
+        print_line(summary.text())?;
     }
-    for signature in unseen {
+    for signature in unmatched {
         eprintln!("tribunal: no case failed with {signature:?}, which --except names");
     }
     Ok(code)
 }
 
-/// Of two verdicts' codes the worse: a violation wins over not knowing.
+/// Returns the worse of two exit codes: violated, then unknown, then holds.
 fn worse(one: u8, other: u8) -> u8 {
     if one == exit::VIOLATED || other == exit::HOLDS { one } else { other }
 }
 
-/// With names, the verdicts themselves; without, whether each is the expected one.
-fn judge(report: &Report, named: bool) -> u8 {
+/// Returns a campaign's exit code. If no scenario was named, an expected verdict is a success.
+fn exit_code(report: &Report, named: bool) -> u8 {
     match report.verdict() {
         _ if !named && is_expected(report) => exit::HOLDS,
         Verdict::Violated(_) => exit::VIOLATED,
         Verdict::Unknown(_) => exit::UNKNOWN,
         Verdict::Holds if named => exit::HOLDS,
-        // An exhibit that was not found broken: the search has lost its sight.
+        // The search missed an exhibit's bug, so its other verdicts are in doubt too.
         Verdict::Holds => exit::UNKNOWN,
     }
 }
 
-/// The same of a shard, which cannot show that something was never reached, or never found.
-fn partly(report: &Report, named: bool) -> u8 {
+/// Returns a shard's exit code. A missed mark or bug does not count: another shard may reach it.
+fn shard_exit_code(report: &Report, named: bool) -> u8 {
     match report.verdict() {
         Verdict::Violated(_) if named || !is_expected(report) => exit::VIOLATED,
         _ if report.interrupted => exit::UNKNOWN,
@@ -246,7 +261,8 @@ fn partly(report: &Report, named: bool) -> u8 {
     }
 }
 
-fn unfit(report: &Report, broken: &Broken) -> Failure {
+/// Converts a campaign that could not run reliably into the command's error.
+fn campaign_error(report: &Report, broken: &Broken) -> Failure {
     let code = match broken {
         Broken::Nondeterminism { .. } => exit::NONDETERMINISM,
         Broken::File { .. } => exit::USAGE,
@@ -264,15 +280,15 @@ fn narrow(arguments: &Arguments, engine: On<'_>) -> Narrow {
     }
 }
 
-/// Runs a campaign, or a shard of it, which is for `merge`; or merges the shards' results.
-fn campaign(
+/// Runs a campaign or one shard of it, or merges the shards' results. Only a shard has a `Share`.
+fn run_campaign(
     scenario: &dyn AnyScenario,
     arguments: &Arguments,
     engine: On<'_>,
     stop: &AtomicBool,
     drafts: Option<&Drafts>,
 ) -> (Report, Option<Share>) {
-    let found_at_once =
+    let expects_failure =
         arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
     let budget = Budget {
         seeds: arguments.seeds.unwrap_or(u64::MAX / 64),
@@ -281,44 +297,48 @@ fn campaign(
         campaign: arguments.campaign.map(|campaign| campaign.0),
         narrow: narrow(arguments, engine),
         jobs: arguments.jobs,
-        first: arguments.first || found_at_once,
+        first: arguments.first || expects_failure,
         strategy: arguments.strategy.unwrap_or(Strategy::Portfolio),
         except: arguments.except.clone(),
     };
-    let shares = arguments.shares.as_ref();
-    if let Some(report) = shares.and_then(|shares| shares.report(scenario, &budget)) {
+    let shard_results = arguments.shard_results.as_ref();
+    if let Some(report) =
+        shard_results.and_then(|shard_results| shard_results.report(scenario, &budget))
+    {
         return (report, None);
     }
     let seeds = arguments.shard.map_or(budget.seeds, |shard| budget.seeds / u64::from(shard.of()));
-    progress::campaign(&scenario.name(), seeds, stop, drafts, |progress| match arguments.shard {
-        None => (scenario.explore(&budget, progress), None),
-        Some(shard) => {
-            let (share, report) = explorer::explore_shard(scenario, &budget, shard, progress);
-            (report, Some(share))
+    progress::track_campaign(&scenario.name(), seeds, stop, drafts, |progress| {
+        match arguments.shard {
+            None => (scenario.explore(&budget, progress), None),
+            Some(shard) => {
+                let (share, report) = explorer::explore_shard(scenario, &budget, shard, progress);
+                (report, Some(share))
+            }
         }
     })
 }
 
 /// Saves one case for each signature, and shrinks and prints the first few. Returns the first file.
-fn show_failures(
+fn report_failures(
     scenario: &dyn AnyScenario,
     report: &Report,
     arguments: &Arguments,
     engine: On<'_>,
     stop: &AtomicBool,
     drafts: &Drafts,
-    written: &mut Written<'_>,
+    outputs: &mut Outputs<'_>,
 ) -> Result<Option<PathBuf>, Failure> {
     let mut first = None;
     let named = !arguments.scenarios.is_empty();
     let (json, narrow) = (arguments.output.json, narrow(arguments, engine));
     for (nth, finding) in report.findings.iter().enumerate() {
-        let brief = nth >= MOST_STORIES;
+        let brief = nth >= MAX_STORIES;
         let exhibit = match brief || arguments.output.no_shrink {
             true => scenario.exhibit_finding(finding, &narrow, None),
             false => {
                 let effort = Effort::default();
-                progress::shrinking(&report.scenario, stop, &effort, || {
+                progress::track_shrinking(&report.scenario, stop, &effort, || {
                     scenario.exhibit_finding(finding, &narrow, Some(&effort))
                 })
             }
@@ -327,41 +347,40 @@ fn show_failures(
             if engine.is_some_and(|engine| !engine.is_deterministic()) {
                 let (seed, anomaly) = (finding.seed, &finding.anomaly);
                 if !json {
-                    say(format!("  seed {seed} failed once, but not on a second run: {anomaly}"))?;
+                    print_line(format!(
+                        "  seed {seed} failed once, but not on a second run: {anomaly}"
+                    ))?;
                 }
                 continue;
             }
             let event = format!("it failed ({}), but not on a second run", finding.anomaly);
             let seed = finding.seed;
-            return Err(unfit(report, &Broken::Nondeterminism { seed, event }));
+            return Err(campaign_error(report, &Broken::Nondeterminism { seed, event }));
         };
         let saved = drafts.replace(&exhibit);
-        written.results.line(&json::failure_json(&exhibit, saved.as_deref().ok()))?;
-        // A page that cannot be written costs the page.
-        if let Some(pages) = &mut written.pages
+        outputs.results.write_line(&json::failure_json(&exhibit, saved.as_deref().ok()))?;
+        // A page that cannot be written is reported at the end, and does not stop the run.
+        if let Some(pages) = &mut outputs.pages
             && !brief
-            && let Err(error) = pages.failure(scenario, &exhibit, saved.as_deref().ok())
+            && let Err(error) = pages.add_failure(scenario, &exhibit, saved.as_deref().ok())
         {
-            written.results.failed(error);
+            outputs.results.defer_error(error);
         }
         if !json && (named || !is_expected(report)) {
-            say("")?;
-            let tell = if brief { text::further_failure } else { text::failure };
-            say(tell(&exhibit, saved.as_deref().ok()))?;
+            print_line("")?;
+            let render = if brief { text::brief_failure } else { text::failure };
+            print_line(render(&exhibit, saved.as_deref().ok()))?;
         }
-        // What a CI machine saves goes away with it, and what cannot be saved should not be lost.
+        // Print the repro itself if it was not saved, or only on a CI machine's temporary disk.
         let lost = saved.is_err() || repro::in_ci() && !is_expected(report);
         if !json && lost {
-            say(&exhibit.repro)?;
+            print_line(&exhibit.repro)?;
         }
         match saved {
             Ok(path) => first = first.or(Some(path)),
-            Err(error) => written.results.failed(error.into()),
+            Err(error) => outputs.results.defer_error(error.into()),
         }
     }
     drafts.clear();
     Ok(first)
 }
-
-/// Failures of one scenario that are shrunk and told: the rest may be their consequences.
-const MOST_STORIES: usize = 5;

@@ -1,10 +1,10 @@
-//! `tribunal list`: what can be named on the command line.
+//! `tribunal list`: lists the names that other commands accept.
 
 use crate::exit::{self, Failure};
 use crate::resolve::engines::engines;
 use crate::resolve::scenarios::Registry;
-use crate::terminal::print::say;
-use crate::terminal::width::{entry, fit};
+use crate::terminal::print::print_line;
+use crate::terminal::width::{entry, wrap};
 use clap::Args;
 use explorer::Expected;
 use explorer::engine::REAL;
@@ -23,58 +23,64 @@ pub(crate) struct Arguments {
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     if arguments.names {
         for scenario in registry {
-            say(scenario.name())?;
+            print_line(scenario.name())?;
         }
         return Ok(exit::HOLDS);
     }
-    say("scenarios")?;
+    print_line("scenarios")?;
     for scenario in registry {
         let shape = scenario.shape();
         let expected = match shape.expected {
-            // On the heap engine alone.
+            // It assumes bounded message delays, which only the heap engine guarantees.
             Expected::Holds if shape.synchronous => "bounded",
             Expected::Holds => "holds",
             Expected::Violated => "exhibit",
         };
-        say(entry(&format!("  {:<40} {expected:<8}", scenario.name()), &scenario.about()))?;
+        print_line(entry(&format!("  {:<40} {expected:<8}", scenario.name()), &scenario.about()))?;
     }
-    let columns = "how rare it is, the checker that must find it, what is wrong";
-    say(fit(&format!("\nplanted bugs (mutants) of one scenario: {columns}")))?;
-    say(fit("  E: at least 1 case in 20 finds it; M: 1 in 500; H: 1 in 20,000; V: fewer"))?;
+    let columns = "rarity, the expected signature, the bug";
+    print_line(wrap(&format!("\nplanted bugs (mutants) of one scenario: {columns}")))?;
+    print_line(wrap(
+        "  rarity E: at least 1 case in 20 finds it; M: 1 in 500; H: 1 in 20,000; V: fewer",
+    ))?;
     for scenario in registry {
         let mutants = scenario.mutants();
         if !mutants.is_empty() {
-            say(format!("  of {}", scenario.name()))?;
+            print_line(format!("  of {}", scenario.name()))?;
         }
         for (id, about) in mutants {
-            say(entry(&format!("    {id:<24}"), about))?;
+            print_line(entry(&format!("    {id:<24}"), about))?;
         }
     }
-    let confined = "NAME(Variant) plants one for a single kind of record, message or timer";
-    say(fit(&format!("\nplanted bugs (mutants) of any scenario; {confined}")))?;
+    let variant_hint = "NAME(Variant) plants one for a single kind of record, message or timer";
+    print_line(wrap(&format!("\nplanted bugs (mutants) of any scenario; {variant_hint}")))?;
     for kind in MutationKind::ALL {
-        say(entry(&format!("  {:<40}", kind.name()), kind.describe()))?;
+        print_line(entry(&format!("  {:<40}", kind.name()), kind.describe()))?;
     }
-    say("\nengines")?;
+    print_line("\nengines")?;
     for (name, about, kinds) in engines() {
-        let here = match name == REAL && cfg!(not(any(feature = "real", feature = "built-in"))) {
-            true => "; not in this build: enable the feature \"real\" of the crate tribunal",
-            false => "",
-        };
-        say(entry(&format!("  {name:<40}"), &format!("{about}; {}{here}", has(kinds))))?;
+        let availability =
+            match name == REAL && cfg!(not(any(feature = "real", feature = "built-in"))) {
+                true => "; not in this build: enable the feature \"real\" of the crate tribunal",
+                false => "",
+            };
+        print_line(entry(
+            &format!("  {name:<40}"),
+            &format!("{about}; {}{availability}", describe_faults(kinds)),
+        ))?;
     }
-    say("\nkinds of faults")?;
+    print_line("\nkinds of faults")?;
     for kind in FaultKind::ALL {
-        say(entry(&format!("  {:<40}", kind.name()), kind.describe()))?;
+        print_line(entry(&format!("  {:<40}", kind.name()), kind.describe()))?;
     }
     Ok(exit::HOLDS)
 }
 
-/// The kinds that an engine has, in words.
-fn has(kinds: Faults) -> String {
+/// Describes the fault kinds that an engine supports.
+fn describe_faults(kinds: Faults) -> String {
     let missing: Vec<&str> = Faults::ALL.without(kinds).iter().map(FaultKind::name).collect();
     match missing.is_empty() {
         true => "every kind of fault".to_owned(),
-        false => format!("every kind of fault but {}", missing.join(", ")),
+        false => format!("every kind of fault except {}", missing.join(", ")),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::explore;
 use crate::exit::Failure;
-use crate::report::shards::Shares;
+use crate::report::shards::ShardResults;
 use crate::resolve::scenarios::Registry;
 use clap::Args;
 use std::path::PathBuf;
@@ -23,14 +23,14 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let mut shares = Shares::default();
+    let mut results = ShardResults::default();
     let out = arguments.output.out.as_ref().and_then(|out| out.canonicalize().ok());
     for file in &arguments.files {
         if out.is_some() && file.canonicalize().ok() == out {
             let file = file.display();
             return Err(Failure::usage(format!("--out would overwrite {file}, which merge reads")));
         }
-        shares.read(file)?;
+        results.read(file)?;
     }
-    explore::merged(registry, shares, arguments.output.clone())
+    explore::merge(registry, results, arguments.output.clone())
 }

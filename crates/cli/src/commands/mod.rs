@@ -63,7 +63,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Com
     match Arguments::try_parse_from(arguments) {
         Ok(parsed) => Ok(parsed.command.unwrap_or_else(|| Command::Explore(Default::default()))),
         Err(error) => {
-            usage::show(&error, &Arguments::command());
+            usage::print(&error, &Arguments::command());
             // `--help` and `--version` arrive as errors too.
             Err(if error.use_stderr() { exit::USAGE } else { exit::HOLDS })
         }
@@ -71,12 +71,13 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Com
 }
 
 impl Command {
-    /// Returns the saved case that the command is about.
+    /// Returns the argument that names a saved case, if a service's test program can run this
+    /// command.
     fn repro(&self) -> Option<&str> {
         match self {
             Self::Replay(arguments) => Some(&arguments.repro),
             Self::Shrink(arguments) => Some(&arguments.repro),
-            Self::View(arguments) => Some(&arguments.shown),
+            Self::View(arguments) => Some(&arguments.input),
             _ => None,
         }
     }

@@ -1,9 +1,9 @@
-//! `tribunal observe`: the package `observe`, built with the client of the server that is named.
+//! `tribunal observe`: builds the `observe` crate with the named server's client, and runs it.
 
 use crate::exit::{self, Failure};
 use crate::resolve::rebuild::{Part, reexec_with};
-use crate::terminal::print::say;
-use crate::terminal::width::fit;
+use crate::terminal::print::print_line;
+use crate::terminal::width::wrap;
 use observe::trials::{Arguments, list};
 
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
@@ -11,6 +11,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
         Some(trial) => {
             reexec_with(Part::Client(trial.server.feature()), &[]).map(|never| match never {})
         }
-        None => say(fit(&list())).map(|()| exit::HOLDS),
+        None => print_line(wrap(&list())).map(|()| exit::HOLDS),
     }
 }

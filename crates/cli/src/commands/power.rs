@@ -5,13 +5,13 @@ mod table;
 
 use crate::exit::{self, Failure};
 use crate::report::json::JSON_VERSION;
-use crate::report::results::Out;
+use crate::report::results::OutputFile;
 use crate::resolve::rebuild::{Part, reexec_with};
 use crate::resolve::scenarios::{Registry, find};
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use crate::terminal::progress;
 use crate::terminal::suggest::suggestion;
-use crate::terminal::width::fit;
+use crate::terminal::width::wrap;
 use clap::Args;
 use explorer::{AnyScenario, Budget, Expected, Narrow, Progress, Report, Strategy};
 use measured::{Measured, SpeedUp, summary};
@@ -47,17 +47,17 @@ pub(crate) struct Arguments {
     /// Print JSON lines instead of a table
     #[arg(long)]
     json: bool,
-    /// Write the results into the table of a Markdown page; its text and other rows stay
+    /// Update the table in this Markdown file, keeping its other rows and text
     #[arg(long, value_name = "FILE")]
     table: Option<PathBuf>,
 }
 
-/// A planted bug, or a scenario without one.
+/// The results for one planted bug, or for a scenario without one.
 struct Row {
     name: String,
     about: String,
-    /// What each strategy came to, and how that is beside random cases.
-    of: Vec<(Measured, Option<SpeedUp>)>,
+    /// Each strategy's result, and its speed-up over random search.
+    results: Vec<(Measured, Option<SpeedUp>)>,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
@@ -67,14 +67,14 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         [] => holding().map(|scenario| &**scenario).collect(),
         names => names.iter().map(|name| find(registry, name)).collect::<Result<_, _>>()?,
     };
-    let bugs = chosen.iter().map(|scenario| bugs(*scenario, &arguments.mutants));
+    let bugs = chosen.iter().map(|scenario| select_bugs(*scenario, &arguments.mutants));
     let bugs: Vec<Vec<Mutant>> = bugs.collect();
     for id in &arguments.mutants {
         let known = |mutant: &Mutant| mutant.to_string() == *id;
         if !bugs.iter().flatten().any(known) {
             let all = chosen.iter().flat_map(|scenario| scenario.mutants());
             let all = all.map(|(id, _)| id).chain(MutationKind::ALL.map(MutationKind::name));
-            let message = format!("no mutant {id:?} there{}", suggestion(all, id));
+            let message = format!("no mutant {id:?} in these scenarios{}", suggestion(all, id));
             return Err(Failure::usage(message));
         }
     }
@@ -85,56 +85,59 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     if chosen.iter().zip(&bugs).any(unbuilt) {
         reexec_with(Part::Copies, &chosen)?;
     }
-    // What cannot be written at the end should be known at the start.
-    let page =
-        arguments.table.as_deref().map(|path| page(path, &arguments.strategies)).transpose()?;
+    // Open the output now, so that a long run does not fail at its end.
+    let page = arguments
+        .table
+        .as_deref()
+        .map(|path| open_table(path, &arguments.strategies))
+        .transpose()?;
     let stop = progress::stop_on_interrupt()?;
     let mut rows = Vec::new();
     'all: for (scenario, bugs) in chosen.iter().zip(&bugs) {
         for bug in std::iter::once(None).chain(bugs.iter().map(Some)) {
-            let row = row(*scenario, bug, arguments, &stop);
+            let row = measure_row(*scenario, bug, arguments, &stop);
             if stop.load(Ordering::Relaxed) {
                 eprintln!("tribunal: interrupted; the results above are complete");
                 break 'all;
             }
-            show(*scenario, bug, arguments, &row)?;
+            print_row(*scenario, bug, arguments, &row)?;
             rows.push(row);
         }
     }
     for (nth, strategy) in arguments.strategies.iter().enumerate().filter(|_| !arguments.json) {
         let bugs: Vec<_> =
-            rows.iter().filter_map(|row| Some((&*row.name, row.of[nth].1?))).collect();
-        summary(strategy.name(), &bugs).map_or(Ok(()), |summary| say(fit(&summary)))?;
+            rows.iter().filter_map(|row| Some((&*row.name, row.results[nth].1?))).collect();
+        summary(strategy.name(), &bugs).map_or(Ok(()), |summary| print_line(wrap(&summary)))?;
     }
     if let Some((text, out)) = page.filter(|_| !rows.is_empty()) {
         out.write(&table::update(&text, &arguments.strategies, &rows))?;
     }
-    let all = rows.iter().flat_map(|row| &row.of).map(|(measured, _)| measured);
-    let mut green = all.filter(|one| one.expected == Expected::Holds);
-    let alarm = green.clone().any(|one| !one.found.is_empty());
-    let unknown = green.any(|one| !one.holds) || stop.load(Ordering::Relaxed);
-    Ok(match (alarm, unknown) {
+    let all = rows.iter().flat_map(|row| &row.results).map(|(measured, _)| measured);
+    let mut correct = all.filter(|one| one.expected == Expected::Holds);
+    let false_alarm = correct.clone().any(|one| !one.found.is_empty());
+    let unknown = correct.any(|one| !one.holds) || stop.load(Ordering::Relaxed);
+    Ok(match (false_alarm, unknown) {
         (true, _) => exit::VIOLATED,
         (false, true) => exit::UNKNOWN,
         (false, false) => exit::HOLDS,
     })
 }
 
-/// What a page says now, and where its next version is written.
-fn page(path: &Path, strategies: &[Strategy]) -> Result<(String, Out), Failure> {
+/// Reads the `--table` file, checks its columns, and opens its replacement.
+fn open_table(path: &Path, strategies: &[Strategy]) -> Result<(String, OutputFile), Failure> {
     let text = if path.is_file() { std::fs::read_to_string(path) } else { Ok(String::new()) };
     let text = text.map_err(|error| Failure::unreadable(path, &error))?;
-    let asked: Vec<&str> = strategies.iter().map(|one| one.name()).collect();
-    if let Some(others) = table::strategies(&text).filter(|known| *known != asked) {
+    let requested: Vec<&str> = strategies.iter().map(|one| one.name()).collect();
+    if let Some(others) = table::strategies(&text).filter(|known| *known != requested) {
         let (path, others) = (path.display(), others.join(","));
         return Err(Failure::usage(format!(
             "the table in {path} has other columns: use --strategies {others}, or another file"
         )));
     }
-    Ok((text, Out::create(path)?))
+    Ok((text, OutputFile::create(path)?))
 }
 
-fn row(
+fn measure_row(
     scenario: &dyn AnyScenario,
     bug: Option<&Mutant>,
     arguments: &Arguments,
@@ -144,10 +147,10 @@ fn row(
     let random = arguments.strategies.iter().position(|one| *one == Strategy::Random);
     let speed = |(nth, strategy): (usize, &Strategy)| {
         let (own, random) = (&all[nth], &all[random.filter(|random| *random != nth)?]);
-        // Where both ran the very same cases, times differ only by noise.
+        // If both ran exactly the same cases, their times differ only by noise.
         let same = own.found.len() == own.campaigns as usize
             && own.found.iter().all(|cases| strategy.drawn_at_random(*cases) == *cases);
-        if same { own.over(own) } else { own.over(random) }
+        if same { own.speed_up(own) } else { own.speed_up(random) }
     };
     let speeds: Vec<_> = arguments.strategies.iter().enumerate().map(speed).collect();
     let (name, about) = match bug.map(ToString::to_string) {
@@ -157,19 +160,19 @@ fn row(
             (format!("{} + {id}", scenario.name()), own.map_or("fits every protocol", |own| own.1))
         }
     };
-    Row { name, about: about.to_owned(), of: all.into_iter().zip(speeds).collect() }
+    Row { name, about: about.to_owned(), results: all.into_iter().zip(speeds).collect() }
 }
 
-/// The planted bugs of a scenario that are asked for.
-fn bugs(scenario: &dyn AnyScenario, asked: &[String]) -> Vec<Mutant> {
+/// Returns the requested mutants of a scenario. The default is its own, or else the generic ones.
+fn select_bugs(scenario: &dyn AnyScenario, requested: &[String]) -> Vec<Mutant> {
     let own = scenario.mutants().into_iter().map(|(id, _)| Mutant::Own(id.to_owned()));
     let own: Vec<Mutant> = own.collect();
     let generic = MutationKind::ALL.map(Mutant::from);
-    let wanted = |bug: &Mutant| asked.contains(&bug.to_string());
-    match (asked.is_empty(), own.is_empty()) {
+    let wanted = |bug: &Mutant| requested.contains(&bug.to_string());
+    match (requested.is_empty(), own.is_empty()) {
         (false, _) => own.into_iter().chain(generic).filter(wanted).collect(),
         (true, false) => own,
-        // A handler that runs twice does no harm: links make copies of messages anyway.
+        // `handle_twice` is harmless, because the network duplicates messages anyway.
         (true, true) => {
             let twice = Mutant::from(MutationKind::HandleTwice);
             generic.into_iter().filter(|bug| *bug != twice).collect()
@@ -177,7 +180,7 @@ fn bugs(scenario: &dyn AnyScenario, asked: &[String]) -> Vec<Mutant> {
     }
 }
 
-/// Campaigns of every strategy, one on each core.
+/// Runs the campaigns of every strategy, one per core, and returns a result for each strategy.
 fn measure(
     scenario: &dyn AnyScenario,
     bug: Option<&Mutant>,
@@ -199,7 +202,7 @@ fn measure(
     };
     let tasks = strategies.len() * campaigns as usize;
     let running: Vec<Progress> = (0..tasks).map(|_| Progress::default()).collect();
-    let look = |_| {
+    let forward_stop = |_| {
         if stop.load(Ordering::Relaxed) {
             running.iter().for_each(|progress| progress.stop.store(true, Ordering::Relaxed));
         }
@@ -218,15 +221,15 @@ fn measure(
             done.push((strategy, report, time));
         }
     };
-    progress::watched(look, || {
+    progress::with_ticker(forward_stop, || {
         std::thread::scope(|scope| {
             (0..cores.min(tasks)).for_each(|_| drop(scope.spawn(work)));
         });
     });
     let done: Vec<(usize, Report, Duration)> =
         done.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let of = |strategy: usize| {
-        let own = done.iter().filter(|(of, ..)| *of == strategy);
+    let summarize = |strategy: usize| {
+        let own = done.iter().filter(|(index, ..)| *index == strategy);
         let found = own.clone().filter(|(_, report, _)| report.verdict().is_violated());
         let mut found: Vec<u64> = found.map(|(_, report, _)| report.cases).collect();
         found.sort_unstable();
@@ -234,21 +237,21 @@ fn measure(
         let holds = own.clone().all(|(_, report, _)| report.verdict().holds());
         Measured { found, campaigns, time, expected, holds }
     };
-    (0..strategies.len()).map(of).collect()
+    (0..strategies.len()).map(summarize).collect()
 }
 
-/// How long this thread has run.
+/// Returns the CPU time that this thread has used.
 fn cpu_time() -> Duration {
     cpu_time::ThreadTime::now().as_duration()
 }
 
-fn show(
+fn print_row(
     scenario: &dyn AnyScenario,
     bug: Option<&Mutant>,
     arguments: &Arguments,
     row: &Row,
 ) -> Result<(), Failure> {
-    for (strategy, (measured, speed)) in arguments.strategies.iter().zip(&row.of) {
+    for (strategy, (measured, speed)) in arguments.strategies.iter().zip(&row.results) {
         let strategy = strategy.name();
         if arguments.json {
             let speed = speed.map(|speed| match speed {
@@ -256,21 +259,23 @@ fn show(
                 SpeedUp::Gained | SpeedUp::Lost => json!(speed.text()),
             });
             let mutant = bug.map(ToString::to_string);
-            say(json!({
-                "version": JSON_VERSION, "holds": measured.holds,
-                "should_hold": measured.expected == Expected::Holds,
-                "kind": "power", "scenario": scenario.name(), "mutant": mutant,
-                "strategy": strategy, "campaigns": measured.campaigns, "found": measured.found,
-                "share": measured.interval(), "median": measured.median(),
-                "seconds": measured.time.as_secs_f64(), "speed_up": speed,
-            })
-            .to_string())?;
+            print_line(
+                json!({
+                    "version": JSON_VERSION, "holds": measured.holds,
+                    "should_hold": measured.expected == Expected::Holds,
+                    "kind": "power", "scenario": scenario.name(), "mutant": mutant,
+                    "strategy": strategy, "campaigns": measured.campaigns, "found": measured.found,
+                    "share": measured.interval(), "median": measured.median(),
+                    "seconds": measured.time.as_secs_f64(), "speed_up": speed,
+                })
+                .to_string(),
+            )?;
             continue;
         }
         let ([share, what, time], name) = (measured.cells(), &row.name);
         let speed = speed.map(SpeedUp::text).unwrap_or_default();
         let line = format!("{name:<36} {strategy:<9} {share:<19} {what:<18} {time:>9} {speed:>7}");
-        say(fit(line.trim_end()))?;
+        print_line(wrap(line.trim_end()))?;
     }
     Ok(())
 }

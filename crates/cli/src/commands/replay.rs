@@ -1,9 +1,9 @@
-//! `tribunal replay`: runs a saved case again and tells its story.
+//! `tribunal replay`: runs a saved case again and prints its story.
 
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{engines, repros};
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use clap::Args;
 use explorer::{Replay, Replayed, repro, story};
 use std::io::IsTerminal as _;
@@ -12,12 +12,12 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
 use world::{Happening, TraceEvent};
 
-/// Run a saved case again (exit code 1: fails as saved, 0: passes, 2: behaves differently)
+/// Run a saved case again (exit code 1: reproduces, 0: passes, 2: drifted)
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal replay 4f1c\n  \
     RUST_LOG=tribunal=debug tribunal replay tests/repros/bank/4f1c2a90.toml --until 120")]
 pub(crate) struct Arguments {
-    /// A saved case: its path, or the first letters of its file name
+    /// A saved case: its path, or a prefix of its file name
     pub(crate) repro: String,
     /// Print every event, not only the story
     #[arg(long)]
@@ -36,40 +36,40 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     log(&replay, arguments.until);
     if let Some(other) = &arguments.diff {
         let other = load(registry, &repros::resolve(other)?)?;
-        say(difference(&replay, &other))?;
+        print_line(first_difference(&replay, &other))?;
         return Ok(exit::HOLDS);
     }
     if arguments.trace || arguments.until.is_some() && !is_logging() {
-        let most = arguments.until.map_or(usize::MAX, |event| event.saturating_add(1));
-        for (index, event) in replay.events.iter().enumerate().take(most) {
-            say(format!("{index:>5} {}", describe(event, &replay.names)))?;
+        let limit = arguments.until.map_or(usize::MAX, |event| event.saturating_add(1));
+        for (index, event) in replay.events.iter().enumerate().take(limit) {
+            print_line(format!("{index:>5} {}", describe(event, &replay.names)))?;
         }
     } else {
-        say(replay.story.join("\n"))?;
+        print_line(replay.story.join("\n"))?;
     }
-    say(format!("  verdict  {}", replay.outcome.verdict))?;
+    print_line(format!("  verdict  {}", replay.outcome.verdict))?;
     let same = || format!("digest {}, as saved", replay.expected_digest);
     let digest = replay.note().unwrap_or_else(same);
-    say(format!("  digest   {}", digest.trim_start_matches("digest ")))?;
+    print_line(format!("  digest   {}", digest.trim_start_matches("digest ")))?;
     let code = match &replay.replayed {
         Replayed::Reproduces => {
-            say("  replay   reproduces")?;
+            print_line("  replay   reproduces")?;
             exit::VIOLATED
         }
         Replayed::Passes => {
-            say("  replay   passes")?;
+            print_line("  replay   passes")?;
             exit::HOLDS
         }
         Replayed::Drifted(why) => {
-            say(format!("  replay   drifted: {why}"))?;
-            say(format!("  refit    {}", repros::command(&["shrink", "--refit"], &path)))?;
+            print_line(format!("  replay   drifted: {why}"))?;
+            print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], &path)))?;
             exit::UNKNOWN
         }
     };
     Ok(code)
 }
 
-/// Runs the repro of a file.
+/// Reads a saved case and replays it on its engine.
 pub(crate) fn load(registry: &Registry, path: &Path) -> Result<Replay, Failure> {
     let text = repro::read(path)?;
     let header = repro::header(path, &text)?;
@@ -78,11 +78,12 @@ pub(crate) fn load(registry: &Registry, path: &Path) -> Result<Replay, Failure> 
     Ok(scenario.replay_on(engine.as_ref(), path, &text)?)
 }
 
+/// Formats an event as one line of a trace.
 pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
     let name = |node: node::NodeId| names.get(node.index()).map_or("", String::as_str);
     let peer = match (event.peer, event.what) {
         (None, _) => String::new(),
-        // What a fault names is whom a message never reached.
+        // A fault's peer is the node that a message never reached.
         (Some(peer), Happening::Send | Happening::Reply | Happening::Fault) => {
             format!(" to {}", name(peer))
         }
@@ -97,7 +98,7 @@ pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
     )
 }
 
-fn difference(one: &Replay, other: &Replay) -> String {
+fn first_difference(one: &Replay, other: &Replay) -> String {
     let pairs = one.events.iter().zip(&other.events).enumerate();
     for (index, (a, b)) in pairs {
         if (a.at, a.node, a.what, &a.text) != (b.at, b.node, b.what, &b.text) {
@@ -111,17 +112,17 @@ fn difference(one: &Replay, other: &Replay) -> String {
     }
 }
 
-/// The events as `tracing` events: virtual time, node and life on every line. Silent unless
-/// `RUST_LOG` asks.
+/// Emits the events through `tracing`, each with its virtual time, node and incarnation. Prints
+/// nothing unless `RUST_LOG` enables it.
 fn log(replay: &Replay, until: Option<usize>) {
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
-        .with_ansi(coloured())
+        .with_ansi(use_color())
         .without_time();
-    let subscriber = tracing_subscriber::registry().with(asked()).with(lines);
+    let subscriber = tracing_subscriber::registry().with(log_filter()).with(lines);
     tracing::subscriber::with_default(subscriber, || {
-        let most = until.map_or(usize::MAX, |event| event.saturating_add(1));
-        for event in replay.events.iter().take(most) {
+        let limit = until.map_or(usize::MAX, |event| event.saturating_add(1));
+        for event in replay.events.iter().take(limit) {
             let at = story::time(event.at);
             let node = replay.names.get(event.node.index()).map_or("", String::as_str);
             let (incarnation, what) = (event.incarnation, event.what);
@@ -139,14 +140,14 @@ fn log(replay: &Replay, until: Option<usize>) {
     });
 }
 
-/// Whether the events are told as a log, which has its end there too.
+/// Returns whether `RUST_LOG` is set. If so, `--until` limits the log instead of printing a trace.
 fn is_logging() -> bool {
     std::env::var_os("RUST_LOG").is_some()
 }
 
-/// What `RUST_LOG` asks for.
+/// Parses `RUST_LOG`. A malformed value is reported, and disables logging.
 #[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]
-fn asked() -> Targets {
+fn log_filter() -> Targets {
     let Ok(text) = std::env::var("RUST_LOG") else { return Targets::new() };
     text.parse().unwrap_or_else(|error| {
         eprintln!("RUST_LOG={text:?}: {error}: expected a filter such as tribunal=debug");
@@ -154,11 +155,10 @@ fn asked() -> Targets {
     })
 }
 
-/// Whether logs carry colours: on a terminal, unless `NO_COLOR` is set, and wherever
-/// `CLICOLOR_FORCE` is.
+/// Returns whether to color logs: on a terminal or with `CLICOLOR_FORCE`, but not with `NO_COLOR`.
 #[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]
-fn coloured() -> bool {
+fn use_color() -> bool {
     let set = |name: &str| std::env::var(name).is_ok_and(|value| !value.is_empty() && value != "0");
-    let refused = std::env::var("NO_COLOR").is_ok_and(|value| !value.is_empty());
-    !refused && (set("CLICOLOR_FORCE") || std::io::stderr().is_terminal())
+    let disabled = std::env::var("NO_COLOR").is_ok_and(|value| !value.is_empty());
+    !disabled && (set("CLICOLOR_FORCE") || std::io::stderr().is_terminal())
 }

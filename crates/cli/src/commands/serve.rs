@@ -1,7 +1,7 @@
-//! `tribunal serve`: nodes of a scenario as processes on this machine, over TCP and files.
+//! `tribunal serve`: runs a scenario's nodes as local processes, over TCP and files.
 
 #[cfg(feature = "real")]
-pub(crate) mod folder;
+pub(crate) mod cluster;
 #[cfg(feature = "real")]
 mod processes;
 
@@ -11,7 +11,7 @@ use clap::Args;
 use std::path::PathBuf;
 use world::Seed;
 
-/// The file in a cluster's folder that describes it.
+/// The name of the configuration file in a cluster's directory.
 pub(crate) const FILE: &str = "cluster.toml";
 
 /// Run a scenario's cluster as processes on this machine, or with --node one node of it
@@ -25,20 +25,20 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "I", requires = "config", conflicts_with = "data")]
     #[arg(allow_negative_numbers = true)]
     node: Option<u16>,
-    /// The file that describes the cluster: `cluster.toml` in its folder
+    /// The cluster's configuration file: `cluster.toml` in its directory
     #[arg(long, value_name = "FILE", requires = "node")]
     config: Option<PathBuf>,
-    /// The folder for the cluster's data; a cluster that is already there is restarted [default: a
-    /// temporary folder]
+    /// The directory for the cluster's data; an existing cluster is restarted [default: a temporary
+    /// directory]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// The seed that chooses a new cluster's configuration, such as 0x29
     #[arg(long, value_name = "S", conflicts_with = "node")]
     seed: Option<Seed>,
-    /// A new file that tells an engine what the node does
+    /// Record the node's events and effects in this new file, for the `real` engine
     #[arg(long, value_name = "FILE", requires = "node", hide = true)]
     journal: Option<PathBuf>,
-    /// End when standard input does
+    /// Exit when standard input closes
     #[arg(long, requires = "node", hide = true)]
     leashed: bool,
 }

@@ -5,7 +5,7 @@ use crate::exit::{self, Failure};
 use crate::report::text;
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{engines, repros};
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use crate::terminal::progress;
 use clap::Args;
 use explorer::{Effort, Replayed, repro};
@@ -16,7 +16,7 @@ use std::time::Duration;
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal shrink 4f1c\n  tribunal shrink --refit 4f1c")]
 pub(crate) struct Arguments {
-    /// A saved case: its path, or the first letters of its file name
+    /// A saved case: its path, or a prefix of its file name
     pub(crate) repro: String,
     /// First move faults whose events no longer happen, such as after a change of the protocol
     #[arg(long)]
@@ -38,62 +38,64 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let header = repro::header(&path, &text)?;
     let scenario = repros::scenario(registry, &header.case.scenario, &path)?;
     let engine = engines::for_case(scenario, &header, &text)?;
-    let beside = path.parent().unwrap_or(Path::new(""));
+    let parent = path.parent().unwrap_or(Path::new(""));
     if arguments.refit {
-        let again = scenario.refit(engine.as_ref(), &path, &text)?;
-        let replay = scenario.replay_on(engine.as_ref(), &path, &again)?;
+        let refitted = scenario.refit(engine.as_ref(), &path, &text)?;
+        let replay = scenario.replay_on(engine.as_ref(), &path, &refitted)?;
         match &replay.replayed {
-            Replayed::Reproduces => text = again,
-            Replayed::Passes => return placed(&path, &again, arguments),
+            Replayed::Reproduces => text = refitted,
+            Replayed::Passes => return save_refitted(&path, &refitted, arguments),
             Replayed::Drifted(why) => {
-                say(format!("  refit    moving the faults did not restore the case: {why}"))?;
+                print_line(format!(
+                    "  refit    moving the faults did not restore the case: {why}"
+                ))?;
                 return Ok(exit::UNKNOWN);
             }
         }
     }
     let effort = Effort { time: arguments.budget, ..Effort::default() };
     let stop = progress::stop_on_interrupt()?;
-    let exhibit = progress::shrinking(&header.case.scenario, &stop, &effort, || {
+    let exhibit = progress::track_shrinking(&header.case.scenario, &stop, &effort, || {
         scenario.shrink_with(engine.as_ref(), &path, &text, &effort)
     })?;
     let Some(exhibit) = exhibit else {
-        say("  shrink   nothing to do: the case does not fail")?;
+        print_line("  shrink   nothing to do: the case does not fail")?;
         return Ok(exit::HOLDS);
     };
-    let folder = match &arguments.repros {
+    let directory = match &arguments.repros {
         Some(root) => repro::folder(root, &exhibit.scenario, exhibit.mutant.as_deref()),
         None if repro::in_ci() => {
             repro::folder(&repros::root(None), &exhibit.scenario, exhibit.mutant.as_deref())
         }
-        None => beside.to_owned(),
+        None => parent.to_owned(),
     };
-    let saved = repro::save(&folder, &exhibit.repro);
-    say(text::failure(&exhibit, saved.as_deref().ok()))?;
+    let saved = repro::save(&directory, &exhibit.repro);
+    print_line(text::failure(&exhibit, saved.as_deref().ok()))?;
     if saved.is_err() {
-        say(&exhibit.repro)?;
+        print_line(&exhibit.repro)?;
     }
     let saved = saved?;
     if arguments.emit_test {
-        say(test_of(&saved))?;
+        print_line(test_source(&saved))?;
     }
     Ok(exit::VIOLATED)
 }
 
-/// Keeps a case that passes, as a fixed one must, and whose faults all strike again. It takes the
-/// place of the one that had drifted; a CI machine never writes there.
-fn placed(path: &Path, text: &str, arguments: &Arguments) -> Result<u8, Failure> {
+/// Saves a refitted case that passes. It replaces the drifted file, except in CI or with
+/// `--repros`.
+fn save_refitted(path: &Path, text: &str, arguments: &Arguments) -> Result<u8, Failure> {
     let saved = match &arguments.repros {
         None if !repro::in_ci() => repro::write(path, text)?,
         root => repro::save(&repros::root(root.as_deref()), text)?,
     };
-    say("  refit    every placed fault finds its event, and the case passes")?;
-    say(format!("  saved    {}", saved.display()))?;
-    say(format!("  replay   {}", repros::command(&["replay"], &saved)))?;
+    print_line("  refit    every placed fault finds its event, and the case passes")?;
+    print_line(format!("  saved    {}", saved.display()))?;
+    print_line(format!("  replay   {}", repros::command(&["replay"], &saved)))?;
     Ok(exit::HOLDS)
 }
 
-/// A test that runs a repro: for a user's own suite.
-fn test_of(saved: &Path) -> String {
+/// Returns the source of a test that replays `saved`.
+fn test_source(saved: &Path) -> String {
     let id = saved.file_stem().unwrap_or_default().to_string_lossy().replace('-', "_");
     let path = saved.display();
     format!(

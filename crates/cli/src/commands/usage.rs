@@ -6,28 +6,30 @@ use clap::error::{ContextKind, Error, ErrorKind};
 use std::error::Error as _;
 use std::num::{IntErrorKind, ParseIntError};
 
-/// Prints a complaint about arguments, or the help that was asked for.
-pub(crate) fn show(error: &Error, commands: &Command) {
-    let said = number(error).or_else(|| command(error, commands)).or_else(|| flag(error));
-    match said {
-        Some(said) => eprintln!("error: {said}\n\nFor more information, try '--help'."),
+/// Prints a parse error, or the help or version that was requested.
+pub(crate) fn print(error: &Error, commands: &Command) {
+    let message = invalid_number(error)
+        .or_else(|| unknown_command(error, commands))
+        .or_else(|| unknown_flag(error));
+    match message {
+        Some(message) => eprintln!("error: {message}\n\nFor more information, try '--help'."),
         None => {
-            let _shown = error.print();
+            let _ = error.print();
         }
     }
 }
 
-/// What the parser knows about an error.
-fn of(error: &Error, kind: ContextKind) -> String {
+/// Returns one piece of the error's context, or an empty string.
+fn context(error: &Error, kind: ContextKind) -> String {
     error.get(kind).map(ToString::to_string).unwrap_or_default()
 }
 
-/// A first word that is no command. Most often it is the name of a scenario.
-fn command(error: &Error, commands: &Command) -> Option<String> {
+/// Describes an unknown subcommand. Most often the user has typed a scenario's name.
+fn unknown_command(error: &Error, commands: &Command) -> Option<String> {
     if error.kind() != ErrorKind::InvalidSubcommand {
         return None;
     }
-    let word = of(error, ContextKind::InvalidSubcommand);
+    let word = context(error, ContextKind::InvalidSubcommand);
     let near = nearest(commands.get_subcommands().map(Command::get_name), &word);
     Some(match strsim::jaro_winkler(near, &word) > 0.85 {
         true => format!("no command '{word}': the nearest is '{near}'"),
@@ -35,20 +37,21 @@ fn command(error: &Error, commands: &Command) -> Option<String> {
     })
 }
 
-/// A flag that is not there. Where none is like it, the parser proposes to take it for a name.
-fn flag(error: &Error) -> Option<String> {
-    let is_like_none = error.get(ContextKind::SuggestedArg).is_none();
-    (error.kind() == ErrorKind::UnknownArgument && is_like_none).then(|| {
-        let (word, usage) = (of(error, ContextKind::InvalidArg), of(error, ContextKind::Usage));
+/// Describes an unknown flag that resembles no known one. clap would suggest passing it as a value.
+fn unknown_flag(error: &Error) -> Option<String> {
+    let has_no_suggestion = error.get(ContextKind::SuggestedArg).is_none();
+    (error.kind() == ErrorKind::UnknownArgument && has_no_suggestion).then(|| {
+        let (word, usage) =
+            (context(error, ContextKind::InvalidArg), context(error, ContextKind::Usage));
         format!("unexpected argument '{word}'\n\n{usage}")
     })
 }
 
-/// A value that is no number, where one was expected.
-fn number(error: &Error) -> Option<String> {
+/// Describes a number that does not parse or is out of range.
+fn invalid_number(error: &Error) -> Option<String> {
     let expected = expected(error)?;
-    let value = of(error, ContextKind::InvalidValue);
-    let argument = of(error, ContextKind::InvalidArg);
+    let value = context(error, ContextKind::InvalidValue);
+    let argument = context(error, ContextKind::InvalidArg);
     Some(format!("invalid value '{value}' for '{argument}': {expected}"))
 }
 

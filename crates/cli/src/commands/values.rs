@@ -5,10 +5,10 @@ use explorer::Strategy;
 use std::time::Duration;
 use world::{FaultKind, Faults};
 
-/// A time as people type it; without a unit it is seconds.
+/// Parses a duration such as `30s` or `1h30m`. A plain number means seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().map(Duration::from_secs);
-    // Nobody means months and years.
+    // Reject months and years: `1M` is almost certainly a typo for `1m`.
     let time = seconds
         .or_else(|| humantime::parse_duration(text).ok().filter(|_| !text.contains(['M', 'y'])));
     time.ok_or_else(|| "expected a time such as 30s, 5m or 1h30m".into())
@@ -17,7 +17,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 pub(crate) fn strategy(name: &str) -> Result<Strategy, String> {
     name.parse().map_err(|_: String| {
         let all = Strategy::ALL.map(Strategy::name);
-        format!("no strategy {name:?}{}; there are {}", suggestion(all, name), all.join(", "))
+        format!("no strategy {name:?}{}; expected one of {}", suggestion(all, name), all.join(", "))
     })
 }
 
@@ -29,7 +29,7 @@ pub(crate) fn faults(text: &str) -> Result<Faults, String> {
             kinds.add(name.parse().map_err(|_: String| {
                 let all: Vec<&str> = FaultKind::ALL.iter().map(|kind| kind.name()).collect();
                 let nearest = suggestion(all.iter().copied(), name);
-                format!("no kind of fault {name:?}{nearest}; there are {}", all.join(", "))
+                format!("no kind of fault {name:?}{nearest}; expected one of {}", all.join(", "))
             })?);
         }
     }

@@ -1,5 +1,5 @@
-//! `tribunal view`: the page of a saved case or of a recorded history, and a run in the formats of
-//! other tools.
+//! `tribunal view`: renders a saved case or a recorded history as HTML, or exports a case for other
+//! tools.
 
 mod links;
 mod mermaid;
@@ -14,36 +14,36 @@ use crate::exit::{self, Failure};
 use crate::resolve::repros;
 use crate::resolve::scenarios::{Registry, find};
 use crate::terminal::paste;
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use clap::{Args, ValueEnum};
 use explorer::page::{Inside, Run};
 use explorer::{Replay, repro, story};
 use std::path::{Path, PathBuf};
 
-/// Where pages go, in the folder that cargo builds in.
-const FOLDER: &str = "tribunal/view";
+/// The default output directory, relative to cargo's target directory.
+const DIRECTORY: &str = "tribunal/view";
 
 /// Write a page that shows what happens in a saved case, or in a recorded history
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal view 4f1c --as mermaid\n  \
     tribunal view history.edn --model cas-register --out failure.html")]
 pub(crate) struct Arguments {
-    /// A saved case (its path, or the first letters of its file name), or a recorded history
+    /// A saved case (its path, or a prefix of its file name), or a recorded history
     #[arg(value_name = "REPRO|HISTORY")]
-    pub(crate) shown: String,
+    pub(crate) input: String,
     /// The output format
     #[arg(long = "as", value_name = "FORMAT", default_value = "html")]
-    format: Written,
-    /// The output file [default: below target/tribunal/view]
+    format: Format,
+    /// The output file [default: under target/tribunal/view]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten, next_help_heading = "For a recorded history")]
     against: Against,
 }
 
-/// What a run can be written as.
+/// The output formats.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Written {
+enum Format {
     /// A self-contained HTML page
     Html,
     /// The story that `replay` prints
@@ -58,8 +58,8 @@ enum Written {
     Json,
 }
 
-impl Written {
-    fn ending(self) -> &'static str {
+impl Format {
+    fn extension(self) -> &'static str {
         match self {
             Self::Html => "html",
             Self::Story => "txt",
@@ -70,7 +70,7 @@ impl Written {
         }
     }
 
-    fn text(self, run: &Run<'_>, replay: &Replay) -> String {
+    fn render(self, run: &Run<'_>, replay: &Replay) -> String {
         match self {
             Self::Html => run.html(),
             Self::Story => replay.story.join("\n") + "\n",
@@ -83,10 +83,10 @@ impl Written {
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let (path, text) = if is_history(&arguments.shown) {
-        (PathBuf::from(&arguments.shown), history(arguments)?)
+    let (path, text) = if is_history(&arguments.input) {
+        (PathBuf::from(&arguments.input), render_history(arguments)?)
     } else {
-        let path = repros::resolve(&arguments.shown)?;
+        let path = repros::resolve(&arguments.input)?;
         if arguments.against.is_named() {
             let shown = path.display();
             return Err(Failure::usage(format!(
@@ -94,40 +94,40 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
                  --checker"
             )));
         }
-        let text = case(registry, arguments, &path)?;
+        let text = render_case(registry, arguments, &path)?;
         (path, text)
     };
     let default = || {
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        paste::target().join(FOLDER).join(format!("{name}.{}", arguments.format.ending()))
+        paste::target().join(DIRECTORY).join(format!("{name}.{}", arguments.format.extension()))
     };
     let out = arguments.out.clone().unwrap_or_else(default);
     page::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
-    say(out.display().to_string())?;
+    print_line(out.display().to_string())?;
     Ok(exit::HOLDS)
 }
 
-/// Whether a name is that of a file which is no saved case.
+/// Returns whether `name` is an existing file that is not a saved case.
 fn is_history(name: &str) -> bool {
     let path = Path::new(name);
     let is_case = |path| repro::read(path).is_ok_and(|text| repro::header(path, &text).is_ok());
-    path.is_file() && path.extension().is_none_or(|ending| ending != "toml") && !is_case(path)
+    path.is_file() && path.extension().is_none_or(|extension| extension != "toml") && !is_case(path)
 }
 
-fn history(arguments: &Arguments) -> Result<String, Failure> {
-    if arguments.format != Written::Html {
-        let shown = &arguments.shown;
+fn render_history(arguments: &Arguments) -> Result<String, Failure> {
+    if arguments.format != Format::Html {
+        let shown = &arguments.input;
         return Err(Failure::usage(format!("{shown} is a history: expected --as html")));
     }
-    check::html(&arguments.shown, &arguments.against)
+    check::html(&arguments.input, &arguments.against)
 }
 
-fn case(registry: &Registry, arguments: &Arguments, path: &Path) -> Result<String, Failure> {
+fn render_case(registry: &Registry, arguments: &Arguments, path: &Path) -> Result<String, Failure> {
     let text = repro::read(path)?;
     let name = repro::header(path, &text)?.case.scenario;
     let replay = load(registry, path)?;
-    let whole = matches!(arguments.format, Written::Html | Written::Json);
-    let inside = match whole {
+    let needs_details = matches!(arguments.format, Format::Html | Format::Json);
+    let inside = match needs_details {
         true => Inside::of(find(registry, &name)?, path, &text),
         false => Inside::default(),
     };
@@ -144,5 +144,5 @@ fn case(registry: &Registry, arguments: &Arguments, path: &Path) -> Result<Strin
         events: &replay.events,
         inside: &inside,
     };
-    Ok(arguments.format.text(&run, &replay))
+    Ok(arguments.format.render(&run, &replay))
 }

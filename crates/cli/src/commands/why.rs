@@ -1,11 +1,11 @@
-//! `tribunal why`: what a saved failure needs, and the step after which nothing saves the run.
+//! `tribunal why`: shows what a saved failure requires, and the step that decides it.
 
 use super::replay::describe;
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{engines, repros};
-use crate::terminal::print::say;
-use crate::terminal::width::fit;
+use crate::terminal::print::print_line;
+use crate::terminal::width::wrap;
 use clap::Args;
 use explorer::why::{Part, Why, Without};
 use explorer::{repro, story};
@@ -15,7 +15,7 @@ use explorer::{repro, story};
 #[command(after_help = "Examples:\n  tribunal why 4f1c\n  \
     tribunal why tests/repros/bank/4f1c2a90.toml")]
 pub(crate) struct Arguments {
-    /// A saved case: its path, or the first letters of its file name
+    /// A saved case: its path, or a prefix of its file name
     repro: String,
 }
 
@@ -30,18 +30,18 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         )));
     }
     let scenario = repros::scenario(registry, &header.case.scenario, &path)?;
-    // It may name a planted bug that another build has.
+    // If the case has a planted bug that this build lacks, this switches to a build that has it.
     engines::for_case(scenario, &header, &text)?;
     let Some(why) = scenario.why(&path, &text)? else {
-        say("  verdict  holds: there is nothing to explain")?;
+        print_line("  verdict  holds: there is nothing to explain")?;
         return Ok(exit::HOLDS);
     };
-    say(fit(&tell(&why).join("\n")))?;
+    print_line(wrap(&explain(&why).join("\n")))?;
     Ok(exit::VIOLATED)
 }
 
-/// What is known, in lines.
-pub(crate) fn tell(why: &Why) -> Vec<String> {
+/// Formats the analysis as lines.
+pub(crate) fn explain(why: &Why) -> Vec<String> {
     let mut lines = vec![format!("  verdict  {}", why.anomaly)];
     let (needed, rest): (Vec<&Part>, Vec<&Part>) =
         why.parts.iter().partition(|part| part.without == Without::Passes);
@@ -53,7 +53,7 @@ pub(crate) fn tell(why: &Why) -> Vec<String> {
         let without = match &part.without {
             Without::Passes => continue,
             Without::Same => "the run fails the same way".to_owned(),
-            Without::Otherwise(how) => format!("the run ends in another way: {how}"),
+            Without::Otherwise(how) => format!("the run ends differently: {how}"),
             Without::Impossible => "there is nothing left to run".to_owned(),
         };
         lines.push(format!("  without  {}: {without}", part.what));
@@ -69,16 +69,16 @@ pub(crate) fn tell(why: &Why) -> Vec<String> {
     match &why.turning {
         None if why.futures.is_empty() => {
             let why = "the run is too long to repeat with other random choices";
-            lines.push(format!("  sealed   not known: {why}"));
+            lines.push(format!("  decided  unknown: {why}"));
         }
-        None => lines.push("  sealed   little by little: no single step decides it".into()),
+        None => lines.push("  decided  gradually: no single step decides it".into()),
         Some(turning) => {
             let (before, after) = (turning.before, turning.after);
             let events = why.events.get(before.events..after.events).unwrap_or_default();
             let at = events.first().map_or(String::new(), |event| story::time(event.at));
             lines.push(format!(
-                "  sealed   at {at}: of {} random continuations, {} fail the same way if they \
-                 start before this step, and {} if they start after it",
+                "  decided  at {at}: of {} random continuations, {} fail the same way when \
+                 branched before this step, and {} after it",
                 after.tried, before.failed, after.failed
             ));
             lines.extend(

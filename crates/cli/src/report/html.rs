@@ -1,7 +1,7 @@
 //! `explore --report DIR`: the page of a campaign, with a page for each of its failures.
 
 use crate::exit::Failure;
-use crate::report::text::{is_expected, meaning};
+use crate::report::text::{conclusions, is_expected};
 use crate::resolve::repros;
 use crate::terminal::paste;
 use explorer::page::{Inside, save};
@@ -10,31 +10,30 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The page that is opened first.
-const FIRST: &str = "index.html";
+const INDEX: &str = "index.html";
 
-/// What a campaign has come to so far.
+/// An HTML report that is being built.
 pub(crate) struct Pages {
-    folder: PathBuf,
+    directory: PathBuf,
     scenarios: Vec<Value>,
-    /// The pages of the scenario that is on trial, by the signatures of its failures.
+    /// The file names of the current scenario's failure pages, by signature.
     failures: BTreeMap<String, String>,
     cases: u64,
     seconds: f64,
 }
 
 impl Pages {
-    /// Pages in this folder. What cannot be written at the end should be known at the start.
-    pub(crate) fn open(folder: &Path) -> Result<Self, Failure> {
-        if folder.exists() && !folder.is_dir() {
-            let shown = folder.display();
-            return Err(Failure::file(format!("{shown} is not a folder: --report needs one")));
+    /// Creates the report's directory, and checks that it is writable before any campaign runs.
+    pub(crate) fn open(directory: &Path) -> Result<Self, Failure> {
+        if directory.exists() && !directory.is_dir() {
+            let shown = directory.display();
+            return Err(Failure::file(format!("{shown} is not a directory: --report needs one")));
         }
-        let made = std::fs::create_dir_all(folder);
-        made.map_err(|error| Failure::file(format!("{}: {error}", folder.display())))?;
-        repros::writable(folder)?;
+        let created = std::fs::create_dir_all(directory);
+        created.map_err(|error| Failure::file(format!("{}: {error}", directory.display())))?;
+        repros::check_writable(directory)?;
         Ok(Self {
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             scenarios: Vec::new(),
             failures: BTreeMap::new(),
             cases: 0,
@@ -42,8 +41,8 @@ impl Pages {
         })
     }
 
-    /// Adds a failure of the scenario that is on trial.
-    pub(crate) fn failure(
+    /// Writes the page for a failure of the current scenario.
+    pub(crate) fn add_failure(
         &mut self,
         scenario: &dyn AnyScenario,
         exhibit: &Exhibit,
@@ -51,29 +50,29 @@ impl Pages {
     ) -> Result<(), Failure> {
         let inside = Inside::of(scenario, saved.unwrap_or(Path::new("case")), &exhibit.repro);
         let command = saved.map(|saved| repros::command(&["replay"], saved)).unwrap_or_default();
-        let written = save(exhibit, &inside, &command, &self.folder);
+        let written = save(exhibit, &inside, &command, &self.directory);
         let written = written.map_err(|error| Failure::file(error.to_string()))?;
         let name = written.file_name().unwrap_or_default().to_string_lossy().into_owned();
         self.failures.insert(exhibit.anomaly.signature(), name);
         Ok(())
     }
 
-    /// Adds a scenario, after its failures.
-    pub(crate) fn scenario(&mut self, report: &Report) {
+    /// Adds a scenario to the index. Call this after adding its failures.
+    pub(crate) fn add_scenario(&mut self, report: &Report) {
         self.cases += report.cases;
         self.seconds += report.elapsed.as_secs_f64();
         let failures = std::mem::take(&mut self.failures);
-        self.scenarios.push(scenario(report, &failures));
+        self.scenarios.push(scenario_json(report, &failures));
     }
 
-    /// Writes the first page, and says where it is.
+    /// Writes the index page, and returns its path.
     pub(crate) fn close(self) -> Result<PathBuf, Failure> {
         let words: Vec<String> =
             std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let data = json!({
             "kind": "campaign",
-            "title": format!("{} scenarios on trial", self.scenarios.len()),
+            "title": format!("Results of {}", story::plural(self.scenarios.len(), "scenario")),
             "command": paste::line(&words),
             "facts": [
                 ["cases", self.cases.to_string()],
@@ -81,16 +80,16 @@ impl Pages {
             ],
             "scenarios": self.scenarios,
         });
-        let path = self.folder.join(FIRST);
+        let path = self.directory.join(INDEX);
         page::write(&path, &page::html(&data)).map_err(|error| Failure::file(error.to_string()))?;
         Ok(path)
     }
 }
 
-/// As `data.ts` of the page has it.
-fn scenario(report: &Report, pages: &BTreeMap<String, String>) -> Value {
+/// Converts a report to the JSON that the page's `data.ts` declares.
+fn scenario_json(report: &Report, pages: &BTreeMap<String, String>) -> Value {
     let (verdict, message) = match report.verdict() {
-        Verdict::Holds => ("holds", meaning(report).join("; ")),
+        Verdict::Holds => ("holds", conclusions(report).join("; ")),
         Verdict::Unknown(why) => ("unknown", why),
         Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
     };

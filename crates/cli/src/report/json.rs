@@ -9,7 +9,7 @@ use std::path::Path;
 /// The version of the JSON lines.
 pub(crate) const JSON_VERSION: u32 = 1;
 
-/// A report as a JSON line.
+/// Returns the JSON line for a campaign's report.
 pub(crate) fn report_json(report: &Report) -> Value {
     let verdict = match report.verdict() {
         explorer::Verdict::Holds => "holds",
@@ -57,20 +57,20 @@ pub(crate) fn report_json(report: &Report) -> Value {
 }
 
 fn metrics_json(report: &Report) -> Value {
-    let metrics = report.metrics.iter().map(|(metric, of)| {
-        let unit = match of.unit {
+    let metrics = report.metrics.iter().map(|(metric, histogram)| {
+        let unit = match histogram.unit {
             Unit::Nanoseconds => "ns",
             Unit::PerSecond => "per second",
         };
-        let of = json!({
+        let summary = json!({
             "unit": unit,
-            "samples": of.count(),
-            "p50": of.percentile(50),
-            "p90": of.percentile(90),
-            "p99": of.percentile(99),
-            "max": of.max(),
+            "samples": histogram.count(),
+            "p50": histogram.percentile(50),
+            "p90": histogram.percentile(90),
+            "p99": histogram.percentile(99),
+            "max": histogram.max(),
         });
-        (metric.to_string(), of)
+        (metric.to_string(), summary)
     });
     metrics.collect::<serde_json::Map<String, Value>>().into()
 }
@@ -86,7 +86,7 @@ fn finding_json(finding: &Finding) -> Value {
     })
 }
 
-/// A saved failure as a JSON line.
+/// Returns the JSON line for a saved failure.
 pub(crate) fn failure_json(exhibit: &Exhibit, saved: Option<&Path>) -> Value {
     let case = json!({
         "seed": exhibit.small_seed.to_string(),

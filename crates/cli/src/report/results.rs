@@ -2,23 +2,23 @@
 
 use crate::exit::Failure;
 use crate::report::json::JSON_VERSION;
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use tempfile::TempPath;
 
-/// JSON lines, on standard output or in a file or both.
+/// Writes JSON lines to standard output, a file, or both.
 pub(crate) struct Results {
     printing: bool,
-    file: Option<Out>,
-    /// What could not be written first. The run goes on: its verdict is worth more.
-    failed: Option<Failure>,
+    file: Option<OutputFile>,
+    /// The first write error. It is reported at the end, so that the run still gives its verdict.
+    error: Option<Failure>,
 }
 
 /// An output file that replaces the old one only once it is complete.
-pub(crate) struct Out {
+pub(crate) struct OutputFile {
     path: PathBuf,
     file: File,
     /// The temporary name of `file`. A destination such as `/dev/stderr` is written directly.
@@ -27,43 +27,43 @@ pub(crate) struct Out {
 
 impl Results {
     pub(crate) fn open(printing: bool, path: Option<&Path>) -> Result<Self, Failure> {
-        Ok(Self { printing, file: path.map(Out::create).transpose()?, failed: None })
+        Ok(Self { printing, file: path.map(OutputFile::create).transpose()?, error: None })
     }
 
-    pub(crate) fn line(&mut self, line: &Value) -> Result<(), Failure> {
+    pub(crate) fn write_line(&mut self, line: &Value) -> Result<(), Failure> {
         if let Some(out) = &mut self.file
             && let Err(error) = writeln!(out.file, "{line}")
         {
             let failure = failure(&out.path, &error);
             self.file = None;
-            self.failed(failure);
+            self.defer_error(failure);
         }
-        if self.printing { say(line.to_string()) } else { Ok(()) }
+        if self.printing { print_line(line.to_string()) } else { Ok(()) }
     }
 
-    /// Says which scenarios an interrupt has left untried.
-    pub(crate) fn not_run(&mut self, scenarios: Vec<String>) -> Result<(), Failure> {
+    /// Reports the scenarios that were skipped because of an interrupt.
+    pub(crate) fn report_not_run(&mut self, scenarios: Vec<String>) -> Result<(), Failure> {
         eprintln!("tribunal: interrupted: not run: {}", scenarios.join(", "));
-        self.line(&json!({
+        self.write_line(&json!({
             "version": JSON_VERSION,
             "kind": "interrupted",
             "not_run": scenarios,
         }))
     }
 
-    /// Keeps what went wrong for the end.
-    pub(crate) fn failed(&mut self, failure: Failure) {
-        self.failed.get_or_insert(failure);
+    /// Remembers an error for [`Self::close`] to return.
+    pub(crate) fn defer_error(&mut self, failure: Failure) {
+        self.error.get_or_insert(failure);
     }
 
-    /// Puts the file in its place, and says what could not be written.
+    /// Commits the file, and returns the first deferred error, if any.
     pub(crate) fn close(self) -> Result<(), Failure> {
-        let placed = self.file.map_or(Ok(()), |out| out.commit());
-        self.failed.map_or(placed, Err)
+        let committed = self.file.map_or(Ok(()), |out| out.commit());
+        self.error.map_or(committed, Err)
     }
 }
 
-impl Out {
+impl OutputFile {
     pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
         let (file, temporary) = open(path).map_err(|error| failure(path, &error))?;
         Ok(Self { path: path.to_owned(), file, temporary })
@@ -78,7 +78,7 @@ impl Out {
     fn commit(self) -> Result<(), Failure> {
         let Some(temporary) = self.temporary else { return Ok(()) };
         let synced = self.file.sync_all();
-        let renamed = synced.and_then(|()| Ok(temporary.persist(behind(&self.path))?));
+        let renamed = synced.and_then(|()| Ok(temporary.persist(follow_link(&self.path))?));
         renamed.map_err(|error| failure(&self.path, &error))
     }
 }
@@ -92,7 +92,7 @@ fn open(path: &Path) -> io::Result<(File, Option<TempPath>)> {
         }
         _ => {}
     }
-    let destination = std::path::absolute(behind(path))?;
+    let destination = std::path::absolute(follow_link(path))?;
     let directory = destination.parent().unwrap_or(&destination);
     fs::create_dir_all(directory)?;
     // Unlike a temporary file, this one gets the usual permissions.
@@ -105,7 +105,7 @@ fn open(path: &Path) -> io::Result<(File, Option<TempPath>)> {
 }
 
 /// Follows a symbolic link, even a dangling one, so that the link itself is not replaced.
-fn behind(path: &Path) -> PathBuf {
+fn follow_link(path: &Path) -> PathBuf {
     let beside = |to| path.parent().unwrap_or(Path::new("")).join(to);
     path.canonicalize()
         .or_else(|_| fs::read_link(path).map(beside))

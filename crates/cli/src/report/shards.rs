@@ -9,18 +9,19 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// What a shard came to, as a line among the results.
+/// The JSON line that holds one shard's result for one scenario.
 #[derive(Serialize, Deserialize)]
 struct Line {
     version: u32,
     kind: String,
-    /// Cases are the same in one build only.
+    /// The version that wrote the line. Another version may generate different cases.
     tribunal: String,
-    /// The arguments of `explore` on which its result depends.
-    asked: Vec<String>,
+    /// The arguments of `explore` that affect the result.
+    #[serde(rename = "asked")]
+    arguments: Vec<String>,
     scenario: String,
     share: Share,
-    /// Of `share`. Tools that read numbers as floats round its digests.
+    /// A checksum of `share`. It detects tools that round digests by reading them as floats.
     checksum: String,
 }
 
@@ -30,26 +31,26 @@ fn checksum(share: &Share) -> String {
 
 const KIND: &str = "share";
 
-const AGAIN: &str = "without this file, merge says how to run its shard again";
+const RERUN_HINT: &str =
+    "leave this file out, and merge prints the command that runs its shard again";
 
-/// How many missing shards are named.
-const NAMED: usize = 8;
+/// How many missing shards an error message lists.
+const MAX_LISTED: usize = 8;
 
-/// What was read of a campaign.
+/// The shard results that `merge` has read.
 #[derive(Debug, Default)]
-pub(crate) struct Shares {
-    asked: Vec<String>,
-    /// By scenario.
-    of: BTreeMap<String, Vec<Share>>,
+pub(crate) struct ShardResults {
+    arguments: Vec<String>,
+    by_scenario: BTreeMap<String, Vec<Share>>,
 }
 
-/// The line of a shard.
-pub(crate) fn line(asked: &[String], scenario: &str, share: Share) -> Value {
+/// Returns the JSON line for a shard's result.
+pub(crate) fn line(arguments: &[String], scenario: &str, share: Share) -> Value {
     let line = Line {
         version: JSON_VERSION,
         kind: KIND.to_owned(),
         tribunal: env!("CARGO_PKG_VERSION").to_owned(),
-        asked: asked.to_owned(),
+        arguments: arguments.to_owned(),
         scenario: scenario.to_owned(),
         checksum: checksum(&share),
         share,
@@ -57,10 +58,10 @@ pub(crate) fn line(asked: &[String], scenario: &str, share: Share) -> Value {
     serde_json::to_value(line).unwrap_or_default()
 }
 
-impl Shares {
-    /// The arguments of `explore` that every shard was given.
-    pub(crate) fn asked(&self) -> &[String] {
-        &self.asked
+impl ShardResults {
+    /// Returns the arguments of `explore` that every shard was given.
+    pub(crate) fn arguments(&self) -> &[String] {
+        &self.arguments
     }
 
     pub(crate) fn read(&mut self, path: &Path) -> Result<(), Failure> {
@@ -72,7 +73,7 @@ impl Shares {
         for (nth, text) in lines.filter(|(_, text)| !text.trim().is_empty()) {
             let bad = |why: String| Failure::bad_input(format!("{shown}:{}: {why}", nth + 1));
             let line: Value = serde_json::from_str(text)
-                .map_err(|error| bad(format!("not valid JSON: {error}; {AGAIN}")))?;
+                .map_err(|error| bad(format!("not valid JSON: {error}; {RERUN_HINT}")))?;
             if line["kind"] != KIND {
                 continue;
             }
@@ -83,16 +84,19 @@ impl Shares {
             let line: Line = serde_json::from_value(line)
                 .map_err(|error| bad(format!("not a shard's result: {error}")))?;
             if line.checksum != checksum(&line.share) {
-                return Err(bad(format!("changed since the shard wrote it; {AGAIN}")));
+                return Err(bad(format!("changed since the shard wrote it; {RERUN_HINT}")));
             }
-            if self.of.is_empty() {
-                self.asked = line.asked;
-            } else if self.asked != line.asked {
-                let (one, other) = (command(&self.asked), command(&line.asked));
+            if self.by_scenario.is_empty() {
+                self.arguments = line.arguments;
+            } else if self.arguments != line.arguments {
+                let (one, other) = (command(&self.arguments), command(&line.arguments));
                 return Err(bad(format!("this shard ran `{other}`, but the others ran `{one}`")));
             }
-            let others = self.of.entry(line.scenario).or_default();
-            others.iter().try_for_each(|other| agree(&line.share, other)).map_err(bad)?;
+            let others = self.by_scenario.entry(line.scenario).or_default();
+            others
+                .iter()
+                .try_for_each(|other| check_consistent(&line.share, other))
+                .map_err(bad)?;
             others.push(line.share);
             found = true;
         }
@@ -104,41 +108,43 @@ impl Shares {
         }
     }
 
-    /// Names the shards that are not there, or not whole, of any of these scenarios.
+    /// Fails if a shard of any of these scenarios is missing or was interrupted.
     pub(crate) fn check(&self, scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
-        let Some(one) = self.of.values().flatten().next() else { return Ok(()) };
-        let is_whole = |shard: &Shard| {
-            let has = |share: &Share| share.shard == *shard && !share.interrupted;
-            let of = |name: String| self.of.get(&name).is_some_and(|all| all.iter().any(has));
-            scenarios.iter().all(|scenario| of(scenario.name()))
+        let Some(one) = self.by_scenario.values().flatten().next() else { return Ok(()) };
+        let is_complete = |shard: &Shard| {
+            let completes = |share: &Share| share.shard == *shard && !share.interrupted;
+            let has_result = |name: String| {
+                self.by_scenario.get(&name).is_some_and(|all| all.iter().any(completes))
+            };
+            scenarios.iter().all(|scenario| has_result(scenario.name()))
         };
-        let missing: Vec<Shard> = one.shard.all().filter(|shard| !is_whole(shard)).collect();
+        let missing: Vec<Shard> = one.shard.all().filter(|shard| !is_complete(shard)).collect();
         let Some(first) = missing.first() else { return Ok(()) };
-        let names: Vec<String> = missing.iter().take(NAMED).map(Shard::to_string).collect();
+        let names: Vec<String> = missing.iter().take(MAX_LISTED).map(Shard::to_string).collect();
         let (plural, others) = match missing.len() {
             1 => ("", ""),
             _ => ("s", ", and the others likewise"),
         };
-        let more = match missing.len().saturating_sub(NAMED) {
+        let more = match missing.len().saturating_sub(MAX_LISTED) {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
         let names = names.join(", ");
-        let again = format!("{} --shard {first} --out FILE", command(&self.asked));
+        let rerun = format!("{} --shard {first} --out FILE", command(&self.arguments));
         Err(Failure::bad_input(format!(
-            "no complete result of shard{plural} {names}{more}: run `{again}`{others}"
+            "no complete result of shard{plural} {names}{more}: run `{rerun}`{others}"
         )))
     }
 
-    /// The report of a scenario whose shares are all there.
+    /// Merges a scenario's shards into one report. Returns `None` if any is missing.
     pub(crate) fn report(&self, scenario: &dyn AnyScenario, budget: &Budget) -> Option<Report> {
-        let shares = self.of.get(&scenario.name())?;
+        let shares = self.by_scenario.get(&scenario.name())?;
         explorer::merge(scenario, budget, shares).ok()
     }
 }
 
-/// Whether two results can be of one campaign.
-fn agree(one: &Share, other: &Share) -> Result<(), String> {
+/// Checks that two results can belong to the same campaign.
+fn check_consistent(one: &Share, other: &Share) -> Result<(), String> {
     let (this, that) = (one.shard, other.shard);
     let twice = this == that && !one.interrupted && !other.interrupted;
     if this.of() != that.of() {
@@ -152,8 +158,8 @@ fn agree(one: &Share, other: &Share) -> Result<(), String> {
     }
 }
 
-fn command(asked: &[String]) -> String {
+fn command(arguments: &[String]) -> String {
     let words: Vec<&str> =
-        std::iter::once("explore").chain(asked.iter().map(String::as_str)).collect();
+        std::iter::once("explore").chain(arguments.iter().map(String::as_str)).collect();
     paste::line(&words)
 }

@@ -1,37 +1,40 @@
 //! A campaign's results as text: the table, the details and each failure.
 
 use crate::resolve::repros;
-use crate::terminal::width::{cut, width};
+use crate::terminal::width::{truncate, width};
 use explorer::story::{plural, size, title};
 use explorer::{Exhibit, Finding, Report, Swept, repro};
 use node::MutationKind;
 use std::path::Path;
 
-/// The table, as wide as it may be: what a terminal has no room for is left out, the least first.
+/// The layout of the results table. On a narrow terminal, the least important columns are dropped.
 pub(crate) struct Table {
+    /// The width of the scenario column.
     name: usize,
+    /// The width of the verdict column.
     verdict: usize,
+    /// Whether to show the faults column.
     faults: bool,
+    /// Whether to show the cases/s column.
     speed: bool,
     /// Rows are grouped under headings that say which verdict is expected.
     grouped: bool,
 }
 
 impl Table {
-    /// For the terminal, if there is one.
-    pub(crate) fn fitting(grouped: bool) -> Self {
+    /// Creates a table that fits the terminal, if there is one.
+    pub(crate) fn new(grouped: bool) -> Self {
         let width = width();
         let name = width.saturating_sub(42).clamp(16, 40);
         let verdict = width.saturating_sub(name + 12).clamp(8, 30);
         Self { name, verdict, faults: width >= 98, speed: width >= 108, grouped }
     }
 
-    /// Its head.
-    pub(crate) fn head(&self) -> String {
+    pub(crate) fn header(&self) -> String {
         self.line("scenario", "cases", "faults", "verdict", "cases/s")
     }
 
-    /// A scenario's line.
+    /// Formats the row of a complete campaign.
     pub(crate) fn row(&self, report: &Report) -> String {
         let verdict = match report.verdict() {
             explorer::Verdict::Holds => "holds".to_owned(),
@@ -45,7 +48,7 @@ impl Table {
         self.row_with(report, &verdict)
     }
 
-    /// The line of a shard. Only `merge` can say that the scenario holds.
+    /// Formats the row of a shard. It never says "holds", because only `merge` can know that.
     pub(crate) fn shard_row(&self, report: &Report) -> String {
         match report.cases {
             _ if !report.findings.is_empty() => self.row(report),
@@ -69,13 +72,14 @@ impl Table {
 
     fn line(&self, name: &str, cases: &str, faults: &str, verdict: &str, speed: &str) -> String {
         let Self { name: width, verdict: rest, .. } = *self;
-        // Without a terminal, nothing is cut.
-        let cut = |text: &str, width| if self.speed { text.to_owned() } else { cut(text, width) };
-        let mut line = format!("{:<width$} {cases:>9}  ", cut(name, width));
+        // Truncate only on a terminal that is too narrow for all columns.
+        let truncate =
+            |text: &str, width| if self.speed { text.to_owned() } else { truncate(text, width) };
+        let mut line = format!("{:<width$} {cases:>9}  ", truncate(name, width));
         if self.faults {
             line.push_str(&format!("{faults:<14}  "));
         }
-        line.push_str(&format!("{:<rest$}", cut(verdict, rest)));
+        line.push_str(&format!("{:<rest$}", truncate(verdict, rest)));
         if self.speed {
             line.push_str(&format!(" {speed:>9}"));
         }
@@ -83,19 +87,19 @@ impl Table {
     }
 }
 
-/// Whether a verdict is the expected one. `handle_twice` need not be found: a correct protocol
-/// tolerates duplicate messages.
+/// Returns whether the verdict is the expected one. `handle_twice` need not be found, because a
+/// correct protocol tolerates duplicate messages.
 pub(crate) fn is_expected(report: &Report) -> bool {
-    report.is_expected() || bears_it(report)
+    report.is_expected() || tolerates_duplicates(report)
 }
 
-fn bears_it(report: &Report) -> bool {
+fn tolerates_duplicates(report: &Report) -> bool {
     let twice = MutationKind::HandleTwice.name();
     let mutant = report.mutant.as_deref().and_then(|mutant| mutant.split('(').next());
     mutant == Some(twice) && report.verdict().holds()
 }
 
-/// What a campaign saw, beyond its line: kinds and marks. `seeds` are the cases that it was to run.
+/// Formats a campaign's faults, marks and metrics. `seeds` is the planned number of cases.
 pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     let mut text = String::new();
     let faults: Vec<String> = report
@@ -103,12 +107,12 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
         .iter()
         .map(|(kind, tally)| format!("{kind} {}/{}", tally.effective, tally.drawn))
         .collect();
-    text.push_str(&wrapped("faults with effect / drawn (cases)", &faults));
+    text.push_str(&format_list("faults with effect / drawn (cases)", &faults));
     let marks: Vec<String> =
         report.marks.iter().map(|(mark, count)| format!("{mark} {count}")).collect();
-    text.push_str(&wrapped("marks (cases)", &marks));
-    for (metric, of) in &report.metrics {
-        text.push_str(&format!("  {metric}: {of}\n"));
+    text.push_str(&format_list("marks (cases)", &marks));
+    for (metric, histogram) in &report.metrics {
+        text.push_str(&format!("  {metric}: {histogram}\n"));
     }
     let (begun, ok) = report.operations;
     text.push_str(&format!(
@@ -119,19 +123,19 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     text.push_str(&format!("  digest {}{cases}\n", repro::hex(report.digest)));
     if let Some(swept) = report.swept {
         let kinds: Vec<String> = swept.kinds.iter().map(|kind| kind.to_string()).collect();
-        text.push_str(&wrapped("faults of the sweep", &kinds));
+        text.push_str(&format_list("faults of the sweep", &kinds));
     }
-    for sentence in meaning(report) {
+    for sentence in conclusions(report) {
         text.push_str(&format!("  {sentence}\n"));
     }
-    text.push_str(&wrapped("rare marks, in fewer than 1 of 1000 cases", &report.rare()));
+    text.push_str(&format_list("rare marks, in fewer than 1 of 1000 cases", &report.rare()));
     let late = "marks first reached in the last tenth of the cases (try more cases)";
-    text.push_str(&wrapped(late, &report.late));
+    text.push_str(&format_list(late, &report.late));
     if report.interrupted {
         let of = seeds.map(|seeds| format!(" of {seeds}")).unwrap_or_default();
         text.push_str(&format!("  interrupted after {}{of} cases\n", report.cases));
     }
-    if bears_it(report) {
+    if tolerates_duplicates(report) {
         text.push_str("  as expected: a correct protocol tolerates duplicate messages\n");
     }
     let variant = report.mutant.as_deref().and_then(|id| id.strip_suffix(')')?.split_once('('));
@@ -153,8 +157,8 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     text
 }
 
-/// What a campaign has shown, and what it has not.
-pub(crate) fn meaning(report: &Report) -> Vec<String> {
+/// Returns sentences on what a campaign does and does not show.
+pub(crate) fn conclusions(report: &Report) -> Vec<String> {
     let mut sentences = Vec::new();
     let random = |cases| report.strategy.drawn_at_random(cases);
     if let Some(bound) = report.bound() {
@@ -177,20 +181,21 @@ pub(crate) fn meaning(report: &Report) -> Vec<String> {
     for Finding { index, seed, .. } in &report.findings {
         if random(index + 1) == random(*index) {
             sentences.push(format!(
-                "a strategy made the case of seed {seed}: replay runs it again, --seed does not"
+                "seed {seed} is a strategy's case: replay reproduces it, --seed does not"
             ));
         }
     }
     sentences
 }
 
-/// What an engine's faults have come to, in every campaign so far.
+/// Formats an engine's counts of effective faults, over all campaigns so far.
 pub(crate) fn totals(totals: &[(&'static str, u64)]) -> String {
     let totals: Vec<String> = totals.iter().map(|(what, n)| format!("{n} {what}")).collect();
     format!("  faults with an effect so far: {}\n", totals.join(", "))
 }
 
-fn wrapped(head: &str, items: &[String]) -> String {
+/// Formats a heading and its items on wrapped lines, or nothing if there are no items.
+fn format_list(head: &str, items: &[String]) -> String {
     if items.is_empty() {
         return String::new();
     }
@@ -209,7 +214,7 @@ fn wrapped(head: &str, items: &[String]) -> String {
     text
 }
 
-/// A failure: what it is, its story, and always the same last lines.
+/// Formats a failure: the verdict, the story, and the commands to run next.
 pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
     let Exhibit { scenario, mutant, anomaly, nodes, before, after, runs, story, .. } = exhibit;
     let (seed, digest) = (exhibit.small_seed, exhibit.small_digest);
@@ -228,10 +233,10 @@ pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
     text.push_str(&format!("  shrunk   seed {found}, {before} → {after} ({runs} runs)\n"));
     if let Some(saved) = saved.filter(|_| exhibit.cut_short) {
         let again = repros::command(&["shrink"], saved);
-        text.push_str(&format!("  go on    {again}\n"));
+        text.push_str(&format!("  resume   {again}\n"));
     }
     if let Some(saved) = saved {
-        // Where a case of its signature was saved before, that one is kept.
+        // If a case with this signature was saved before, that one is kept.
         text.push_str(&match exhibit.is_saved_as(saved) {
             true => format!("  saved    {}\n", saved.display()),
             false => format!(
@@ -246,8 +251,8 @@ pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
     text
 }
 
-/// A failure that is saved as it was found, without its story.
-pub(crate) fn further_failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
+/// Formats a failure that was saved without shrinking, and omits its story.
+pub(crate) fn brief_failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
     let Exhibit { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
     if let Some(saved) = saved {

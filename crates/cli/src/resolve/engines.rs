@@ -1,5 +1,4 @@
-//! Where cases run: the engines that `--engine` and repros name. madsim knows the built-in
-//! scenarios alone.
+//! Starts the engine that `--engine` or a repro names. madsim runs only the built-in scenarios.
 
 use crate::exit::{self, Failure};
 use crate::resolve::rebuild::{self, Part};
@@ -26,23 +25,24 @@ fn default() -> Option<Arc<dyn Engine>> {
     DEFAULT.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// An engine's name, what it runs, and the kinds of faults that it has.
+/// An engine's name, description and supported fault kinds.
 type Entry = (&'static str, &'static str, Faults);
 
-/// Every engine.
+/// Lists every engine.
 pub(crate) fn engines() -> Vec<Entry> {
-    [vec![("heap", "a fast simulation of the protocol alone", Faults::ALL)], others()].concat()
+    [vec![("heap", "a fast simulation of the protocol alone", Faults::ALL)], non_heap()].concat()
 }
 
-/// Whether there is an engine of that name beside the heap engine.
-pub(crate) fn is_another(name: &str) -> bool {
-    others().iter().any(|(other, ..)| *other == name)
+/// Returns whether `name` is a known engine other than `heap`.
+pub(crate) fn is_non_heap(name: &str) -> bool {
+    non_heap().iter().any(|(other, ..)| *other == name)
 }
 
-/// The engine of that name; the heap engine, which needs no starting, is none and has none. If none
-/// is named, it is the one that the scenarios have brought: they run nowhere else. What must be
-/// built is built for these scenarios alone, or for all if there are none.
-pub(crate) fn named(
+/// Starts the named engine, or returns the one from [`set_default`] if there is no name. `None`
+/// stands for the heap engine.
+///
+/// A worker that must be built contains the scenarios in `only`, or all if that is empty.
+pub(crate) fn open(
     name: Option<&str>,
     only: &[&dyn AnyScenario],
 ) -> Result<Option<Arc<dyn Engine>>, Failure> {
@@ -59,29 +59,29 @@ pub(crate) fn named(
     })
 }
 
-/// The engine that a saved case names, with what it needs in this process.
+/// Starts the engine that a saved case names, first building any part that this program lacks.
 pub(crate) fn for_case(
     scenario: &dyn AnyScenario,
     header: &Header,
     text: &str,
 ) -> Result<Option<Arc<dyn Engine>>, Failure> {
     let (name, mutant) = (header.engine.as_deref(), repros::mutant(text));
-    // Other engines have no planted bugs but the generic ones: none need be started to say so.
+    // Only the heap engine runs a protocol's own mutants. Another need not start just to refuse.
     if matches!(mutant, Some(Mutant::Own(_)))
         && let Some((name, _, kinds)) =
-            others().into_iter().find(|(other, ..)| Some(*other) == name)
+            non_heap().into_iter().find(|(other, ..)| Some(*other) == name)
     {
         return Ok(Some(Arc::new(Unstarted { name, kinds })));
     }
     prepare(&[scenario], mutant.as_ref(), name)?;
-    // It is the file that names it.
-    named(name, &[scenario]).map_err(|failure| match failure.code {
+    // The name comes from the file, so an unknown engine is bad input and not a usage error.
+    open(name, &[scenario]).map_err(|failure| match failure.code {
         exit::USAGE => Failure::bad_input(failure.message),
         _ => failure,
     })
 }
 
-/// Makes sure that this program can run `mutant` on `engine`. If not, another one takes over.
+/// Replaces this process with another build if this one cannot run `mutant` on `engine`.
 pub(crate) fn prepare(
     scenarios: &[&dyn AnyScenario],
     mutant: Option<&Mutant>,
@@ -89,7 +89,7 @@ pub(crate) fn prepare(
 ) -> Result<(), Failure> {
     if let Some(Mutant::Own(id)) = mutant {
         // Other engines refuse a protocol's own bugs, so there is nothing to build.
-        if engine.is_some_and(is_another) {
+        if engine.is_some_and(is_non_heap) {
             return Ok(());
         }
         let is_missing = |scenario: &&dyn AnyScenario| {
@@ -105,7 +105,7 @@ pub(crate) fn prepare(
     Ok(())
 }
 
-/// An engine that has nothing to run.
+/// A placeholder for an engine, used for a case that is refused before it runs.
 #[derive(Debug)]
 struct Unstarted {
     name: &'static str,
@@ -130,8 +130,8 @@ impl Engine for Unstarted {
     }
 }
 
-/// Those beside the heap engine, whether or not they are in this build.
-fn others() -> Vec<Entry> {
+/// Lists the engines other than `heap`, including `real` even if it is not built yet.
+fn non_heap() -> Vec<Entry> {
     #[cfg(feature = "built-in")]
     let simulated = Profile::ALL.map(|profile| (profile.name(), profile.about(), profile.kinds()));
     #[cfg(not(feature = "built-in"))]
@@ -151,7 +151,7 @@ fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>
     #[cfg(feature = "built-in")]
     if let Some(profile) = Profile::ALL.into_iter().find(|profile| profile.name() == name) {
         let engine = Madsim::start(profile, madsim_worker(only)?);
-        return Ok(Some(Arc::new(engine.map_err(|error| Failure::ours(error.to_string()))?)));
+        return Ok(Some(Arc::new(engine.map_err(|error| Failure::internal(error.to_string()))?)));
     }
     let _ = (name, only);
     Ok(None)
@@ -160,7 +160,7 @@ fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>
 #[cfg(any(feature = "built-in", feature = "real"))]
 fn this_program() -> Result<std::path::PathBuf, Failure> {
     let program = std::env::current_exe();
-    program.map_err(|error| Failure::ours(format!("cannot find this program: {error}")))
+    program.map_err(|error| Failure::internal(format!("cannot find this program: {error}")))
 }
 
 /// Builds madsim's worker or, if the sources are gone, finds one installed beside this program.

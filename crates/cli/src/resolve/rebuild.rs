@@ -58,13 +58,13 @@ pub(crate) fn reexec_with(
 /// Builds a program and shows cargo's progress.
 pub(crate) fn build(program: &Program<'_>, about: &str) -> Result<PathBuf, build::Error> {
     let only = program.scenarios.map(|names| format!(" for {names}")).unwrap_or_default();
-    program.build(&mut progress::building(&format!("{about}{only}")))
+    program.build(&mut progress::build_logger(&format!("{about}{only}")))
 }
 
 pub(crate) fn failure(about: &str, error: &build::Error) -> Failure {
     let message = format!("cannot build {about}: {error}");
     match error {
-        build::Error::Failed(_) => Failure::ours(message),
+        build::Error::Failed(_) => Failure::internal(message),
         _ => Failure::file(message),
     }
 }
@@ -97,5 +97,5 @@ pub(crate) fn exec(command: &mut Command) -> Failure {
             Err(error) => error,
         }
     };
-    Failure::ours(format!("cannot start {}: {error}", command.get_program().display()))
+    Failure::internal(format!("cannot start {}: {error}", command.get_program().display()))
 }

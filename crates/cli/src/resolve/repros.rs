@@ -1,4 +1,4 @@
-//! Where repros are kept, and how a person names one.
+//! Finds saved cases by path or id, and chooses where new ones go.
 
 use crate::exit::Failure;
 use crate::resolve::scenarios::{Registry, find};
@@ -9,17 +9,18 @@ use explorer::serde::Deserialize;
 use std::path::{Path, PathBuf};
 use world::Mutant;
 
-/// Repros in the source tree: committed, and run by every `cargo test`.
-const KEPT: &str = "tests/repros";
-/// Repros that go with what was built: a CI machine never writes to the source tree.
+/// The directory for repros that are committed, and that every `cargo test` runs.
+const COMMITTED: &str = "tests/repros";
+/// The directory for repros that stay out of the source tree, such as those found in CI.
 pub(crate) const TEMPORARY: &str = "target/tribunal/repros";
 
-/// Where new repros go.
+/// Returns the directory for new repros.
 pub(crate) fn root(chosen: Option<&Path>) -> PathBuf {
-    chosen.map_or_else(|| PathBuf::from(if in_ci() { TEMPORARY } else { KEPT }), Path::to_owned)
+    chosen
+        .map_or_else(|| PathBuf::from(if in_ci() { TEMPORARY } else { COMMITTED }), Path::to_owned)
 }
 
-/// How a saved case is named in commands: by its id, where `replay` finds it by that, or its path.
+/// Returns a saved case's id if `replay` would find it by that, and otherwise its path.
 pub(crate) fn name(saved: &Path) -> String {
     let id = saved.file_stem().unwrap_or_default().to_string_lossy();
     let is_found = resolve(&id).is_ok_and(|found| found == saved || is_same(&found, saved));
@@ -31,55 +32,56 @@ pub(crate) fn command(words: &[&str], saved: &Path) -> String {
     paste::line(&[words, &[name(saved).as_str()]].concat())
 }
 
-/// The scenario of a saved case. One of a user's own is known in its package alone.
+/// Finds a saved case's scenario. If it belongs to another package, the error says what to run.
 pub(crate) fn scenario<'a>(
     registry: &'a Registry,
     name: &str,
     saved: &Path,
 ) -> Result<&'a dyn AnyScenario, Failure> {
-    find(registry, name).map_err(|gone| {
+    find(registry, name).map_err(|unknown| {
         let shown = saved.display();
         let saved = saved.canonicalize().unwrap_or_default();
-        let package = saved.ancestors().find(|folder| folder.join("Cargo.toml").is_file());
-        let other = package
-            .filter(|folder| folder.join("src/main.rs").is_file() && !paste::is_package(folder));
+        let package = saved.ancestors().find(|directory| directory.join("Cargo.toml").is_file());
+        let other = package.filter(|directory| {
+            directory.join("src/main.rs").is_file() && !paste::is_package(directory)
+        });
         Failure::bad_input(match other {
-            Some(folder) => {
+            Some(directory) => {
                 let words: Vec<String> = std::env::args().skip(1).collect();
-                // The command is for another folder, where a relative path would be wrong.
-                let (typed, whole) = (shown.to_string(), saved.display().to_string());
-                let words = words.iter().map(|word| if *word == typed { &whole } else { word });
-                let words: Vec<String> = words.map(|word| paste::quoted(word)).collect();
+                // The command runs in another directory, where a relative path would be wrong.
+                let (typed, absolute) = (shown.to_string(), saved.display().to_string());
+                let words = words.iter().map(|word| if *word == typed { &absolute } else { word });
+                let words: Vec<String> = words.map(|word| paste::quote(word)).collect();
                 format!(
                     "{shown}: the scenario {name:?} belongs to another package: in {}, type \
                      `cargo run -- {}`",
-                    folder.display(),
+                    directory.display(),
                     words.join(" ")
                 )
             }
-            None => format!("{shown}: {}", gone.message),
+            None => format!("{shown}: {}", unknown.message),
         })
     })
 }
 
-/// Whether two files hold the same case: an id is made of its text.
+/// Returns whether two files have the same id and the same content.
 fn is_same(one: &Path, other: &Path) -> bool {
     one.file_stem() == other.file_stem()
         && repro::read(one).is_ok_and(|one| repro::read(other).is_ok_and(|other| one == other))
 }
 
-/// Whether repros can be written below a folder, which need not be there yet. Nothing stays behind.
-pub(crate) fn writable(folder: &Path) -> Result<(), Failure> {
-    let there = folder.ancestors().find(|folder| folder.exists());
-    // The last ancestor of a relative path has no name: it is where the process runs.
-    let there = there.unwrap_or(Path::new("."));
-    tempfile::tempfile_in(there).map(drop).map_err(|error| {
-        let shown = folder.display();
-        Failure::file(format!("{shown}: {error}: expected a folder for repros, see --repros"))
+/// Checks that files can be created under `directory`, which need not exist. Leaves nothing behind.
+pub(crate) fn check_writable(directory: &Path) -> Result<(), Failure> {
+    let existing = directory.ancestors().find(|directory| directory.exists());
+    // If no ancestor of a relative path exists, the files go under the current directory.
+    let existing = existing.unwrap_or(Path::new("."));
+    tempfile::tempfile_in(existing).map(drop).map_err(|error| {
+        let shown = directory.display();
+        Failure::file(format!("{shown}: {error}: expected a directory for repros, see --repros"))
     })
 }
 
-/// The planted bug that a saved case names.
+/// Returns the mutant that a saved case names, if any.
 pub(crate) fn mutant(text: &str) -> Option<Mutant> {
     #[derive(Deserialize)]
     #[serde(crate = "explorer::serde")]
@@ -94,9 +96,9 @@ pub(crate) fn mutant(text: &str) -> Option<Mutant> {
     toml::from_str::<Saved>(text).ok()?.case.mutant
 }
 
-/// The repros of a package whose ids begin with `name`.
+/// Returns the repros of the package at `root` whose ids start with `name`.
 fn matching(root: &Path, name: &str) -> Vec<PathBuf> {
-    let mut found = repro::below(&root.join(KEPT));
+    let mut found = repro::below(&root.join(COMMITTED));
     found.extend(repro::below(&root.join(TEMPORARY)));
     found.retain(|path| {
         path.file_stem().and_then(|stem| stem.to_str()).is_some_and(|stem| stem.starts_with(name))
@@ -105,22 +107,23 @@ fn matching(root: &Path, name: &str) -> Vec<PathBuf> {
     found
 }
 
-/// The file that a person means: a path, or the first letters of an id.
+/// Resolves a path or an id prefix to a repro's file.
 pub(crate) fn resolve(name: &str) -> Result<PathBuf, Failure> {
     let path = PathBuf::from(name);
     if path.exists() || name.contains('/') || name.ends_with(".toml") {
         return Ok(path);
     }
-    // Cargo works in any folder of a package, so ids do too.
+    // Like cargo, look in the enclosing packages too.
     let here = std::env::current_dir().unwrap_or_default();
-    let packages = here.ancestors().skip(1).filter(|folder| folder.join("Cargo.toml").is_file());
+    let packages =
+        here.ancestors().skip(1).filter(|directory| directory.join("Cargo.toml").is_file());
     let mut found = [Path::new("")].into_iter().chain(packages).map(|root| matching(root, name));
     let found = found.find(|found| !found.is_empty()).unwrap_or_default();
     match found.as_slice() {
         [one] => Ok(one.clone()),
         [] => Err(Failure::file(format!(
-            "no repro {name:?} below {KEPT} or {TEMPORARY}, and no such file: expected a path or \
-             an id"
+            "no repro {name:?} under {COMMITTED} or {TEMPORARY}, and no such file: expected a \
+             path or an id"
         ))),
         several => {
             let list: Vec<String> = several.iter().map(|path| path.display().to_string()).collect();

@@ -28,15 +28,16 @@ pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> 
     if cfg!(not(target_os = "linux")) {
         return Err(Failure::usage(format!("{shown}: a service's case runs only on Linux")));
     }
-    let place = path.canonicalize().map_err(|e| Failure::file(format!("{shown}: {e}")))?;
-    let package = place.ancestors().find(|folder| folder.join("Cargo.toml").is_file());
+    let absolute = path.canonicalize().map_err(|e| Failure::file(format!("{shown}: {e}")))?;
+    let package = absolute.ancestors().find(|directory| directory.join("Cargo.toml").is_file());
     let package = package.ok_or_else(|| {
         Failure::file(format!(
             "{shown}: {scenario} is a service's test: move the file into that service's package"
         ))
     })?;
     let (target, test) = scenario.split_once("::").unwrap_or((scenario, ""));
-    let here = std::env::current_dir().map_err(|e| Failure::file(format!("this folder: {e}")))?;
+    let here =
+        std::env::current_dir().map_err(|e| Failure::file(format!("current directory: {e}")))?;
     let words: Vec<_> =
         std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let arguments = serde_json::json!({ "words": words, "here": here.to_string_lossy() });
@@ -58,7 +59,7 @@ fn build_test(package: &Path, name: &str) -> Result<PathBuf, Failure> {
     let shown = package.display();
     let mut command = Command::new("cargo");
     command.args(["test", "--no-run"]).current_dir(package);
-    let built = cargo::run(&mut command, &mut progress::building("the service's tests"));
+    let built = cargo::run(&mut command, &mut progress::build_logger("the service's tests"));
     let built = built.map_err(|error| match error {
         Error::Failed(_) => Failure::bad_input(format!("{shown}: {error}")),
         _ => Failure::file(error.to_string()),

@@ -4,7 +4,7 @@ use crate::exit::Failure;
 use std::io::{self, Write as _};
 
 /// Prints `text`, adding a final newline if it has none.
-pub(crate) fn say(text: impl AsRef<str>) -> Result<(), Failure> {
+pub(crate) fn print_line(text: impl AsRef<str>) -> Result<(), Failure> {
     let text = text.as_ref();
     let end = if text.ends_with('\n') { "" } else { "\n" };
     let mut out = io::stdout().lock();

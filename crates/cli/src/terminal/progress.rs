@@ -10,19 +10,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How often somebody looks.
-const LOOK: Duration = Duration::from_millis(50);
-/// Looks before the bar is drawn: most is over before.
-const DRAWN: u64 = 4;
-/// Looks before a failure is worth a word by itself.
-const TOLD: u64 = 20;
-/// Looks between two plain lines.
-const PLAIN: u64 = 200;
+/// How often progress is polled.
+const TICK: Duration = Duration::from_millis(50);
+/// Ticks before the bar appears, so that short runs show none.
+const BAR_DELAY: u64 = 4;
+/// Ticks before failures are announced early. A shorter campaign reports them only at its end.
+const ANNOUNCE_DELAY: u64 = 20;
+/// Ticks between progress lines when standard error is not a terminal.
+const LINE_INTERVAL: u64 = 200;
 
 /// Signals this close together count as one: `timeout` signals the process and then its group.
-const ONE_SIGNAL: Duration = Duration::from_millis(500);
+const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
-/// Ctrl-C stops the work, which reports its results so far. A second one ends the process.
+/// Returns a flag that the first Ctrl-C sets, so that the work can stop and report its results. A
+/// second Ctrl-C exits the process.
 #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
 pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
     let stop = Arc::new(AtomicBool::new(false));
@@ -30,16 +31,16 @@ pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
     let mut first = None;
     ctrlc::set_handler(move || {
         seen.store(true, Ordering::Relaxed);
-        if first.get_or_insert_with(Instant::now).elapsed() > ONE_SIGNAL {
+        if first.get_or_insert_with(Instant::now).elapsed() > SIGNAL_DEBOUNCE {
             std::process::exit(130);
         }
     })
-    .map_err(|error| Failure::ours(format!("cannot wait for Ctrl-C: {error}")))?;
+    .map_err(|error| Failure::internal(format!("cannot handle Ctrl-C: {error}")))?;
     Ok(stop)
 }
 
 /// Returns a callback that prints cargo's progress, under a heading that says what is being built.
-pub(crate) fn building(what: &str) -> impl FnMut(&str) + Send {
+pub(crate) fn build_logger(what: &str) -> impl FnMut(&str) + Send {
     let mut heading = Some(format!("building {what}"));
     move |line| {
         heading.take().into_iter().for_each(|heading| eprintln!("{heading}"));
@@ -47,8 +48,9 @@ pub(crate) fn building(what: &str) -> impl FnMut(&str) + Send {
     }
 }
 
-/// Runs a campaign of so many cases. What it finds is saved at once, where there are drafts.
-pub(crate) fn campaign<T>(
+/// Shows the progress of `run`, a campaign of `seeds` cases. With `drafts`, each failure is saved
+/// as soon as it is found.
+pub(crate) fn track_campaign<T>(
     name: &str,
     seeds: u64,
     stop: &AtomicBool,
@@ -58,30 +60,36 @@ pub(crate) fn campaign<T>(
     let progress = Progress::default();
     let template = "{prefix:<40} {wide_bar} {pos} cases, {per_sec}, {msg}";
     let bar = bar(Some(seeds), template, name);
-    let mut told = 0;
-    let look = |looks: u64| {
+    let mut announced = 0;
+    let on_tick = |ticks: u64| {
         if stop.load(Ordering::Relaxed) {
             progress.stop.store(true, Ordering::Relaxed);
         }
-        if let Some(drafts) = drafts.filter(|_| looks > TOLD) {
-            told = tell(name, &progress, drafts, told, &bar);
+        if let Some(drafts) = drafts.filter(|_| ticks > ANNOUNCE_DELAY) {
+            announced = announce(name, &progress, drafts, announced, &bar);
         }
         let cases = progress.cases.load(Ordering::Relaxed);
         let violations = progress.violations.load(Ordering::Relaxed);
         let steps = progress.steps.load(Ordering::Relaxed);
-        show(&bar, looks, Some(cases), &format!("{violations} violations"), || {
+        update(&bar, ticks, Some(cases), &format!("{violations} violations"), || {
             format!("{name}: {cases} cases, {steps} steps, {violations} violations so far")
         });
     };
-    let done = watched(look, || run(&progress));
+    let done = with_ticker(on_tick, || run(&progress));
     bar.finish_and_clear();
     done
 }
 
-/// Saves and tells the findings behind the first `told`, and says how many there are now.
-fn tell(name: &str, progress: &Progress, drafts: &Drafts, told: usize, bar: &ProgressBar) -> usize {
+/// Saves and prints the findings after the first `announced`. Returns the new total.
+fn announce(
+    name: &str,
+    progress: &Progress,
+    drafts: &Drafts,
+    announced: usize,
+    bar: &ProgressBar,
+) -> usize {
     let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    for finding in found.iter().skip(told) {
+    for finding in found.iter().skip(announced) {
         let (seed, anomaly) = (finding.seed, &finding.anomaly);
         let saved = match drafts.save(finding) {
             Ok(path) => format!("saved    {}, not shrunk yet", path.display()),
@@ -92,8 +100,8 @@ fn tell(name: &str, progress: &Progress, drafts: &Drafts, told: usize, bar: &Pro
     found.len()
 }
 
-/// Lets a case be made small. Ctrl-C ends that, unless it has ended the campaign before.
-pub(crate) fn shrinking<T>(
+/// Shows the progress of shrinking. Ctrl-C stops it, unless an earlier one stopped the campaign.
+pub(crate) fn track_shrinking<T>(
     name: &str,
     stop: &AtomicBool,
     effort: &Effort,
@@ -101,7 +109,7 @@ pub(crate) fn shrinking<T>(
 ) -> T {
     let bar = bar(None, "{prefix:<40} {spinner} shrinking: {msg}", name);
     let interrupted = stop.load(Ordering::Relaxed);
-    let look = |looks: u64| {
+    let on_tick = |ticks: u64| {
         if !interrupted && stop.load(Ordering::Relaxed) {
             effort.stop.store(true, Ordering::Relaxed);
         }
@@ -112,9 +120,9 @@ pub(crate) fn shrinking<T>(
             0 => format!("{runs} runs"),
             _ => format!("{runs} runs, {} so far", size((calls, faults))),
         };
-        show(&bar, looks, None, &so_far, || format!("{name}: shrinking: {so_far}"));
+        update(&bar, ticks, None, &so_far, || format!("{name}: shrinking: {so_far}"));
     };
-    let done = watched(look, work);
+    let done = with_ticker(on_tick, work);
     bar.finish_and_clear();
     done
 }
@@ -128,18 +136,18 @@ fn bar(length: Option<u64>, template: &str, name: &str) -> ProgressBar {
     bar
 }
 
-fn show(
+fn update(
     bar: &ProgressBar,
-    looks: u64,
+    ticks: u64,
     position: Option<u64>,
     message: &str,
     line: impl FnOnce() -> String,
 ) {
     if !std::io::stderr().is_terminal() {
-        if looks.is_multiple_of(PLAIN) {
+        if ticks.is_multiple_of(LINE_INTERVAL) {
             eprintln!("{}", line());
         }
-    } else if looks > DRAWN {
+    } else if ticks > BAR_DELAY {
         bar.set_message(message.to_owned());
         match position {
             Some(position) => bar.set_position(position),
@@ -148,28 +156,28 @@ fn show(
     }
 }
 
-/// Looks again and again while something is done.
-pub(crate) fn watched<T>(mut look: impl FnMut(u64) + Send, work: impl FnOnce() -> T) -> T {
+/// Runs `work` while another thread calls `on_tick` every [`TICK`], with the count so far.
+pub(crate) fn with_ticker<T>(mut on_tick: impl FnMut(u64) + Send, work: impl FnOnce() -> T) -> T {
     let done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            for looks in 1.. {
-                std::thread::sleep(LOOK);
+            for ticks in 1.. {
+                std::thread::sleep(TICK);
                 if done.load(Ordering::Relaxed) {
                     return;
                 }
-                look(looks);
+                on_tick(ticks);
             }
         });
-        let _done = Done(&done);
+        let _done = StopOnDrop(&done);
         work()
     })
 }
 
-/// Ends the watching, also when the work panics.
-struct Done<'a>(&'a AtomicBool);
+/// Stops the ticking thread when dropped, so that a panic in the work stops it too.
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Done<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

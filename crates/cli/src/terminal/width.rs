@@ -1,46 +1,46 @@
 //! Fits tables to the terminal's width. Without a terminal there is no limit.
 
-/// How many columns there are.
+/// Returns the width from `COLUMNS` or the terminal, or `usize::MAX` if there is neither.
 #[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]
 pub(crate) fn width() -> usize {
-    let asked = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
-    let there = || terminal_size::terminal_size().map(|(width, _)| width.0.into());
-    asked.or_else(there).filter(|width| *width > 0).unwrap_or(usize::MAX)
+    let configured = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
+    let detect = || terminal_size::terminal_size().map(|(width, _)| width.0.into());
+    configured.or_else(detect).filter(|width| *width > 0).unwrap_or(usize::MAX)
 }
 
-/// An entry of a list: its text stands behind its head, or below where it does not fit.
+/// Formats a list entry. The text follows the heading, or goes below it if the line is too long.
 pub(crate) fn entry(head: &str, text: &str) -> String {
     if head.chars().count() + 1 + text.chars().count() <= width() {
         return format!("{head} {text}");
     }
-    format!("{}\n{}", fit(head.trim_end()), fit(&format!("      {text}")))
+    format!("{}\n{}", wrap(head.trim_end()), wrap(&format!("      {text}")))
 }
 
-/// A text whose long lines go on in the next one.
-pub(crate) fn fit(text: &str) -> String {
+/// Wraps long lines at spaces, and indents the continuations.
+pub(crate) fn wrap(text: &str) -> String {
     let width = width();
-    let mut fitted = String::new();
+    let mut wrapped = String::new();
     for line in text.split_inclusive('\n') {
         let mut used = 0;
         for (index, word) in line.split(' ').enumerate() {
             let length = word.trim_end().chars().count();
             if index > 0 && used + 1 + length > width {
-                fitted.push_str("\n     ");
+                wrapped.push_str("\n     ");
                 used = 5;
             }
             if index > 0 {
-                fitted.push(' ');
+                wrapped.push(' ');
                 used += 1;
             }
-            fitted.push_str(word);
+            wrapped.push_str(word);
             used += length;
         }
     }
-    fitted
+    wrapped
 }
 
-/// As much of a text as fits, with a sign where it is cut.
-pub(crate) fn cut(text: &str, width: usize) -> String {
+/// Truncates `text` to `width` characters, ending it with an ellipsis if it was longer.
+pub(crate) fn truncate(text: &str, width: usize) -> String {
     match text.char_indices().nth(width) {
         None => text.to_owned(),
         Some(_) => text.chars().take(width.saturating_sub(1)).chain(['…']).collect(),

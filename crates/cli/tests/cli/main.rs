@@ -463,7 +463,7 @@ fn init_writes_only_where_nothing_is() {
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-protocol"));
     let path = manifest["dependencies"]["tribunal"]["path"].as_str().expect("a path");
     assert!(Path::new(path).join("Cargo.toml").is_file(), "{path}");
-    run(&["init", "My Protocol"]).ends(74).complains(&["My Protocol", "a new or empty folder"]);
+    run(&["init", "My Protocol"]).ends(74).complains(&["My Protocol", "a new or empty directory"]);
     fs::write(folder.join("file"), "").expect("a file");
     run(&["init", "file"]).ends(74).complains(&["file"]);
 }

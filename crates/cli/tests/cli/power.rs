@@ -9,8 +9,8 @@ fn a_planted_bug_is_found_and_the_right_protocol_is_green() {
     let table = ran(&arguments).ends(0).out;
     let rows: Vec<&str> = table.lines().collect();
     assert_eq!(rows.len(), 5, "two strategies, without and with the bug:\n{table}");
-    assert!(rows[4].starts_with("portfolio beside random: 1.00× as fast"), "{table}");
-    assert!(rows[..2].iter().all(|row| row.contains("green, as it must")), "{table}");
+    assert!(rows[4].starts_with("portfolio vs. random: 1.00× as fast"), "{table}");
+    assert!(rows[..2].iter().all(|row| row.contains("holds, as expected")), "{table}");
     assert!(rows[2..].iter().any(|row| row.contains(" case")), "{table}");
 
     let told = json(&ran(&[&arguments[..], &["--json"]].concat()).ends(0));
@@ -60,7 +60,7 @@ fn a_formatted_table_is_updated_and_one_of_other_strategies_is_left_alone() {
 fn what_was_not_tried_is_not_green() {
     let arguments = ["power", "register", "--mutants", "drop_force", "--seeds", "0"];
     let ran = ran(&arguments).ends(2);
-    assert!(ran.out.contains("nothing proved") && !ran.out.contains("green"), "{}", ran.out);
+    assert!(ran.out.contains("nothing proved") && !ran.out.contains("holds"), "{}", ran.out);
 }
 
 #[test]

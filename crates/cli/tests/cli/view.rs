@@ -5,9 +5,9 @@ use crate::{EXHIBIT, found, ran, shown, tribunal};
 use std::fs;
 
 #[test]
-fn why_says_what_a_failure_needs_and_when_it_was_sealed() {
+fn why_says_what_a_failure_needs_and_which_step_decides_it() {
     let why = ran(&["why", shown(&found().saved)]).ends(1).out;
-    for word in ["  verdict  ", "  needs    ", "  passes   ", "  sealed   "] {
+    for word in ["  verdict  ", "  needs    ", "  passes   ", "  decided  "] {
         assert!(why.contains(word), "no {word:?} in:\n{why}");
     }
     assert!(why.lines().count() <= 40, "{why}");

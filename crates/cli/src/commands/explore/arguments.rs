@@ -1,7 +1,7 @@
 //! The arguments of `tribunal explore`.
 
 use crate::commands::values::{duration, faults, strategy};
-use crate::report::shards::Shares;
+use crate::report::shards::ShardResults;
 use crate::resolve::repros;
 use clap::{Args, Parser};
 use explorer::{Shard, Strategy};
@@ -18,7 +18,7 @@ use world::{FaultKind, Faults, Mutant, Seed};
 pub(crate) struct Arguments {
     /// Scenarios by name; `tribunal list` shows them
     pub(super) scenarios: Vec<String>,
-    /// How many cases to run per scenario [default: 20000, or fewer if there are many scenarios]
+    /// How many cases to run per scenario [default: 20000, or fewer with more than ten scenarios]
     #[arg(long, allow_negative_numbers = true, value_name = "N")]
     pub(super) seeds: Option<u64>,
     /// How long to search each scenario, such as 30s or 1h30m
@@ -36,7 +36,7 @@ pub(crate) struct Arguments {
     /// The engine that runs the cases; `tribunal list` shows them [default: heap]
     #[arg(long, value_name = "ENGINE")]
     pub(super) engine: Option<String>,
-    /// Plant a bug; `tribunal list` shows them
+    /// Plant this bug; `tribunal list` shows the IDs
     #[arg(long, value_name = "ID")]
     pub(super) mutant: Option<Mutant>,
     /// Try a different set of cases: any number, decimal or 0x…
@@ -50,7 +50,7 @@ pub(crate) struct Arguments {
     /// sweep (every single fault, then pairs) [default: portfolio]
     #[arg(long, value_name = "S", value_parser = strategy)]
     pub(super) strategy: Option<Strategy>,
-    /// End each scenario at its first violation
+    /// Stop each scenario at its first violation
     #[arg(long)]
     pub(super) first: bool,
     /// Ignore failures with this signature, such as a known bug; can be repeated
@@ -60,14 +60,14 @@ pub(crate) struct Arguments {
     /// --out files
     #[arg(long, value_name = "I/N", conflicts_with_all = ["budget", "seed", "report"])]
     pub(super) shard: Option<Shard>,
-    /// The shards' results, when merging. No case is run then.
+    /// The shards' results. If set, `merge` is running, and no case is run.
     #[arg(skip)]
-    pub(super) shares: Option<Arc<Shares>>,
+    pub(super) shard_results: Option<Arc<ShardResults>>,
     #[command(flatten)]
     pub(super) output: Output,
 }
 
-/// What becomes of a campaign's result.
+/// The output options, which `explore` and `merge` share.
 #[derive(Args, Clone, Default)]
 pub(crate) struct Output {
     /// Do not shrink failing cases
@@ -79,7 +79,7 @@ pub(crate) struct Output {
     /// Write the JSON lines to a file too
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// Write an HTML report into this folder, with a page for each failure
+    /// Write an HTML report into this directory, with a page for each failure
     #[arg(long, value_name = "DIR")]
     pub(super) report: Option<PathBuf>,
     /// Where to save failing cases [default: tests/repros; in CI or with --mutant,
@@ -88,41 +88,42 @@ pub(crate) struct Output {
     pub(super) repros: Option<PathBuf>,
 }
 
-/// Arguments by themselves, as a shard has written them.
+/// Parses the arguments that a shard recorded in its result file.
 #[derive(Parser)]
 #[command(no_binary_name = true)]
-pub(super) struct Asked {
+pub(super) struct RecordedArguments {
     #[command(flatten)]
     pub(super) arguments: Arguments,
 }
 
 impl Arguments {
-    /// Where repros go. Those of planted bugs stay out of the source tree, unless `--repros` asks.
-    pub(super) fn root(&self) -> PathBuf {
+    /// Returns the directory for repros. By default, those of planted bugs stay out of the source
+    /// tree.
+    pub(super) fn repro_root(&self) -> PathBuf {
         match (&self.output.repros, &self.mutant) {
             (None, Some(_)) => PathBuf::from(repros::TEMPORARY),
             (chosen, _) => repros::root(chosen.as_deref()),
         }
     }
 
-    /// Those on which the result depends, as they are typed.
-    pub(super) fn asked(&self) -> Vec<String> {
+    /// Returns the arguments that affect the result, as command-line words.
+    pub(super) fn to_words(&self) -> Vec<String> {
         let mut words = self.scenarios.clone();
-        let mut say = |flag: &str, value: Option<String>| {
+        let mut push = |flag: &str, value: Option<String>| {
             words.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
         };
         let kinds = |faults: Faults| match faults.iter().map(FaultKind::name).collect::<Vec<_>>() {
             none if none.is_empty() => "none".to_owned(),
             some => some.join(","),
         };
-        say("--seeds", self.seeds.map(|seeds| seeds.to_string()));
-        say("--campaign", self.campaign.map(|campaign| campaign.to_string()));
-        say("--strategy", self.strategy.map(|strategy| strategy.name().to_owned()));
-        say("--faults", self.faults.map(kinds));
-        say("--max-faults", self.max_faults.map(|most| most.to_string()));
-        say("--mutant", self.mutant.as_ref().map(ToString::to_string));
-        say("--engine", self.engine.clone());
-        self.except.iter().for_each(|known| say("--except", Some(known.clone())));
+        push("--seeds", self.seeds.map(|seeds| seeds.to_string()));
+        push("--campaign", self.campaign.map(|campaign| campaign.to_string()));
+        push("--strategy", self.strategy.map(|strategy| strategy.name().to_owned()));
+        push("--faults", self.faults.map(kinds));
+        push("--max-faults", self.max_faults.map(|most| most.to_string()));
+        push("--mutant", self.mutant.as_ref().map(ToString::to_string));
+        push("--engine", self.engine.clone());
+        self.except.iter().for_each(|known| push("--except", Some(known.clone())));
         words.extend(self.first.then(|| "--first".to_owned()));
         words
     }

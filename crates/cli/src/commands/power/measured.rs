@@ -5,24 +5,24 @@ use std::time::Duration;
 
 /// The campaigns of one strategy against one bug.
 pub(super) struct Measured {
-    /// After how many cases each campaign found the bug, if it did. Sorted.
+    /// The cases that each successful campaign needed to find the bug, in ascending order.
     pub(super) found: Vec<u64>,
     pub(super) campaigns: u32,
-    /// The CPU time of all of them.
+    /// The CPU time of all campaigns together.
     pub(super) time: Duration,
-    /// What each of them must come to.
+    /// The verdict that each campaign should reach.
     pub(super) expected: Expected,
-    /// Every one of them ran to its end, and says that the scenario holds.
+    /// Whether every campaign ran to its end and held.
     pub(super) holds: bool,
 }
 
-/// How many times as fast as random cases a strategy finds a bug, by CPU time for each find.
+/// A strategy's speed-up over random search, in CPU time per find.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum SpeedUp {
     Times(f64),
-    /// Random cases did not find it.
+    /// Only the strategy found the bug.
     Gained,
-    /// Only random cases found it.
+    /// Only random search found the bug.
     Lost,
 }
 
@@ -37,19 +37,19 @@ impl SpeedUp {
 }
 
 impl Measured {
-    /// The cases of the middle campaign, if that found the bug.
+    /// Returns the median number of cases to a find, or `None` if most campaigns found nothing.
     pub(super) fn median(&self) -> Option<u64> {
         self.found.get((self.campaigns as usize - 1) / 2).copied()
     }
 
-    /// CPU seconds for each find. Campaigns without one count too.
+    /// Returns the CPU seconds per find, including the time of campaigns that found nothing.
     fn cost(&self) -> Option<f64> {
         (!self.found.is_empty())
             .then(|| self.time.as_secs_f64().max(1e-6) / self.found.len() as f64)
     }
 
-    /// Nothing if there is no bug, or neither found it.
-    pub(super) fn over(&self, random: &Self) -> Option<SpeedUp> {
+    /// Compares this result with random search. Returns `None` if neither had a bug to report.
+    pub(super) fn speed_up(&self, random: &Self) -> Option<SpeedUp> {
         match (self.cost(), random.cost()) {
             _ if self.expected == Expected::Holds => None,
             (Some(own), Some(random)) => Some(SpeedUp::Times(random / own)),
@@ -59,21 +59,21 @@ impl Measured {
         }
     }
 
-    /// The share of campaigns that find the bug, in percent: Wilson's interval at 95 %.
+    /// Returns the 95 % Wilson interval of the share of campaigns that find the bug, in percent.
     pub(super) fn interval(&self) -> (f64, f64) {
         const Z: f64 = 1.96;
-        let of = f64::from(self.campaigns);
-        let share = self.found.len() as f64 / of;
-        let middle = share + Z * Z / (2.0 * of);
-        let reach = Z * (share * (1.0 - share) / of + Z * Z / (4.0 * of * of)).sqrt();
-        let scale = 100.0 / (1.0 + Z * Z / of);
-        ((scale * (middle - reach)).max(0.0), (scale * (middle + reach)).min(100.0))
+        let total = f64::from(self.campaigns);
+        let share = self.found.len() as f64 / total;
+        let middle = share + Z * Z / (2.0 * total);
+        let margin = Z * (share * (1.0 - share) / total + Z * Z / (4.0 * total * total)).sqrt();
+        let scale = 100.0 / (1.0 + Z * Z / total);
+        ((scale * (middle - margin)).max(0.0), (scale * (middle + margin)).min(100.0))
     }
 
-    /// The share that found it, after how many cases, and the CPU time.
+    /// Formats the table cells: the campaigns that found the bug, the cases, and the CPU time.
     pub(super) fn cells(&self) -> [String; 3] {
         let what = match (self.expected, self.found.first(), self.median()) {
-            (Expected::Holds, None, _) if self.holds => "green, as it must".to_owned(),
+            (Expected::Holds, None, _) if self.holds => "holds, as expected".to_owned(),
             (Expected::Holds, None, _) => "nothing proved".to_owned(),
             (Expected::Holds, Some(_), _) => "FALSE ALARM".to_owned(),
             (Expected::Violated, None, _) => "not found".to_owned(),
@@ -87,7 +87,8 @@ impl Measured {
     }
 }
 
-/// A strategy beside random cases over all bugs, with every loss. Nothing if no bug was found.
+/// Compares a strategy with random search over all bugs, naming every one on which it does worse.
+/// Returns `None` if no bug was found.
 pub(super) fn summary(strategy: &str, bugs: &[(&str, SpeedUp)]) -> Option<String> {
     let logs = bugs.iter().filter_map(|(_, speed)| match speed {
         SpeedUp::Times(times) => Some(times.ln()),
@@ -102,10 +103,10 @@ pub(super) fn summary(strategy: &str, bugs: &[(&str, SpeedUp)]) -> Option<String
         let some: Vec<&str> = bugs.iter().filter(|bug| wanted(bug.1)).map(|bug| bug.0).collect();
         parts.extend((!some.is_empty()).then(|| format!("{head} {}", some.join(", "))));
     };
-    list("gains", |speed| speed == SpeedUp::Gained);
-    list("loses", |speed| speed == SpeedUp::Lost);
-    list("is slower for", |speed| matches!(speed, SpeedUp::Times(times) if times < 1.0));
-    (!parts.is_empty()).then(|| format!("{strategy} beside random: {}", parts.join("; ")))
+    list("random misses", |speed| speed == SpeedUp::Gained);
+    list("only random finds", |speed| speed == SpeedUp::Lost);
+    list("slower for", |speed| matches!(speed, SpeedUp::Times(times) if times < 1.0));
+    (!parts.is_empty()).then(|| format!("{strategy} vs. random: {}", parts.join("; ")))
 }
 
 #[cfg(test)]
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn few_campaigns_say_little() {
+    fn few_campaigns_give_wide_intervals() {
         assert_eq!(of_three(&[], 1).cells()[0], "0 of 3 (0–56 %)");
         assert_eq!(of_three(&[1, 2, 3], 1).cells()[0], "3 of 3 (44–100 %)");
         let half = Measured { campaigns: 30, ..of_three(&[1; 15], 1) };
@@ -129,15 +130,15 @@ mod tests {
     fn campaigns_without_a_find_count() {
         assert_eq!(of_three(&[5], 1).median(), None);
         assert_eq!(of_three(&[5, 9], 1).median(), Some(9));
-        assert_eq!(of_three(&[1, 2, 3], 6).over(&of_three(&[1], 6)), Some(SpeedUp::Times(3.0)));
-        assert_eq!(of_three(&[], 6).over(&of_three(&[1], 6)), Some(SpeedUp::Lost));
+        assert_eq!(of_three(&[1, 2, 3], 6).speed_up(&of_three(&[1], 6)), Some(SpeedUp::Times(3.0)));
+        assert_eq!(of_three(&[], 6).speed_up(&of_three(&[1], 6)), Some(SpeedUp::Lost));
     }
 
     #[test]
     fn every_loss_is_named() {
         let bugs = [("a", SpeedUp::Times(8.0)), ("b", SpeedUp::Times(0.5)), ("c", SpeedUp::Lost)];
-        let said =
-            "aimed beside random: 2.00× as fast (geometric mean of 2); loses c; is slower for b";
-        assert_eq!(summary("aimed", &bugs).as_deref(), Some(said));
+        let text = "aimed vs. random: 2.00× as fast (geometric mean of 2); only random finds c; \
+             slower for b";
+        assert_eq!(summary("aimed", &bugs).as_deref(), Some(text));
     }
 }

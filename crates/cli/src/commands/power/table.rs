@@ -1,21 +1,21 @@
-//! The table of a Markdown page. The text around it stays, and so do rows that were not measured.
+//! Updates the results table in a Markdown file, keeping other text and unmeasured rows.
 
 use super::Row;
 use explorer::Strategy;
 
 const HEAD: [&str; 2] = ["planted bug", "about"];
 
-/// The strategies of the page's table, if it has one.
+/// Returns the strategies that the page's table has columns for, or `None` without a table.
 pub(super) fn strategies(page: &str) -> Option<Vec<&str>> {
     page.lines().find_map(|line| cells(line).strip_prefix(&HEAD).map(<[_]>::to_vec))
 }
 
-/// The cells of a row, without the padding that formatters add.
+/// Splits a row into cells, without the padding that formatters add.
 fn cells(line: &str) -> Vec<&str> {
     line.trim().trim_matches('|').split(" | ").map(str::trim).collect()
 }
 
-/// The page with these rows in its table, which must be of these strategies if it is there.
+/// Returns the page with `rows` added or replaced. An existing table must match `strategies`.
 pub(super) fn update(page: &str, strategies: &[Strategy], rows: &[Row]) -> String {
     let mut lines: Vec<String> = page.lines().map(str::to_owned).collect();
     let first = lines.iter().position(|line| cells(line).starts_with(&HEAD)).unwrap_or_else(|| {
@@ -32,9 +32,9 @@ pub(super) fn update(page: &str, strategies: &[Strategy], rows: &[Row]) -> Strin
         table = vec![head, format!("|{}", "---|".repeat(2 + strategies.len()))];
     }
     for row in rows {
-        let key = text(&row.name);
-        let mut line = format!("| {key} | {} |", text(&row.about));
-        for (measured, speed) in &row.of {
+        let key = escape_cell(&row.name);
+        let mut line = format!("| {key} | {} |", escape_cell(&row.about));
+        for (measured, speed) in &row.results {
             let speed = speed.map_or(String::new(), |speed| format!(", **{}**", speed.text()));
             line += &format!(" {}{speed} |", measured.cells().join(", "));
         }
@@ -48,8 +48,8 @@ pub(super) fn update(page: &str, strategies: &[Strategy], rows: &[Row]) -> Strin
     lines.join(newline) + newline
 }
 
-/// Somebody's words as the text of one cell. What stood in columns is divided by dots.
-fn text(words: &str) -> String {
+/// Escapes text for a Markdown cell. Column gaps (two or more spaces) become dots.
+fn escape_cell(words: &str) -> String {
     let parts: Vec<&str> =
         words.split("  ").map(str::trim).filter(|part| !part.is_empty()).collect();
     let escape = |c: char| match c {
@@ -61,6 +61,6 @@ fn text(words: &str) -> String {
 }
 
 #[test]
-fn words_stay_text() {
-    assert_eq!(text("E    a | b\n<i>"), r"E · a \| b \<i>");
+fn markdown_is_escaped() {
+    assert_eq!(escape_cell("E    a | b\n<i>"), r"E · a \| b \<i>");
 }

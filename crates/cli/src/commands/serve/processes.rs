@@ -1,10 +1,10 @@
 //! Runs one node in this process, or a whole cluster as child processes.
 
-use super::folder::Cluster;
+use super::cluster::Cluster;
 use super::{Arguments, FILE};
 use crate::exit::{self, Failure};
 use crate::terminal::paste;
-use crate::terminal::print::say;
+use crate::terminal::print::print_line;
 use explorer::AnyScenario;
 use explorer::real::{self, Error, FileError, Process, StartError, Terms};
 use node::NodeId;
@@ -24,7 +24,7 @@ impl From<Error> for Failure {
                 shell::log::Error::Full { .. } | shell::log::Error::Io { .. } => exit::FILE,
                 _ => exit::BAD_INPUT,
             },
-            Error::Server(shell::Error::Misuse(_)) => exit::OUR_FAULT,
+            Error::Server(shell::Error::Misuse(_)) => exit::INTERNAL,
             _ => exit::FILE,
         };
         Self { code, message: error.to_string() }
@@ -51,36 +51,36 @@ fn serve_node(
     arguments: &Arguments,
 ) -> Result<u8, Failure> {
     let terms = Terms { journal: arguments.journal.as_deref(), leashed: arguments.leashed };
-    Cluster::of(config).is_of(&arguments.scenario)?;
-    // The address is the last word: whoever has started this process reads it.
+    Cluster::read(config).check_scenario(&arguments.scenario)?;
+    // The parent process parses the last word of this line as the address.
     real::serve(scenario, config, node, terms, &mut |address, data| {
         let (name, data) = (&arguments.scenario, data.display());
-        say(format!("{node} of {name}, data in {data}, listens on {address}"))
+        print_line(format!("{node} of {name}, data in {data}, listens on {address}"))
             .map_err(|failure| io::Error::other(failure.message))
     })?;
     Ok(exit::HOLDS)
 }
 
-/// How often the children are looked at.
-const LOOK: Duration = Duration::from_millis(100);
+/// How often the child processes are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8, Failure> {
     let (interrupt, interrupted) = mpsc::channel();
     ctrlc::set_handler(move || interrupt.send(()).unwrap_or_default())
-        .map_err(|error| Failure::ours(format!("cannot wait for Ctrl-C: {error}")))?;
-    let data = Data::open(arguments.data.as_deref())?;
-    // Where it is there already, it is the cluster whose data this is, at the addresses it had.
-    let file = data.folder.join(FILE);
-    let there = Cluster::of(&file);
-    there.is_whole()?;
-    there.is_of(&arguments.scenario)?;
-    there.is_chosen_by(arguments.seed)?;
+        .map_err(|error| Failure::internal(format!("cannot handle Ctrl-C: {error}")))?;
+    let data = DataDirectory::open(arguments.data.as_deref())?;
+    // If the file exists, its cluster is restarted with the same data and addresses.
+    let file = data.directory.join(FILE);
+    let existing = Cluster::read(&file);
+    existing.check_files()?;
+    existing.check_scenario(&arguments.scenario)?;
+    existing.check_seed(arguments.seed)?;
     let roles = real::deploy(scenario, &file, arguments.seed.unwrap_or(Seed(1)))?;
-    let cluster = Cluster::of(&file);
-    cluster.is_down()?;
-    let before = cluster.lives();
+    let cluster = Cluster::read(&file);
+    cluster.check_ports_free()?;
+    let before = cluster.log_inodes();
     let program = std::env::current_exe()
-        .map_err(|error| Failure::ours(format!("cannot find this program: {error}")))?;
+        .map_err(|error| Failure::internal(format!("cannot find this program: {error}")))?;
     let mut processes = Vec::new();
     for (node, role) in (0..).map(NodeId).zip(roles) {
         let words: [OsString; 6] = [
@@ -91,39 +91,39 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             (&file).into(),
             "--leashed".into(),
         ];
-        let errors = Errors::from_now(data.folder.join(format!("{node}.errors")));
+        let errors = StderrLog::from_now(data.directory.join(format!("{node}.errors")));
         let mut process = Process::start(&program, words, errors.file.clone())?;
         let address = process.ready(node).map_err(|error| {
-            let code = code_of(&mut process);
+            let code = exit_code(&mut process);
             let message = match error {
-                StartError::Ended { .. } => format!("{role} did not come up: {}", errors.last()),
+                StartError::Ended { .. } => format!("{role} failed to start: {}", errors.tail()),
                 StartError::Spawn { .. } => error.to_string(),
             };
             Failure { code, message }
         })?;
-        let folder = data.folder.join(node.to_string());
+        let directory = data.directory.join(node.to_string());
         let pid = process.id();
-        say(format!("{role:<16} {address:<22} process {pid:<8} {}", folder.display()))?;
+        print_line(format!("{role:<16} {address:<22} process {pid:<8} {}", directory.display()))?;
         processes.push((role, process, errors));
     }
     let mut is_up = false;
-    while let Err(mpsc::RecvTimeoutError::Timeout) = interrupted.recv_timeout(LOOK) {
+    while let Err(mpsc::RecvTimeoutError::Timeout) = interrupted.recv_timeout(POLL_INTERVAL) {
         for (role, process, errors) in &mut processes {
             if let Some(status) = process.ended() {
-                let message = format!("{role} has ended ({status}): {}", errors.last());
-                return Err(Failure { code: code_of(process), message });
+                let message = format!("{role} exited ({status}): {}", errors.tail());
+                return Err(Failure { code: exit_code(process), message });
             }
         }
-        // A node can be called before it has read its log, which may be damaged.
+        // A node listens before it has read its log, which may turn out to be corrupt.
         if !is_up && cluster.is_up_since(&before) {
             is_up = true;
-            cluster.complete()?;
-            say(format!("{} is up; Ctrl-C stops it", arguments.scenario))?;
-            let (name, folder) = (arguments.scenario.as_str(), data.folder.to_string_lossy());
+            cluster.mark_complete()?;
+            print_line(format!("{} is up; Ctrl-C stops it", arguments.scenario))?;
+            let (name, directory) = (arguments.scenario.as_str(), data.directory.to_string_lossy());
             let example = real::example(scenario, &file)?;
-            say(format!(
+            print_line(format!(
                 "  ask      {}",
-                paste::line(&["ask", name, &example, "--data", &folder])
+                paste::line(&["ask", name, &example, "--data", &directory])
             ))?;
         }
     }
@@ -132,25 +132,26 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
     }
     for (role, mut process, _) in processes {
         let status = process.wait();
-        say(format!("{role:<16} {status}"))?;
+        print_line(format!("{role:<16} {status}"))?;
     }
     Ok(exit::HOLDS)
 }
 
-/// What a node says on standard error, behind what it said in earlier lives.
-struct Errors {
+/// The file that collects a node's standard error across restarts.
+struct StderrLog {
     file: PathBuf,
+    /// The file's length when this process started.
     before: usize,
 }
 
-impl Errors {
+impl StderrLog {
     fn from_now(file: PathBuf) -> Self {
         let before = std::fs::metadata(&file).map_or(0, |file| file.len() as usize);
         Self { file, before }
     }
 
-    /// The last lines of this life.
-    fn last(&self) -> String {
+    /// Returns the last lines that this process wrote.
+    fn tail(&self) -> String {
         let bytes = std::fs::read(&self.file).unwrap_or_default();
         let text = String::from_utf8_lossy(bytes.get(self.before..).unwrap_or_default());
         let lines: Vec<&str> = text.lines().collect();
@@ -159,11 +160,11 @@ impl Errors {
     }
 }
 
-/// The exit code of a process that has ended, or ends: what it could not do, the cluster cannot.
-fn code_of(process: &mut Process) -> u8 {
+/// Waits briefly for a failed node to exit, and returns the exit code for the whole command.
+fn exit_code(process: &mut Process) -> u8 {
     let status = (0..20).find_map(|_| {
         process.ended().or_else(|| {
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
             None
         })
     });
@@ -172,25 +173,29 @@ fn code_of(process: &mut Process) -> u8 {
 }
 
 /// A cluster's directory.
-struct Data {
-    folder: PathBuf,
+struct DataDirectory {
+    directory: PathBuf,
     /// Deletes the directory when dropped, unless the user named it.
     _temporary: Option<tempfile::TempDir>,
 }
 
-impl Data {
+impl DataDirectory {
     fn open(named: Option<&Path>) -> Result<Self, Failure> {
-        let Some(folder) = named else {
+        let Some(directory) = named else {
             let temporary = tempfile::TempDir::with_prefix("tribunal-");
             let temporary = temporary.map_err(|error| Failure::file(error.to_string()))?;
-            return Ok(Self { folder: temporary.path().to_owned(), _temporary: Some(temporary) });
+            return Ok(Self {
+                directory: temporary.path().to_owned(),
+                _temporary: Some(temporary),
+            });
         };
-        if folder.exists() && !folder.is_dir() {
-            return Err(Failure::file(format!("{}: expected a folder", folder.display())));
+        if directory.exists() && !directory.is_dir() {
+            return Err(Failure::file(format!("{}: expected a directory", directory.display())));
         }
-        let made = std::fs::create_dir_all(folder).and_then(|()| std::path::absolute(folder));
-        let folder =
-            made.map_err(|error| Failure::file(format!("{}: {error}", folder.display())))?;
-        Ok(Self { folder, _temporary: None })
+        let created =
+            std::fs::create_dir_all(directory).and_then(|()| std::path::absolute(directory));
+        let directory =
+            created.map_err(|error| Failure::file(format!("{}: {error}", directory.display())))?;
+        Ok(Self { directory, _temporary: None })
     }
 }

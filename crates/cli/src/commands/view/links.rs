@@ -3,28 +3,29 @@
 use std::collections::BTreeMap;
 use world::{Happening, TraceEvent};
 
-/// A message, by the numbers of its events.
+/// A message, as the indices of the events that send it and receive or drop it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Link {
     pub(super) from: usize,
     pub(super) to: usize,
-    /// It does not arrive.
+    /// Whether the message was dropped.
     pub(super) lost: bool,
 }
 
-/// Every message whose end is told, in the order of ends. It is known by its link, by what caused
-/// it there, and by its number; a request has left its client when the call began, and an answer is
-/// there when the call ends.
+/// Returns every message that is received or dropped, in that order.
+///
+/// A message is identified by its sender, receiver, origin and sequence number. Clients have no
+/// send or receive events, so their ends of a link are the call's invocation and completion.
 pub(super) fn links(events: &[TraceEvent]) -> Vec<Link> {
     let mut sent = BTreeMap::new();
     let mut count: BTreeMap<_, u32> = BTreeMap::new();
-    let mut begun = BTreeMap::new();
+    let mut invoked = BTreeMap::new();
     let mut answers = BTreeMap::new();
     let mut links = Vec::new();
     for (at, event) in events.iter().enumerate() {
         let TraceEvent { node, peer, origin, nth, what, .. } = *event;
         match (what, peer) {
-            (Happening::Invoke, _) => drop(begun.insert((node, origin), at)),
+            (Happening::Invoke, _) => drop(invoked.insert((node, origin), at)),
             (Happening::Ok | Happening::Fail, _) => {
                 let answer = answers.remove(&(node, origin));
                 links.extend(answer.map(|from| Link { from, to: at, lost: false }));
@@ -38,7 +39,7 @@ pub(super) fn links(events: &[TraceEvent]) -> Vec<Link> {
                 }
             }
             (Happening::Receive | Happening::Request | Happening::Drop, Some(peer)) => {
-                let from = sent.get(&(peer, node, origin, nth)).or(begun.get(&(peer, origin)));
+                let from = sent.get(&(peer, node, origin, nth)).or(invoked.get(&(peer, origin)));
                 let lost = what == Happening::Drop;
                 links.extend(from.map(|from| Link { from: *from, to: at, lost }));
             }

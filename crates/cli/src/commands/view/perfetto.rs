@@ -1,4 +1,4 @@
-//! A run as a trace of Chrome's format, which Perfetto opens: a process for each machine.
+//! Exports a run in Chrome's trace event format, which Perfetto opens. Each machine is a process.
 
 use super::links::links;
 use explorer::page::Run;
@@ -6,19 +6,19 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use world::{Happening, TraceEvent};
 
-/// Rows of a machine: its events, and the calls of a client above them.
+// The thread ids of a machine's two tracks. A client's calls appear above its events.
 const CALLS: u32 = 0;
 const EVENTS: u32 = 1;
 
 pub(super) fn trace(run: &Run<'_>) -> Value {
-    let mut told: Vec<Value> = Vec::new();
+    let mut entries: Vec<Value> = Vec::new();
     for (node, name) in run.names.iter().enumerate() {
-        let named = |what, name: &str, row| {
-            let said = json!({ "name": name });
-            json!({ "ph": "M", "name": what, "pid": node, "tid": row, "args": said })
+        let metadata = |what, name: &str, row| {
+            let args = json!({ "name": name });
+            json!({ "ph": "M", "name": what, "pid": node, "tid": row, "args": args })
         };
-        told.push(named("process_name", name, EVENTS));
-        told.push(named("thread_name", "events", EVENTS));
+        entries.push(metadata("process_name", name, EVENTS));
+        entries.push(metadata("thread_name", "events", EVENTS));
     }
     let mut open = BTreeMap::new();
     for event in run.events {
@@ -26,12 +26,12 @@ pub(super) fn trace(run: &Run<'_>) -> Value {
         match event.what {
             Happening::Invoke => drop(open.insert(call, event)),
             Happening::Ok | Happening::Fail | Happening::Info => {
-                let begun = open.remove(&call);
-                told.extend(begun.map(|begun| calls(begun, event)));
+                let invoked = open.remove(&call);
+                entries.extend(invoked.map(|invoked| call_slice(invoked, event)));
             }
             _ => {}
         }
-        told.push(json!({
+        entries.push(json!({
             "ph": "X",
             "name": format!("{} {}", event.what, event.text),
             "cat": event.what.to_string(),
@@ -45,7 +45,7 @@ pub(super) fn trace(run: &Run<'_>) -> Value {
     for (id, link) in links(run.events).iter().enumerate() {
         for (phase, at) in [("s", link.from), ("f", link.to)] {
             let event = &run.events[at];
-            told.push(json!({
+            entries.push(json!({
                 "ph": phase,
                 "bp": "e",
                 "id": id,
@@ -57,24 +57,24 @@ pub(super) fn trace(run: &Run<'_>) -> Value {
             }));
         }
     }
-    json!({ "displayTimeUnit": "ms", "traceEvents": told })
+    json!({ "displayTimeUnit": "ms", "traceEvents": entries })
 }
 
-/// A call from its begin to its end.
-fn calls(begun: &TraceEvent, ended: &TraceEvent) -> Value {
+/// Returns the slice that spans a call, from its invocation to its completion.
+fn call_slice(invoked: &TraceEvent, completed: &TraceEvent) -> Value {
     json!({
         "ph": "X",
-        "name": begun.text,
+        "name": invoked.text,
         "cat": "call",
-        "pid": begun.node.0,
+        "pid": invoked.node.0,
         "tid": CALLS,
-        "ts": micros(begun.at),
-        "dur": micros(ended.at - begun.at),
-        "args": { "ends": ended.what.to_string(), "answer": ended.text },
+        "ts": micros(invoked.at),
+        "dur": micros(completed.at - invoked.at),
+        "args": { "ends": completed.what.to_string(), "answer": completed.text },
     })
 }
 
-/// The format counts microseconds, with parts of them.
+/// Converts nanoseconds to the fractional microseconds that the format uses.
 fn micros(nanos: u64) -> f64 {
     nanos as f64 / 1000.0
 }

@@ -1,4 +1,4 @@
-//! A run as a log for ShiViz: each event with the vector clock of its machine.
+//! Exports a run as a ShiViz log, in which each event has its machine's vector clock.
 
 use super::links::links;
 use explorer::page::Run;
@@ -6,8 +6,8 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// How ShiViz is to read the log: its first line. The second would part several runs.
-const HEAD: &str = "(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)\n\n";
+/// The regex with which ShiViz parses the log, then an empty line: no delimiter between runs.
+const HEADER: &str = "(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)\n\n";
 
 pub(super) fn log(run: &Run<'_>) -> String {
     let mut from: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
@@ -15,10 +15,10 @@ pub(super) fn log(run: &Run<'_>) -> String {
         from.entry(link.to).or_default().push(link.from);
     }
     let mut clocks: Vec<BTreeMap<&str, u64>> = vec![BTreeMap::new(); run.names.len()];
-    // A machine is one word.
+    // The regex allows no whitespace in a host name.
     let names: Vec<String> = run.names.iter().map(|name| one_word(name)).collect();
     let mut sent: Vec<BTreeMap<&str, u64>> = Vec::with_capacity(run.events.len());
-    let mut text = HEAD.to_owned();
+    let mut text = HEADER.to_owned();
     for (at, event) in run.events.iter().enumerate() {
         let node = event.node.index();
         let (Some(clock), Some(name)) = (clocks.get_mut(node), names.get(node)) else {

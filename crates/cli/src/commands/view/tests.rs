@@ -1,5 +1,5 @@
-//! What other tools are handed: a client asks, a node answers, another one is told and never hears
-//! it.
+//! Tests the exporters on one small run: a primary answers a client, and its message to the backup
+//! is lost.
 
 use super::{mermaid, perfetto, shiviz};
 use explorer::Verdict;
@@ -23,7 +23,7 @@ fn event(at: u64, node: u16, what: Happening, peer: Option<u16>, text: &str) -> 
     }
 }
 
-fn with<T>(look: impl FnOnce(&Run<'_>) -> T) -> T {
+fn with_run<T>(f: impl FnOnce(&Run<'_>) -> T) -> T {
     use Happening::{Drop, Invoke, Ok, Reply, Request, Send};
     let events = [
         event(0, 2, Invoke, None, "Add { amount: 5 }"),
@@ -34,7 +34,7 @@ fn with<T>(look: impl FnOnce(&Run<'_>) -> T) -> T {
         event(2, 2, Ok, None, "5"),
     ];
     let names = ["primary", "backup", "client 0"].map(str::to_owned);
-    look(&Run {
+    f(&Run {
         title: "pair".into(),
         verdict: &Verdict::violated("pair", "lost", "5 is gone; for good"),
         command: "tribunal replay 4f1c".into(),
@@ -46,7 +46,7 @@ fn with<T>(look: impl FnOnce(&Run<'_>) -> T) -> T {
 }
 
 #[test]
-fn a_sequence_diagram_has_arrows_and_what_clients_are_told() {
+fn a_sequence_diagram_has_arrows_and_results() {
     let expected = "\
 sequenceDiagram
   participant n2 as client 0
@@ -58,16 +58,16 @@ sequenceDiagram
   Note over n2: 2 ms ok 5
   Note over n0,n2: VIOLATED lost#58; 5 is gone#59; for good
 ";
-    assert_eq!(with(mermaid::diagram), expected);
+    assert_eq!(with_run(mermaid::diagram), expected);
 }
 
 #[test]
 fn vector_clocks_follow_messages() {
-    let log = with(shiviz::log);
+    let log = with_run(shiviz::log);
     let lines: Vec<&str> = log.lines().skip(2).collect();
     assert_eq!(lines[0], r#"client-0 {"client-0":1}"#);
     assert_eq!(lines[2], r#"primary {"client-0":1,"primary":1}"#);
-    // What is lost brings no news.
+    // A lost message does not advance the receiver's view of other clocks.
     assert_eq!(lines[8], r#"backup {"backup":1}"#);
     assert_eq!(lines[10], r#"client-0 {"client-0":2,"primary":3}"#);
     assert_eq!(lines.len(), 12);
@@ -75,7 +75,7 @@ fn vector_clocks_follow_messages() {
 
 #[test]
 fn a_trace_has_calls_and_flows() {
-    let trace = with(perfetto::trace);
+    let trace = with_run(perfetto::trace);
     let events = trace["traceEvents"].as_array().expect("events");
     let of = |phase: &str| events.iter().filter(|event| event["ph"] == phase).count();
     assert_eq!((of("s"), of("f")), (3, 3));
@@ -84,8 +84,8 @@ fn a_trace_has_calls_and_flows() {
 }
 
 #[test]
-fn the_page_has_what_the_events_say() {
-    let data = with(|run| run.data());
+fn the_page_data_matches_the_events() {
+    let data = with_run(|run| run.data());
     assert_eq!(data["servers"], 2);
     assert_eq!(data["message"], "lost: 5 is gone; for good");
     assert_eq!(data["events"][4][3], "drop");
