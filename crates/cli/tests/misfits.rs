@@ -170,6 +170,6 @@ fn a_panic_outside_of_nodes_ends_70() {
         let arguments = ["explore", "refuses", "--seeds", "200", "--jobs", jobs];
         tribunal("refuses", &arguments)
             .ends(70)
-            .mentions(&["this scenario makes no operations", "tribunal: a bug in "]);
+            .mentions(&["this scenario makes no operations", "tribunal: internal error"]);
     }
 }

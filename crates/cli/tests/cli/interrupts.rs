@@ -47,6 +47,8 @@ fn without_arguments_everything_is_explored() {
     let ran = interrupted(tribunal(&[]).current_dir(folder("plain")), "-INT").ends(2);
     let mut lines = ran.out.lines();
     assert!(lines.next().is_some_and(|head| head.starts_with("scenario ")), "{}", ran.out);
+    let heading = lines.find(|line| !line.is_empty());
+    assert!(heading.is_some_and(|line| line.starts_with("Correct protocols")), "{}", ran.out);
     let first = ran_list().into_iter().next().expect("a scenario");
     assert!(lines.next().is_some_and(|row| row.starts_with(&first)), "{}", ran.out);
 }
