@@ -40,30 +40,30 @@ fn the_readme_catalog_names_real_scenarios() {
 
 #[test]
 fn the_first_failure_is_what_is_printed() {
-    // Below the workspace, where `cargo run` finds it.
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("readme");
-    let _gone = fs::remove_dir_all(&folder);
+    // Run inside the workspace, so that the printed commands start with `cargo run`.
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("readme");
+    let _gone = fs::remove_dir_all(&dir);
     let saved = "tests/repros/mutants/two_phase_commit/send_before_force";
-    fs::create_dir_all(folder.join(saved)).expect("a folder for repros");
+    fs::create_dir_all(dir.join(saved)).expect("a directory for repros");
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(saved);
     for repro in fs::read_dir(here).expect("saved repros") {
         let repro = repro.expect("a saved repro");
-        fs::copy(repro.path(), folder.join(saved).join(repro.file_name())).expect("a copy");
+        fs::copy(repro.path(), dir.join(saved).join(repro.file_name())).expect("a copy");
     }
     let output = Command::new(env!("CARGO_BIN_EXE_tribunal"))
         .args(["explore", "two_phase_commit", "--mutant", "send_before_force"])
-        .current_dir(&folder)
+        .current_dir(&dir)
         .env_remove("CI")
         .output()
         .expect("the binary runs");
-    let _gone = fs::remove_dir_all(&folder);
+    let _gone = fs::remove_dir_all(&dir);
     assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
-    // A reader has a release build, and gets lines for that one.
+    // The page shows the output of a release build.
     let printed = String::from_utf8_lossy(&output.stdout);
     let printed = printed.replace("cargo run -- ", "cargo run --release -- ");
-    // Where the target folder stands outside the workspace, the program has no shorter name.
+    // If the target directory is outside the workspace, the program prints its full path.
     let printed = printed.replace(env!("CARGO_BIN_EXE_tribunal"), "cargo run --release --");
-    // Above the failure stands the campaign's table, which tells how fast this machine is.
+    // Skip the table above the failure, which depends on this machine's speed.
     let at = printed.find("two_phase_commit + send_before_force   VIOLATED").expect("a failure");
     let page = &printed[at..];
     assert!(page.lines().count() <= 40, "{page}");
@@ -72,7 +72,7 @@ fn the_first_failure_is_what_is_printed() {
     assert!(shown == page, "the page shows\n{shown}\nand the command prints\n{page}");
 }
 
-/// What cargo knows of the workspace.
+/// Returns the output of `cargo metadata`.
 fn metadata() -> serde_json::Value {
     let mut metadata = Command::new(env!("CARGO"));
     metadata.args(["metadata", "--no-deps", "--offline", "--format-version", "1"]);
@@ -80,7 +80,7 @@ fn metadata() -> serde_json::Value {
     serde_json::from_slice(&output.stdout).expect("JSON")
 }
 
-/// README's first command names no program, and there are several.
+/// The README's first command names no binary, and the workspace has several.
 #[test]
 fn cargo_run_starts_tribunal() {
     let metadata = metadata();
@@ -127,10 +127,10 @@ fn typed(text: &str) -> impl Iterator<Item = String> {
     bare.flat_map(|line| line.split(" && ")).map(str::to_owned)
 }
 
-/// What takes a build of its own (`cargo bench`, `cargo test -p …`) names packages, tests and
-/// features that there are.
+/// Commands that are too slow to run here (`cargo bench`, `cargo test -p …`) must at least name
+/// existing packages, targets and features.
 #[test]
-fn cargo_finds_what_it_is_asked_for() {
+fn cargo_commands_name_existing_targets() {
     let metadata = metadata();
     let packages = metadata["packages"].as_array().expect("packages");
     let mut wrong = Vec::new();

@@ -1,6 +1,5 @@
-//! The same cases on every engine: what holds on the heap holds in the shell on madsim, and in real
-//! processes. The cases are the real engine's, whose faults strike at times: only such faults mean
-//! the same everywhere.
+//! Runs the same cases on the heap engine, on madsim and in real processes; all must hold. The
+//! cases are generated for the real engine, because only its timed faults mean the same everywhere.
 
 use engine_madsim::{Madsim, Profile};
 use explorer::real::Real;
@@ -15,7 +14,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
 use world::Faults;
 
-/// Cases of each scenario. They mostly wait, on the real engine, and do so side by side.
+/// Cases per scenario. On the real engine they mostly wait, and run concurrently.
 const CASES: u64 = 8;
 
 fn main() -> ExitCode {
@@ -34,7 +33,8 @@ fn main() -> ExitCode {
 fn holds_everywhere(scenario: &dyn AnyScenario) -> Result<(), Failed> {
     let program = env!("CARGO_BIN_EXE_tribunal");
     let real: Arc<dyn Engine> = Arc::new(Real::new(program, env!("CARGO_TARGET_TMPDIR")));
-    let as_real = |runs| -> Arc<dyn Engine> { Arc::new(Guest { of: Arc::clone(&real), runs }) };
+    let as_real =
+        |runner| -> Arc<dyn Engine> { Arc::new(Guest { generator: Arc::clone(&real), runner }) };
     for engine in [as_real(Arc::new(Heap)), as_real(madsim()?), Arc::clone(&real)] {
         let name = engine.name();
         let report = explore(scenario, engine);
@@ -57,7 +57,7 @@ fn explore(scenario: &dyn AnyScenario, engine: Arc<dyn Engine>) -> Report {
     scenario.explore(&Budget { narrow, ..Budget::seeds(CASES) }, &Progress::default())
 }
 
-/// Its worker is built by the first who needs it.
+/// Returns the shared madsim engine, building its worker on the first call.
 fn madsim() -> Result<Arc<dyn Engine>, Failed> {
     static ENGINE: OnceLock<Result<Arc<dyn Engine>, String>> = OnceLock::new();
     let start = || -> Result<Arc<dyn Engine>, String> {
@@ -67,40 +67,40 @@ fn madsim() -> Result<Arc<dyn Engine>, Failed> {
     Ok(ENGINE.get_or_init(start).clone()?)
 }
 
-/// Runs the cases that are made for another engine.
+/// An engine that generates cases as `generator` does, and runs them on `runner`.
 #[derive(Debug)]
 struct Guest {
-    of: Arc<dyn Engine>,
-    runs: Arc<dyn Engine>,
+    generator: Arc<dyn Engine>,
+    runner: Arc<dyn Engine>,
 }
 
 impl Engine for Guest {
     fn name(&self) -> &'static str {
-        self.runs.name()
+        self.runner.name()
     }
 
     fn kinds(&self) -> Faults {
-        self.of.kinds()
+        self.generator.kinds()
     }
 
     fn is_deterministic(&self) -> bool {
-        self.runs.is_deterministic()
+        self.runner.is_deterministic()
     }
 
     fn sees_effects(&self) -> bool {
-        self.of.sees_effects()
+        self.generator.sees_effects()
     }
 
     fn shape(&self, shape: Shape) -> Shape {
-        self.of.shape(shape)
+        self.generator.shape(shape)
     }
 
     fn jobs(&self) -> Option<NonZero<usize>> {
-        self.runs.jobs()
+        self.runner.jobs()
     }
 
     fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record) {
-        self.runs.judge(scenario, case, recording)
+        self.runner.judge(scenario, case, recording)
     }
 
     fn judge_scenario(
@@ -109,11 +109,11 @@ impl Engine for Guest {
         case: &str,
         recording: bool,
     ) -> (Outcome, Record) {
-        self.runs.judge_scenario(scenario, case, recording)
+        self.runner.judge_scenario(scenario, case, recording)
     }
 }
 
-/// The heap engine, as one that is handed text: it replays what might be a repro.
+/// The heap engine behind the `Engine` trait. It wraps each case in a repro and replays that.
 #[derive(Debug)]
 struct Heap;
 

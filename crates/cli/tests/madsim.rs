@@ -1,16 +1,16 @@
-//! `--engine madsim` works in whatever environment it is called.
+//! `--engine madsim` works whatever cargo settings the environment has.
 
 use std::path::Path;
 use std::process::Command;
 
-/// Flags, folders and targets that somebody has set for other builds do not reach the worker's, and
-/// after the first build nothing is fetched.
+/// Flags, target directories and targets that are set for other builds do not affect the worker's
+/// build. After the first build, nothing is fetched.
 #[test]
-fn the_worker_simulates_under_foreign_flags_and_folders() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
+fn the_worker_ignores_foreign_build_settings() {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let explore = || {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-        command.current_dir(folder);
+        command.current_dir(dir);
         command.args(["explore", "two_phase_commit", "--engine", "madsim", "--seeds", "10"]);
         command
     };
@@ -26,8 +26,8 @@ fn the_worker_simulates_under_foreign_flags_and_folders() {
         let mut again = explore();
         again.env(name, value).env("CARGO_NET_OFFLINE", "true");
         let output = again.output().expect("the command line starts");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(0), "{name}={value}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(0), "{name}={value}: {stderr}");
     }
-    assert!(!folder.join("elsewhere").exists(), "the worker was built in a folder of its own");
+    assert!(!dir.join("elsewhere").exists(), "the worker was built in a directory of its own");
 }

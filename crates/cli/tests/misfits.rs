@@ -1,10 +1,10 @@
-//! Scenarios that no honest registry has, and the exit codes that they lead to. With `as-tribunal`
-//! as its first argument this test is a command line over them.
+//! Faulty scenarios, and the exit codes that they lead to. With `as-tribunal` as its first
+//! argument, this test program acts as a command line over them.
 
 mod common;
 
 use checkers::Verdict;
-use common::{Ran, command, folder, run};
+use common::{Ran, command, run, scratch_dir};
 use explorer::serde::{Deserialize, Serialize};
 use explorer::{AnyScenario, Run, Scenario, Shape};
 use libtest_mimic::{Arguments, Trial};
@@ -13,19 +13,19 @@ use proptest::prelude::*;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What is wrong with it.
+/// The defect of a scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(crate = "explorer::serde")]
 enum Misfit {
     /// Nodes share a counter behind the engine's back.
     Shares,
-    /// A part of the operation does not go into its file.
+    /// A field of the operation is not serialized.
     Forgets,
     /// A node panics.
     Panics,
     /// The scenario panics while it makes operations.
     Refuses,
-    /// It fails in ten ways.
+    /// The scenario fails with ten different signatures.
     Varies,
 }
 
@@ -106,10 +106,10 @@ fn main() -> ExitCode {
     }
     let trials: [(&str, fn()); 5] = [
         ("every_signature_gets_a_case_that_replays", every_signature_gets_a_case_that_replays),
-        ("two_runs_that_differ_end_75", two_runs_that_differ_end_75),
-        ("an_op_that_its_file_changes_ends_64", an_op_that_its_file_changes_ends_64),
+        ("nondeterminism_exits_75", nondeterminism_exits_75),
+        ("an_op_that_does_not_round_trip_exits_64", an_op_that_does_not_round_trip_exits_64),
         ("a_panic_in_a_node_is_a_finding", a_panic_in_a_node_is_a_finding),
-        ("a_panic_outside_of_nodes_ends_70", a_panic_outside_of_nodes_ends_70),
+        ("a_panic_outside_of_nodes_exits_70", a_panic_outside_of_nodes_exits_70),
     ];
     let trials = trials.map(|(name, trial)| {
         Trial::test(name, move || {
@@ -123,33 +123,33 @@ fn main() -> ExitCode {
 fn tribunal(name: &str, arguments: &[&str]) -> Ran {
     let this = std::env::current_exe().expect("this test");
     let arguments: Vec<&str> = ["as-tribunal"].iter().chain(arguments).copied().collect();
-    run(command(this, &arguments).current_dir(folder(name)))
+    run(command(this, &arguments).current_dir(scratch_dir(name)))
 }
 
 fn every_signature_gets_a_case_that_replays() {
-    let saved = folder("varies_saved");
+    let saved = scratch_dir("varies_saved");
     let root = saved.to_str().expect("a path in UTF-8");
     let ran =
-        tribunal("varies", &["explore", "varies", "--seeds", "300", "--repros", root]).ends(1);
+        tribunal("varies", &["explore", "varies", "--seeds", "300", "--repros", root]).exits(1);
     let lines = |word| ran.out.lines().filter(|line| line.starts_with(word)).count();
     assert_eq!(["  replay ", "  shrunk ", "  shrink "].map(lines), [10, 5, 5], "{}", ran.out);
     let cases = explorer::repro::below(&saved);
     assert_eq!(cases.len(), 10);
     for case in cases {
-        tribunal("varies", &["replay", case.to_str().expect("a path in UTF-8")]).ends(1);
+        tribunal("varies", &["replay", case.to_str().expect("a path in UTF-8")]).exits(1);
     }
 }
 
-fn two_runs_that_differ_end_75() {
+fn nondeterminism_exits_75() {
     tribunal("shares", &["explore", "shares", "--seeds", "50"])
-        .ends(75)
+        .exits(75)
         .complains(&["shares: seed 0x", "runs differently when run again: event "]);
-    let json = tribunal("shares_json", &["explore", "shares", "--seeds", "50", "--json"]).ends(75);
+    let json = tribunal("shares_json", &["explore", "shares", "--seeds", "50", "--json"]).exits(75);
     assert!(json.out.contains("\"broken\":\"seed 0x"), "{}", json.out);
 }
 
-fn an_op_that_its_file_changes_ends_64() {
-    tribunal("forgets", &["explore", "forgets", "--seeds", "50"]).ends(64).complains(&[
+fn an_op_that_does_not_round_trip_exits_64() {
+    tribunal("forgets", &["explore", "forgets", "--seeds", "50"]).exits(64).complains(&[
         "forgets: seed 0x",
         "read back unchanged: calls: id ",
         "note: 0",
@@ -157,19 +157,19 @@ fn an_op_that_its_file_changes_ends_64() {
 }
 
 fn a_panic_in_a_node_is_a_finding() {
-    let ran = tribunal("panics", &["explore", "panics", "--seeds", "50"]).ends(1);
+    let ran = tribunal("panics", &["explore", "panics", "--seeds", "50"]).exits(1);
     assert_eq!(ran.err, "", "a panic that is a finding is told as one");
     let place = format!("panics at {}:", "misfits.rs");
     assert!(ran.out.contains(&place) && ran.out.contains("seven is too much"), "{}", ran.out);
     assert!(ran.out.contains("1 op, 0 faults"), "{}", ran.out);
 }
 
-/// Also when it happens on another thread, while the progress is watched.
-fn a_panic_outside_of_nodes_ends_70() {
+/// This includes a panic on a worker thread, while the progress thread is running.
+fn a_panic_outside_of_nodes_exits_70() {
     for jobs in ["1", "2"] {
         let arguments = ["explore", "refuses", "--seeds", "200", "--jobs", jobs];
         tribunal("refuses", &arguments)
-            .ends(70)
+            .exits(70)
             .mentions(&["this scenario makes no operations", "tribunal: internal error"]);
     }
 }

@@ -1,9 +1,9 @@
-//! Nodes as processes: the real engine holds what must hold and finds an exhibit, `serve` starts
-//! and stops a cluster, and no process is left behind.
+//! Nodes as processes: the real engine passes correct protocols and catches an exhibit, `serve`
+//! starts and stops a cluster, and no process is left behind.
 
 mod common;
 
-use common::{Ran, command, folder, run};
+use common::{Ran, command, run, scratch_dir};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Lines};
 use std::net::TcpListener;
@@ -23,18 +23,18 @@ fn json(ran: &Ran) -> Vec<serde_json::Value> {
     lines.collect()
 }
 
-/// A few cases on the real engine, whose folder for passing files is looked at afterwards.
+/// Runs `explore` on the real engine, and asserts that it leaves no temporary file or process.
 fn explored(name: &str, arguments: &[&str]) -> Ran {
-    let folder = folder(name);
-    let repros = folder.join("repros");
+    let dir = scratch_dir(name);
+    let repros = dir.join("repros");
     let mut command = tribunal(&["explore", "--engine", "real", "--json", "--repros"]);
-    command.arg(&repros).args(arguments).env("TMPDIR", &folder);
+    command.arg(&repros).args(arguments).env("TMPDIR", &dir);
     let ran = run(&mut command);
     let left: Vec<PathBuf> =
-        fs::read_dir(&folder).expect("a folder").flatten().map(|f| f.path()).collect();
+        fs::read_dir(&dir).expect("a directory").flatten().map(|f| f.path()).collect();
     assert!(left.iter().all(|path| *path == repros), "left behind: {left:?}");
-    // Every process has its configuration below that folder, and would name it.
-    assert_eq!(processes_of(&folder), Vec::<String>::new());
+    // Every process has its configuration below that directory, and would name it.
+    assert_eq!(processes_of(&dir), Vec::<String>::new());
     ran
 }
 
@@ -47,9 +47,9 @@ fn processes_of(path: &Path) -> Vec<String> {
     lines.filter(|line| line.contains(" serve ") && line.contains(&path)).collect()
 }
 
-/// Every verdict and which kinds had an effect, of each scenario.
+/// Asserts that every scenario holds, and returns their reports.
 fn holds(ran: Ran, scenarios: usize) -> Vec<serde_json::Value> {
-    let ran = ran.ends(0);
+    let ran = ran.exits(0);
     let reports = json(&ran);
     assert_eq!(reports.len(), scenarios, "{}", ran.out);
     for report in &reports {
@@ -59,14 +59,14 @@ fn holds(ran: Ran, scenarios: usize) -> Vec<serde_json::Value> {
     reports
 }
 
-/// In how many cases a kind had an effect.
+/// Counts the cases in which a fault kind had an effect.
 fn effective(reports: &[serde_json::Value], kind: &str) -> u64 {
     let tallies = reports.iter().map(|report| &report["faults"][kind]["effective"]);
     tallies.filter_map(serde_json::Value::as_u64).sum()
 }
 
 #[test]
-fn what_must_hold_holds_with_processes_that_are_killed_stopped_and_cut_off() {
+fn correct_protocols_survive_kills_stops_and_cuts() {
     let names = ["two_phase_commit", "bank", "lease_lock", "register"];
     let faults = ["--max-faults", "60", "--faults", "restart,crash_loop,cut,pause,retry"];
     let arguments = [&names[..], &faults, &["--seeds", "5"]].concat();
@@ -76,8 +76,8 @@ fn what_must_hold_holds_with_processes_that_are_killed_stopped_and_cut_off() {
     }
 }
 
-/// The engine holds every log that a process finds, and every log that is left, against what was
-/// written before: its own tests show that this finds what is lost.
+/// The engine compares each log with the earlier writes, at every start and at the end. Its own
+/// tests show that this detects lost records.
 #[test]
 fn nothing_acknowledged_is_lost_by_crashes() {
     let arguments = ["bank", "--faults", "crash_loop,restart", "--max-faults", "80"];
@@ -96,9 +96,9 @@ fn random_fates_strike_on_real_links() {
 }
 
 #[test]
-fn an_exhibit_is_found_broken_and_told() {
+fn an_exhibit_is_caught_and_saved() {
     let arguments = ["naive::two_phase_commit_c", "--faults", "none", "--seeds", "4", "--first"];
-    let ran = explored("real-exhibit", &arguments).ends(1);
+    let ran = explored("real-exhibit", &arguments).exits(1);
     let lines = json(&ran);
     assert_eq!(lines[0]["verdict"], "violated");
     let saved = lines[1]["saved"].as_str().expect("a path");
@@ -108,16 +108,16 @@ fn an_exhibit_is_found_broken_and_told() {
 
 #[test]
 fn processes_end_with_their_engine_however_that_ends() {
-    let folder = folder("real-killed");
+    let dir = scratch_dir("real-killed");
     let arguments =
         ["explore", "register", "--engine", "real", "--faults", "pause", "--seeds", "99"];
     let mut command = tribunal(&arguments);
-    command.current_dir(&folder).env("TMPDIR", &folder).stdout(Stdio::null()).stderr(Stdio::null());
+    command.current_dir(&dir).env("TMPDIR", &dir).stdout(Stdio::null()).stderr(Stdio::null());
     let mut engine = command.spawn().expect("it starts");
     let wait = |what: &dyn Fn(usize) -> bool| {
         let tries = (0..200).map(|_| {
             std::thread::sleep(std::time::Duration::from_millis(50));
-            processes_of(&folder).len()
+            processes_of(&dir).len()
         });
         tries.into_iter().any(what)
     };
@@ -125,14 +125,14 @@ fn processes_end_with_their_engine_however_that_ends() {
     engine.kill().expect("SIGKILL");
     engine.wait().expect("it ends");
     assert!(started, "no process was ever there");
-    assert!(wait(&|processes| processes == 0), "left: {:?}", processes_of(&folder));
+    assert!(wait(&|processes| processes == 0), "left: {:?}", processes_of(&dir));
 }
 
-/// A cluster that `serve` has started, and the numbers of its processes.
+/// A cluster that `serve` has started, and its process ids.
 struct Cluster {
     command: Child,
     pids: Vec<String>,
-    /// What it says is read to the end, or it could not say it.
+    /// Keeps the pipe open, so that `serve` can still print.
     _out: Lines<BufReader<ChildStdout>>,
 }
 
@@ -162,7 +162,7 @@ impl Cluster {
         self.pids.iter().filter(|pid| Path::new("/proc").join(pid).exists()).count()
     }
 
-    fn ends(mut self) -> i32 {
+    fn exits(mut self) -> i32 {
         let code = self.command.wait().expect("it ends").code().unwrap_or(-1);
         // A killed parent's children go when they see that it is gone.
         for _ in 0..100 {
@@ -185,38 +185,38 @@ impl Drop for Cluster {
 
 #[test]
 fn serve_runs_a_cluster_and_leaves_nothing_behind() {
-    let data = folder("serve");
+    let data = scratch_dir("serve");
     for signal in ["-TERM", "-INT"] {
         let cluster = Cluster::start("bank", &data);
         assert!(cluster.pids.len() >= 3 && cluster.alive() == cluster.pids.len());
         let file = data.join("cluster.toml");
         let file = file.to_str().expect("a path");
         let one = ["serve", "bank", "--node", "0", "--config", file];
-        // The same folder, from another process.
-        ran(&one).ends(74).complains(&["is in use by another process"]);
+        // The same directory, from another process.
+        ran(&one).exits(74).complains(&["is in use by another process"]);
         cluster.signal(signal);
-        assert_eq!(cluster.ends(), 0);
+        assert_eq!(cluster.exits(), 0);
     }
-    // However its parent ends.
+    // The nodes exit even if `serve` is killed.
     let cluster = Cluster::start("bank", &data);
     cluster.signal("-KILL");
-    assert_eq!(cluster.ends(), -1);
+    assert_eq!(cluster.exits(), -1);
 }
 
 #[test]
 fn serve_says_what_is_wrong() {
-    ran(&["serve", "bonk"]).ends(64).complains(&["no scenario \"bonk\"", "bank"]);
-    let data = folder("serve-wrong");
+    ran(&["serve", "bonk"]).exits(64).complains(&["no scenario \"bonk\"", "bank"]);
+    let data = scratch_dir("serve-wrong");
     let cluster = Cluster::start("two_phase_commit", &data);
     cluster.signal("-TERM");
-    assert_eq!(cluster.ends(), 0);
+    assert_eq!(cluster.exits(), 0);
     let path = data.join("cluster.toml");
     let file = path.to_str().expect("a path");
     let node =
         |scenario: &str, node: &str| ran(&["serve", scenario, "--node", node, "--config", file]);
-    node("two_phase_commit", "9").ends(64).complains(&["no node n9"]);
-    node("bank", "0").ends(65).complains(&["scenario \"two_phase_commit\"", "expected \"bank\""]);
-    ran(&["serve", "bank", "--data", data.to_str().expect("a path")]).ends(65);
+    node("two_phase_commit", "9").exits(64).complains(&["no node n9"]);
+    node("bank", "0").exits(65).complains(&["scenario \"two_phase_commit\"", "expected \"bank\""]);
+    ran(&["serve", "bank", "--data", data.to_str().expect("a path")]).exits(65);
 
     let text = fs::read_to_string(&path).expect("the file");
     let mut table: toml::Table = text.parse().expect("TOML");
@@ -224,19 +224,19 @@ fn serve_says_what_is_wrong() {
     let held = TcpListener::bind("127.0.0.1:0").expect("a free port");
     addresses[0] = held.local_addr().expect("an address").to_string().into();
     fs::write(&path, table.to_string()).expect("a file");
-    node("two_phase_commit", "0").ends(74).complains(&["cannot listen on 127.0.0.1:"]);
+    node("two_phase_commit", "0").exits(74).complains(&["cannot listen on 127.0.0.1:"]);
 
     table["addresses"].as_array_mut().expect("a list")[0] = "127.0.0.1:0".into();
     table["cluster"] = "0x77".into();
     fs::write(&path, table.to_string()).expect("a file");
-    node("two_phase_commit", "0").ends(65).complains(&["is the log of n0", "expected that of n0"]);
+    node("two_phase_commit", "0").exits(65).complains(&["is the log of n0", "expected that of n0"]);
     fs::write(&path, "scenario = 3").expect("a file");
-    node("two_phase_commit", "0").ends(65).mentions(&["cluster.toml"]);
+    node("two_phase_commit", "0").exits(65).mentions(&["cluster.toml"]);
 }
 
-/// Every file below a folder, as seen from there.
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry"));
+/// Lists the files under a directory, as relative paths.
+fn files(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).expect("a directory").map(|entry| entry.expect("an entry"));
     let below = entries.flat_map(|entry| {
         let name = PathBuf::from(entry.file_name());
         match entry.path().is_dir() {
@@ -251,46 +251,45 @@ fn copy(from: &Path, to: &Path) {
     let _gone = fs::remove_dir_all(to);
     for file in files(from) {
         let copy = to.join(&file);
-        fs::create_dir_all(copy.parent().expect("a folder")).expect("a folder");
+        fs::create_dir_all(copy.parent().expect("a directory")).expect("a directory");
         fs::copy(from.join(&file), copy).expect("a copy");
     }
 }
 
-/// A cluster on this folder that has run, and has ended.
+/// Starts a cluster, sends it one operation, stops it, and returns the answer.
 fn run_once(data: &Path, ask: &str) -> String {
     let cluster = Cluster::start("register", data);
-    let answer = ran(&["ask", "register", ask, "--data", data.to_str().expect("a path")]).ends(0);
+    let answer = ran(&["ask", "register", ask, "--data", data.to_str().expect("a path")]).exits(0);
     cluster.signal("-TERM");
-    assert_eq!(cluster.ends(), 0);
+    assert_eq!(cluster.exits(), 0);
     answer.out
 }
 
 #[test]
 fn a_copied_cluster_leaves_the_first_one_alone() {
-    let folder = folder("serve-copy");
-    let (first, second) = (folder.join("first"), folder.join("second"));
+    let dir = scratch_dir("serve-copy");
+    let (first, second) = (dir.join("first"), dir.join("second"));
     run_once(&first, "{ Write = { key = 0, value = 7 } }");
     copy(&first, &second);
     let running = Cluster::start("register", &first);
     let copied = ran(&["serve", "register", "--data", second.to_str().expect("a path")]);
-    copied.ends(74).complains(&["is in use", "a copy"]);
+    copied.exits(74).complains(&["is in use", "a copy"]);
     let write = ["ask", "register", "{ Write = { key = 0, value = 8 } }", "--data"];
     let asked = ran(&[&write[..], &[second.to_str().expect("a path")]].concat());
-    asked.ends(74).complains(&["belongs to another cluster", "nothing was sent"]);
+    asked.exits(74).complains(&["belongs to another cluster", "nothing was sent"]);
     running.signal("-TERM");
-    assert_eq!(running.ends(), 0);
+    assert_eq!(running.exits(), 0);
     run_once(&second, "{ Write = { key = 0, value = 9 } }");
     let read = |data| run_once(data, "{ Read = { key = 0 } }");
     assert!(read(&first).contains('7'), "the copy has written into the first one");
     assert!(read(&second).contains('9'), "the copy has lost what it was told");
 }
 
-/// Whatever is missing or empty in a cluster's folder: it comes up with all that it had, or says
-/// what is wrong and changes nothing.
+/// Whichever file is missing or empty, the cluster either starts with all its data or is refused.
 #[test]
 fn a_damaged_cluster_is_refused_or_whole() {
-    let folder = folder("serve-damaged");
-    let (good, bad) = (folder.join("good"), folder.join("bad"));
+    let dir = scratch_dir("serve-damaged");
+    let (good, bad) = (dir.join("good"), dir.join("bad"));
     run_once(&good, "{ Write = { key = 0, value = 7 } }");
     let serve = |more: &[&str]| {
         let serve = ["serve", "register", "--data", bad.to_str().expect("a path")];
@@ -307,19 +306,19 @@ fn a_damaged_cluster_is_refused_or_whole() {
             match (name.ends_with("/log"), name, is_empty) {
                 (true, ..) | (_, "cluster.toml", _) => {
                     let (code, what) = if is_empty { (65, "is empty") } else { (74, "is missing") };
-                    serve(&[]).ends(code).complains(&[name, what]);
+                    serve(&[]).exits(code).complains(&[name, what]);
                 }
                 _ => assert!(run_once(&bad, "{ Read = { key = 0 } }").contains('7'), "{name}"),
             }
         }
     }
     copy(&good, &bad);
-    serve(&["--seed", "0x77"]).ends(64).complains(&["leave out --seed", "--seed"]);
+    serve(&["--seed", "0x77"]).exits(64).complains(&["leave out --seed", "--seed"]);
     fs::write(bad.join("cluster.toml.1-0.part"), "scen").expect("a file");
     run_once(&bad, "{ Read = { key = 0 } }");
     assert!(!bad.join("cluster.toml.1-0.part").exists(), "half a file is left");
     fs::write(bad.join("n1/log"), "no log of anybody").expect("a file");
-    let damaged = serve(&[]).ends(65).complains(&["n1/log", "no log"]);
+    let damaged = serve(&[]).exits(65).complains(&["n1/log", "no log"]);
     assert!(!damaged.out.contains("is up"), "{}", damaged.out);
 }
 
@@ -336,8 +335,8 @@ fn an_operation_that_begins_late_gets_its_time() {
     };
     let calls: String = (1..=170).map(call).collect();
     let lost = "[[case.faults]]\nid = 0\nplace.at = '0s'\nkind.retire.node = 4\n";
-    let file = folder("late").join("late.toml");
+    let file = scratch_dir("late").join("late.toml");
     fs::write(&file, format!("engine = 'real'\n{cluster}{worker}{calls}{lost}")).expect("written");
-    let ran = run(tribunal(&["replay"]).arg(&file)).ends(0);
+    let ran = run(tribunal(&["replay"]).arg(&file)).exits(0);
     assert!(ran.out.contains("verdict  HOLDS"), "{}", ran.out);
 }

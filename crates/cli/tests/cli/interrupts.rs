@@ -1,6 +1,6 @@
-//! A campaign that somebody ends says what it has, and never that all is well.
+//! An interrupted campaign reports its results so far, and never reports success.
 
-use crate::common::{Ran, folder};
+use crate::common::{Ran, scratch_dir};
 use crate::{files, json, ran_list, tribunal};
 use std::fs;
 use std::process::{Command, Stdio};
@@ -20,31 +20,31 @@ fn interrupted(command: &mut Command, signal: &str) -> Ran {
 #[test]
 fn an_interrupted_campaign_leaves_its_results_and_proves_nothing() {
     for signal in ["-INT", "-TERM"] {
-        let folder = folder("interrupted");
+        let dir = scratch_dir("interrupted");
         let arguments =
             ["explore", "register", "--seeds", "1000000000", "--json", "--out", "r.jsonl"];
-        let ran = interrupted(tribunal(&arguments).current_dir(&folder), signal).ends(2);
+        let ran = interrupted(tribunal(&arguments).current_dir(&dir), signal).exits(2);
         let lines = json(&ran);
         assert_eq!(lines[0]["interrupted"], true);
         assert_eq!(lines[0]["verdict"], "unknown");
         assert!(lines[0]["cases"].as_u64().expect("a number") > 0);
-        assert_eq!(fs::read_to_string(folder.join("r.jsonl")).expect("the results"), ran.out);
-        assert_eq!(files(&folder).len(), 1);
+        assert_eq!(fs::read_to_string(dir.join("r.jsonl")).expect("the results"), ran.out);
+        assert_eq!(files(&dir).len(), 1);
     }
 }
 
 #[test]
-fn what_was_not_run_is_named() {
+fn skipped_scenarios_are_named() {
     let arguments = ["explore", "register", "bank", "--seeds", "1000000000"];
-    let ran = interrupted(tribunal(&arguments).current_dir(folder("left")), "-INT").ends(2);
+    let ran = interrupted(tribunal(&arguments).current_dir(scratch_dir("left")), "-INT").exits(2);
     assert!(ran.out.contains(" of 1000000000 cases\n"), "{}", ran.out);
     assert!(ran.err.ends_with("tribunal: interrupted: not run: bank\n"), "{}", ran.err);
 }
 
-/// No verb: every scenario in turn, in one table.
+/// The default command runs every scenario in turn, in one table.
 #[test]
 fn without_arguments_everything_is_explored() {
-    let ran = interrupted(tribunal(&[]).current_dir(folder("plain")), "-INT").ends(2);
+    let ran = interrupted(tribunal(&[]).current_dir(scratch_dir("plain")), "-INT").exits(2);
     let mut lines = ran.out.lines();
     assert!(lines.next().is_some_and(|head| head.starts_with("scenario ")), "{}", ran.out);
     let heading = lines.find(|line| !line.is_empty());
@@ -54,8 +54,8 @@ fn without_arguments_everything_is_explored() {
 }
 
 #[test]
-fn measuring_ends_at_once_too() {
+fn power_stops_on_an_interrupt() {
     let arguments = ["power", "register", "--mutants", "drop_force", "--seeds", "1000000000"];
-    let ran = interrupted(tribunal(&arguments).current_dir(folder("power")), "-INT").ends(2);
+    let ran = interrupted(tribunal(&arguments).current_dir(scratch_dir("power")), "-INT").exits(2);
     assert!(ran.err.contains("interrupted; the results above are complete"), "{}", ran.err);
 }

@@ -1,4 +1,4 @@
-//! The command line held to its word: exit codes, complaints, what it prints and what it writes.
+//! End-to-end tests of the command line: exit codes, errors, output and files.
 
 mod check;
 #[path = "../common/mod.rs"]
@@ -15,7 +15,7 @@ mod service;
 mod strategies;
 mod view;
 
-use common::{Ran, command, folder, run};
+use common::{Ran, command, run, scratch_dir};
 use explorer::repro;
 use serde_json::Value;
 use std::fs;
@@ -25,7 +25,7 @@ use std::sync::OnceLock;
 
 const EXHIBIT: &str = "naive::register_without_write_back";
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden.toml");
-const VERBS: [&str; 12] = [
+const COMMANDS: [&str; 12] = [
     "explore", "replay", "shrink", "view", "why", "check", "list", "init", "doctor", "serve",
     "ask", "power",
 ];
@@ -43,36 +43,36 @@ fn json(ran: &Ran) -> Vec<Value> {
     lines.collect()
 }
 
-/// A failure of the exhibit, found, made small and saved once for all tests.
+/// A failure of `EXHIBIT` that is found, shrunk and saved once, and shared by all tests.
 struct Found {
-    told: String,
+    printed: String,
     report: Value,
     failure: Value,
-    folder: PathBuf,
+    dir: PathBuf,
     saved: PathBuf,
 }
 
 fn found() -> &'static Found {
     static FOUND: OnceLock<Found> = OnceLock::new();
     FOUND.get_or_init(|| {
-        let folder = folder("found");
+        let dir = scratch_dir("found");
         let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--out", "r.jsonl"];
-        let ran = run(tribunal(&arguments).current_dir(&folder)).ends(1);
-        let text = fs::read_to_string(folder.join("r.jsonl")).expect("the results");
+        let ran = run(tribunal(&arguments).current_dir(&dir)).exits(1);
+        let text = fs::read_to_string(dir.join("r.jsonl")).expect("the results");
         let lines: Vec<Value> =
             text.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect();
         let [report, failure] = lines.as_slice() else { panic!("not two lines:\n{text}") };
-        let saved = folder.join(failure["saved"].as_str().expect("a path"));
-        Found { told: ran.out, report: report.clone(), failure: failure.clone(), folder, saved }
+        let saved = dir.join(failure["saved"].as_str().expect("a path"));
+        Found { printed: ran.out, report: report.clone(), failure: failure.clone(), dir, saved }
     })
 }
 
-/// The saved failure, changed, in a file of its own.
+/// Writes a modified copy of the saved failure, and returns its path.
 fn changed(name: &str, change: impl FnOnce(&mut toml::Table)) -> PathBuf {
     let text = fs::read_to_string(&found().saved).expect("the saved case");
     let mut table: toml::Table = text.parse().expect("TOML");
     change(&mut table);
-    let path = folder(name).join("case.toml");
+    let path = scratch_dir(name).join("case.toml");
     fs::write(&path, table.to_string()).expect("a file");
     path
 }
@@ -81,9 +81,9 @@ fn case(table: &mut toml::Table) -> &mut toml::Table {
     table["case"].as_table_mut().expect("a table")
 }
 
-/// Every file below a folder.
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+/// Lists the files under a directory, recursively.
+fn files(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
     entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
@@ -92,10 +92,10 @@ fn shown(path: &Path) -> &str {
 }
 
 #[test]
-fn every_verb_helps_with_two_examples() {
-    for verb in VERBS {
+fn every_command_has_two_examples_in_its_help() {
+    for verb in COMMANDS {
         for arguments in [["help", verb], [verb, "--help"], [verb, "-h"]] {
-            let ran = ran(&arguments).ends(0);
+            let ran = ran(&arguments).exits(0);
             let (_, examples) = ran.out.split_once("Examples:\n").expect("examples");
             assert_eq!(examples.trim_end().lines().count(), 2, "{arguments:?}: {examples}");
         }
@@ -103,31 +103,31 @@ fn every_verb_helps_with_two_examples() {
 }
 
 #[test]
-fn help_and_version_are_no_errors() {
+fn help_and_version_succeed() {
     for arguments in [["--help"], ["-h"], ["help"]] {
-        let ran = ran(&arguments).ends(0);
+        let ran = ran(&arguments).exits(0);
         for code in ["0 holds", "1 violated", "2 unknown", "64", "65", "70", "74", "75"] {
             assert!(ran.out.contains(code), "{code} is not in:\n{}", ran.out);
         }
     }
-    let version = ran(&["--version"]).ends(0);
+    let version = ran(&["--version"]).exits(0);
     assert_eq!(version.out, concat!("tribunal ", env!("CARGO_PKG_VERSION"), "\n"));
 }
 
 #[test]
 fn list_names_what_explore_takes() {
-    let names = ran(&["list", "--names"]).ends(0).out;
+    let names = ran(&["list", "--names"]).exits(0).out;
     assert!(names.lines().any(|name| name == "register"));
-    let all = ran(&["list"]).ends(0).out;
+    let all = ran(&["list"]).exits(0).out;
     for word in names.lines().chain(["send_before_force", "A13", "power_loss"]) {
         assert!(all.contains(word), "{word} is not listed");
     }
 }
 
-/// 64: the command line.
+/// Exit code 64.
 #[test]
 fn usage() {
-    ran(&["explore", "regster"]).ends(64).complains(&["no scenario \"regster\"", "\"register\""]);
+    ran(&["explore", "regster"]).exits(64).complains(&["no scenario \"regster\"", "\"register\""]);
     for (arguments, words) in [
         (
             &["explore", "register", "--seed", "0x1ffffffffffffffff"][..],
@@ -162,26 +162,26 @@ fn usage() {
         (&["replay"], ["REPRO", "Usage"]),
         (&["shrink"], ["REPRO", "Usage"]),
     ] {
-        ran(arguments).ends(64).mentions(&words);
+        ran(arguments).exits(64).mentions(&words);
     }
 }
 
-/// 65: an input file. The complaint names the file, the place and what was expected.
+/// Exit code 65. The error names the file, the position and what was expected.
 #[test]
 fn bad_input() {
     let text = fs::read_to_string(&found().saved).expect("the saved case");
-    let path = folder("bad_input").join("case.toml");
+    let path = scratch_dir("bad_input").join("case.toml");
     let refuse = |bytes: &[u8], words: &[&str]| {
         fs::write(&path, bytes).expect("a file");
         for verb in ["replay", "shrink"] {
-            ran(&[verb, shown(&path)]).ends(65).complains(&[shown(&path)]).mentions(words);
+            ran(&[verb, shown(&path)]).exits(65).complains(&[shown(&path)]).mentions(words);
         }
     };
     refuse(b"", &["version"]);
     refuse(&text.as_bytes()[..text.len() / 2], &[]);
     refuse(b"\xff\xfe\x00", &["expected TOML"]);
-    // It has no end.
-    ran(&["replay", "/dev/zero"]).ends(65).complains(&["/dev/zero", "expected at most"]);
+    // An endless file must not be read whole.
+    ran(&["replay", "/dev/zero"]).exits(65).complains(&["/dev/zero", "expected at most"]);
     refuse(b"{ \"json\": 1 }", &["line 1"]);
     refuse(text.replacen("version = 1", "version = 2", 1).as_bytes(), &["version 2", "expected 1"]);
     refuse(text.replacen("status = \"open\"", "status = \"odd\"", 1).as_bytes(), &["odd", "open"]);
@@ -190,99 +190,99 @@ fn bad_input() {
 
     let gone =
         changed("gone", |table| drop(case(table).insert("scenario".into(), "regster".into())));
-    ran(&["replay", shown(&gone)]).ends(65).complains(&[
+    ran(&["replay", shown(&gone)]).exits(65).complains(&[
         shown(&gone),
         "\"regster\"",
         "\"register\"",
     ]);
     let later = changed("later", |table| drop(case(table).insert("version".into(), 2.into())));
-    ran(&["replay", shown(&later)]).ends(65).complains(&[shown(&later), "case: version 2"]);
+    ran(&["replay", shown(&later)]).exits(65).complains(&[shown(&later), "case: version 2"]);
     let nobody = changed("nobody", |table| {
         let calls = case(table)["calls"].as_array_mut().expect("calls");
         calls[0]["to"] = 60.into();
     });
-    ran(&["replay", shown(&nobody)]).ends(65).complains(&[shown(&nobody), "no node n60"]);
+    ran(&["replay", shown(&nobody)]).exits(65).complains(&[shown(&nobody), "no node n60"]);
 }
 
-/// 74: a file that cannot be read or written.
+/// Exit code 74.
 #[test]
 fn file_errors() {
-    let folder = folder("file_errors");
-    ran(&["replay", "no/such.toml"]).ends(74).complains(&["no/such.toml"]);
+    let dir = scratch_dir("file_errors");
+    ran(&["replay", "no/such.toml"]).exits(74).complains(&["no/such.toml"]);
     let mut unknown = tribunal(&["replay", "ffffffff"]);
-    run(unknown.current_dir(&folder)).ends(74).complains(&["ffffffff", "a path or an id"]);
-    fs::write(folder.join("file"), "").expect("a file");
-    let file = folder.join("file");
-    ran(&["replay", shown(&folder)]).ends(74).complains(&[shown(&folder)]);
-    ran(&["init", &format!("{}/below", shown(&file))]).ends(74).complains(&["file/below"]);
+    run(unknown.current_dir(&dir)).exits(74).complains(&["ffffffff", "a path or an id"]);
+    fs::write(dir.join("file"), "").expect("a file");
+    let file = dir.join("file");
+    ran(&["replay", shown(&dir)]).exits(74).complains(&[shown(&dir)]);
+    ran(&["init", &format!("{}/below", shown(&file))]).exits(74).complains(&["file/below"]);
 
-    // Before the campaign, which would take days.
+    // These must fail before the campaign, which would take days.
     let below = format!("{}/below", shown(&file));
     let explore = ["explore", "register", "--seeds", "1000000000"];
     let with = |more: &[&str]| -> Ran {
         let arguments: Vec<&str> = explore.iter().chain(more).copied().collect();
-        run(tribunal(&arguments).current_dir(&folder))
+        run(tribunal(&arguments).current_dir(&dir))
     };
-    with(&["--repros", &below]).ends(74).complains(&[&below, "--repros"]);
-    with(&["--repros", shown(&file)]).ends(74).complains(&[shown(&file)]);
-    with(&["--out", &below]).ends(74).complains(&[&below]);
-    with(&["--out", shown(&folder)]).ends(74).complains(&[shown(&folder)]);
-    assert_eq!(files(&folder), [file], "nothing is left behind");
+    with(&["--repros", &below]).exits(74).complains(&[&below, "--repros"]);
+    with(&["--repros", shown(&file)]).exits(74).complains(&[shown(&file)]);
+    with(&["--out", &below]).exits(74).complains(&[&below]);
+    with(&["--out", shown(&dir)]).exits(74).complains(&[shown(&dir)]);
+    assert_eq!(files(&dir), [file], "nothing is left behind");
 }
 
-/// 0, 1 and 2: the verdict.
+/// Exit codes 0, 1 and 2.
 #[test]
-fn explore_ends_with_its_verdict() {
-    let folder = folder("verdicts");
-    let run = |arguments: &[&str]| run(tribunal(arguments).current_dir(&folder));
-    let holds = run(&["explore", "register", "--seeds", "60"]).ends(0);
+fn explore_exits_with_its_verdict() {
+    let dir = scratch_dir("verdicts");
+    let run = |arguments: &[&str]| run(tribunal(arguments).current_dir(&dir));
+    let holds = run(&["explore", "register", "--seeds", "60"]).exits(0);
     assert!(holds.out.contains("  digest ") && holds.err.is_empty(), "{}{}", holds.out, holds.err);
-    let nothing = run(&["explore", "register", "--seeds", "0"]).ends(2);
+    let nothing = run(&["explore", "register", "--seeds", "0"]).exits(2);
     assert!(nothing.out.contains("UNKNOWN"), "{}", nothing.out);
-    assert!(files(&folder).is_empty(), "nothing failed, and nothing is written");
-    assert_eq!(found().report["verdict"], "violated"); // which ended 1
+    assert!(files(&dir).is_empty(), "nothing failed, and nothing is written");
+    assert_eq!(found().report["verdict"], "violated"); // `found` asserts exit code 1
 }
 
-/// A mistyped signature sets nothing aside, and a budget may be longer than any clock goes.
+/// A mistyped signature ignores nothing. A huge budget must not overflow the clock either.
 #[test]
-fn what_is_set_aside_must_be_there() {
+fn an_unmatched_except_is_reported() {
     let longest = u64::MAX.to_string();
     let explore = ["explore", EXHIBIT, "--first", "--no-shrink", "--budget", longest.as_str()];
     let mistyped = [&explore[..], &["--except", "not linear"]].concat();
-    let ran = run(tribunal(&mistyped).current_dir(folder("mistyped"))).ends(1);
+    let ran = run(tribunal(&mistyped).current_dir(scratch_dir("mistyped"))).exits(1);
     ran.mentions(&["no case failed with \"not linear\""]);
 }
 
-/// 1, 0 and 2: it reproduces, passes, or has drifted.
+/// A case reproduces (exit code 1), passes (0) or has drifted (2).
 #[test]
-fn replay_has_three_ends() {
+fn replay_has_three_outcomes() {
     let saved = &found().saved;
-    let again = ran(&["replay", shown(saved)]).ends(1);
+    let again = ran(&["replay", shown(saved)]).exits(1);
     assert!(again.out.contains(", as saved\n  replay   reproduces\n"), "{}", again.out);
 
-    // The right protocol under the same calls, with no fault that could miss its event.
+    // The correct protocol under the same calls, with no fault that could miss its event.
     let right = changed("right", |table| {
         case(table).insert("scenario".into(), "register".into());
         case(table).remove("faults");
     });
-    assert!(ran(&["replay", shown(&right)]).ends(0).out.contains("  replay   passes\n"));
-    assert!(ran(&["shrink", shown(&right)]).ends(0).out.contains("does not fail"));
+    assert!(ran(&["replay", shown(&right)]).exits(0).out.contains("  replay   passes\n"));
+    assert!(ran(&["shrink", shown(&right)]).exits(0).out.contains("does not fail"));
 
     let other = changed("other", |table| {
         table.insert("signature".into(), "another / thing".into());
     });
-    let drifted = ran(&["replay", shown(&other)]).ends(2);
+    let drifted = ran(&["replay", shown(&other)]).exits(2);
     assert!(drifted.out.contains("drifted: another signature"), "{}", drifted.out);
     let refit = format!("  refit    cargo run -- shrink --refit {}\n", shown(&other));
     assert!(drifted.out.contains(&refit), "{}", drifted.out);
 
-    // No verdict is no pass.
+    // A case without a verdict does not pass.
     let undecided = changed("undecided", |table| {
         table.insert("engine".into(), "real".into());
         case(table).insert("scenario".into(), "register".into());
         case(table).insert("mutant".into(), "N1".into());
     });
-    let undecided = ran(&["replay", shown(&undecided)]).ends(2);
+    let undecided = ran(&["replay", shown(&undecided)]).exits(2);
     let why = "drifted: undecided: real has no mutant \"N1\"";
     assert!(undecided.out.contains(why), "{}", undecided.out);
 }
@@ -297,45 +297,45 @@ fn refit_places_a_drifted_fault_again() {
     let effect =
         places.filter_map(|place| place.get_mut("effect")).next().expect("one at an effect");
     effect["nth"] = 9_999.into();
-    let path = folder("refit").join("case.toml");
+    let path = scratch_dir("refit").join("case.toml");
     fs::write(&path, table.to_string()).expect("a file");
-    let drifted = ran(&["replay", shown(&path)]).ends(2);
+    let drifted = ran(&["replay", shown(&path)]).exits(2);
     assert!(drifted.out.contains("finds no event at "), "{}", drifted.out);
-    assert!(ran(&["shrink", shown(&path)]).ends(0).out.contains("does not fail"));
-    let refit = ran(&["shrink", "--refit", shown(&path)]).ends(0);
+    assert!(ran(&["shrink", shown(&path)]).exits(0).out.contains("does not fail"));
+    let refit = ran(&["shrink", "--refit", shown(&path)]).exits(0);
     assert!(refit.out.contains("every placed fault finds its event"), "{}", refit.out);
-    ran(&["replay", shown(&path)]).ends(0);
-    assert_eq!(files(path.parent().expect("a folder")), [path], "in the drifted one's place");
+    ran(&["replay", shown(&path)]).exits(0);
+    assert_eq!(files(path.parent().expect("a directory")), [path], "in the drifted one's place");
 }
 
 #[test]
 fn a_repro_is_found_by_the_start_of_its_id() {
-    let Found { folder, saved, failure, .. } = found();
+    let Found { dir, saved, failure, .. } = found();
     let line = failure["replay"].as_str().expect("a line to paste");
     let (_, id) = line.rsplit_once(" replay ").expect("the id");
     assert!(saved.ends_with(format!("{id}.toml")));
     let mut replay = tribunal(&["replay", &id[..4]]);
-    run(replay.current_dir(folder)).ends(1);
+    run(replay.current_dir(dir)).exits(1);
     let mut trace = tribunal(&["replay", id, "--trace", "--until", "3"]);
-    assert!(run(trace.current_dir(folder)).ends(1).out.contains("\n    3 "));
+    assert!(run(trace.current_dir(dir)).exits(1).out.contains("\n    3 "));
     let mut diff = tribunal(&["replay", id, "--diff", id]);
-    assert!(run(diff.current_dir(folder)).ends(0).out.contains("no event differs"));
+    assert!(run(diff.current_dir(dir)).exits(0).out.contains("no event differs"));
 }
 
 #[test]
-fn a_failure_is_told_in_forty_lines_of_which_the_last_say_what_to_do() {
-    let (_, told) = found().told.split_once("\n\n").expect("the table, and the failure");
-    let lines: Vec<&str> = told.lines().collect();
-    assert!(lines.len() <= 40, "{} lines:\n{told}", lines.len());
+fn a_failure_fits_forty_lines_and_ends_with_commands() {
+    let (_, printed) = found().printed.split_once("\n\n").expect("the table, and the failure");
+    let lines: Vec<&str> = printed.lines().collect();
+    assert!(lines.len() <= 40, "{} lines:\n{printed}", lines.len());
     let last: Vec<&str> = lines[lines.len() - 5..].iter().map(|line| &line[..11]).collect();
     let expected = ["  shrunk   ", "  saved    ", "  replay   ", "  view     ", "  why      "];
     assert_eq!(last, expected);
-    assert!(lines[1..].iter().all(|line| line.chars().count() <= 120), "{told}");
+    assert!(lines[1..].iter().all(|line| line.chars().count() <= 120), "{printed}");
 
     let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--no-shrink"];
-    let large = run(tribunal(&arguments).current_dir(folder("unshrunk"))).ends(1).out;
-    let (_, told) = large.split_once("\n\n").expect("the table, and the failure");
-    assert!(told.lines().count() <= 40, "{told}");
+    let large = run(tribunal(&arguments).current_dir(scratch_dir("unshrunk"))).exits(1).out;
+    let (_, printed) = large.split_once("\n\n").expect("the table, and the failure");
+    assert!(printed.lines().count() <= 40, "{printed}");
 }
 
 #[test]
@@ -343,10 +343,10 @@ fn the_printed_seed_leads_to_the_same_failure() {
     let finding = &found().report["findings"][0];
     let seed = finding["seed"].as_str().expect("a seed");
     let digest = finding["digest"].as_str().expect("a digest");
-    assert!(found().told.contains(&format!("  shrunk   seed {seed}, ")), "{}", found().told);
-    let folder = folder("seed");
+    assert!(found().printed.contains(&format!("  shrunk   seed {seed}, ")), "{}", found().printed);
+    let dir = scratch_dir("seed");
     let arguments = ["explore", EXHIBIT, "--seed", seed, "--no-shrink", "--json"];
-    let lines = json(&run(tribunal(&arguments).current_dir(folder)).ends(1));
+    let lines = json(&run(tribunal(&arguments).current_dir(dir)).exits(1));
     assert_eq!(lines[0]["cases"], 1);
     assert_eq!(lines[0]["digest"], digest);
     assert_eq!(lines[0]["findings"][0]["digest"], digest);
@@ -354,17 +354,17 @@ fn the_printed_seed_leads_to_the_same_failure() {
 }
 
 #[test]
-fn saved_whole_and_once_for_each_signature() {
-    let Found { folder, saved, .. } = found();
+fn a_repro_is_saved_atomically_and_once_per_signature() {
+    let Found { dir, saved, .. } = found();
     let text = repro::read(saved).expect("it was saved");
     assert!(text.starts_with("# A case that Tribunal saved: commit it to git."));
     repro::header(saved, &text).expect("whole");
     let is_part = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "part");
-    assert!(!files(folder).iter().any(is_part), "half-written files stay behind");
+    assert!(!files(dir).iter().any(is_part), "half-written files stay behind");
 
-    let root = folder.join("tests/repros");
+    let root = dir.join("tests/repros");
     let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--campaign", "7", "--no-shrink"];
-    let again = run(tribunal(&arguments).args(["--repros", shown(&root)])).ends(1);
+    let again = run(tribunal(&arguments).args(["--repros", shown(&root)])).exits(1);
     assert!(again.out.contains(shown(saved)), "{}", again.out);
     assert_eq!(repro::below(&root), std::slice::from_ref(saved), "one signature, one file");
 }
@@ -372,13 +372,13 @@ fn saved_whole_and_once_for_each_signature() {
 /// In CI the source tree stays as it is; the case is printed, and put below `target`.
 #[test]
 fn ci_machines_write_below_target() {
-    let folder = folder("ci");
+    let dir = scratch_dir("ci");
     let arguments =
         ["explore", "register", "--mutant", "lose_on_restart", "--seeds", "20000", "--no-shrink"];
-    let ran = run(tribunal(&arguments).current_dir(&folder).env("CI", "true")).ends(1);
-    let written = files(&folder);
+    let ran = run(tribunal(&arguments).current_dir(&dir).env("CI", "true")).exits(1);
+    let written = files(&dir);
     assert!(!written.is_empty());
-    assert!(written.iter().all(|path| path.starts_with(folder.join("target"))), "{written:?}");
+    assert!(written.iter().all(|path| path.starts_with(dir.join("target"))), "{written:?}");
     assert!(
         ran.out.contains("  saved    target/tribunal/repros/mutants/register/lose_on_restart/")
     );
@@ -386,7 +386,7 @@ fn ci_machines_write_below_target() {
 
 #[test]
 fn json_lines_carry_their_version_and_do_not_depend_on_jobs() {
-    let folder = folder("jobs");
+    let dir = scratch_dir("jobs");
     let lines = |jobs: &str| {
         let arguments = [
             "explore",
@@ -399,7 +399,7 @@ fn json_lines_carry_their_version_and_do_not_depend_on_jobs() {
             "--json",
             "--no-shrink",
         ];
-        let ran = run(tribunal(&arguments).current_dir(&folder));
+        let ran = run(tribunal(&arguments).current_dir(&dir));
         assert!(ran.code < 3, "{}", ran.err);
         let mut lines = json(&ran);
         for line in &mut lines {
@@ -419,12 +419,12 @@ fn ran_list() -> Vec<String> {
 }
 
 #[test]
-fn colours_are_for_terminals_and_for_who_asks() {
+fn logs_are_colored_only_on_request() {
     let saved = shown(&found().saved);
     let replay = |names: &[&str]| {
         let mut replay = tribunal(&["replay", saved]);
         replay.env("RUST_LOG", "tribunal=info").envs(names.iter().map(|name| (name, "1")));
-        run(&mut replay).ends(1)
+        run(&mut replay).exits(1)
     };
     let plain = replay(&[]);
     assert!(plain.err.contains("incarnation="), "{}", plain.err);
@@ -437,49 +437,48 @@ fn colours_are_for_terminals_and_for_who_asks() {
 #[test]
 fn shrinking_again_saves_beside_and_prints_a_test() {
     let copy = changed("shrink", |_| {});
-    let ran = ran(&["shrink", shown(&copy), "--emit-test"]).ends(1);
-    let folder = copy.parent().expect("a folder");
-    assert_eq!(repro::below(folder).len(), 2, "{}", ran.out);
+    let ran = ran(&["shrink", shown(&copy), "--emit-test"]).exits(1);
+    let dir = copy.parent().expect("a directory");
+    assert_eq!(repro::below(dir).len(), 2, "{}", ran.out);
     assert!(ran.out.contains("#[test]\nfn repro_") && ran.out.contains("tribunal::replay("));
 }
 
-/// One case, saved with its digest, in every build: debug and release, here and elsewhere. If the
-/// engine, the protocol or what a digest covers has changed on purpose, the file takes the digest
-/// that `tribunal replay` shows; if not, a run depends on what it must not depend on.
+/// The golden case must have its saved digest in every profile and on every machine. After a
+/// deliberate change to the engine, the protocol or the digest, update the file with the digest
+/// that `tribunal replay` prints. Any other difference is nondeterminism.
 #[test]
 fn a_digest_is_the_same_in_every_build() {
-    let ran = ran(&["replay", GOLDEN]).ends(0);
+    let ran = ran(&["replay", GOLDEN]).exits(0);
     assert!(ran.out.contains(", as saved\n  replay   passes\n"), "{}", ran.out);
 }
 
 #[test]
-fn init_writes_only_where_nothing_is() {
-    let folder = folder("init");
-    let run = |arguments: &[&str]| run(tribunal(arguments).current_dir(&folder));
-    let next = run(&["init", "My Protocol"]).ends(0);
+fn init_refuses_an_occupied_path() {
+    let dir = scratch_dir("init");
+    let run = |arguments: &[&str]| run(tribunal(arguments).current_dir(&dir));
+    let next = run(&["init", "My Protocol"]).exits(0);
     assert!(next.out.contains("  next     cd 'My Protocol' && cargo test"), "{}", next.out);
-    let manifest = fs::read_to_string(folder.join("My Protocol/Cargo.toml")).expect("a manifest");
+    let manifest = fs::read_to_string(dir.join("My Protocol/Cargo.toml")).expect("a manifest");
     let manifest: toml::Table = manifest.parse().expect("TOML");
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-protocol"));
     let path = manifest["dependencies"]["tribunal"]["path"].as_str().expect("a path");
     assert!(Path::new(path).join("Cargo.toml").is_file(), "{path}");
-    run(&["init", "My Protocol"]).ends(74).complains(&["My Protocol", "a new or empty directory"]);
-    fs::write(folder.join("file"), "").expect("a file");
-    run(&["init", "file"]).ends(74).complains(&["file"]);
+    run(&["init", "My Protocol"]).exits(74).complains(&["My Protocol", "a new or empty directory"]);
+    fs::write(dir.join("file"), "").expect("a file");
+    run(&["init", "file"]).exits(74).complains(&["file"]);
 }
 
-/// A package finds Tribunal where this program comes from, or where somebody says.
+/// The new package depends on this program's own source, unless `--tribunal` names another.
 #[test]
-fn init_writes_a_source_that_stays() {
-    let folder = folder("sources");
+fn init_writes_the_chosen_source() {
+    let dir = scratch_dir("sources");
     let source = |ran: Ran, name: &str| {
-        ran.ends(0);
-        let manifest =
-            fs::read_to_string(folder.join(name).join("Cargo.toml")).expect("a manifest");
+        ran.exits(0);
+        let manifest = fs::read_to_string(dir.join(name).join("Cargo.toml")).expect("a manifest");
         manifest.parse::<toml::Table>().expect("TOML")["dependencies"]["tribunal"].clone()
     };
     let init = |name: &str, from: &str| {
-        run(tribunal(&["init", name, "--tribunal", from]).current_dir(&folder))
+        run(tribunal(&["init", name, "--tribunal", from]).current_dir(&dir))
     };
     let git = source(init("git", "https://example.org/t#12ab"), "git");
     assert_eq!(
@@ -488,7 +487,7 @@ fn init_writes_a_source_that_stays() {
     );
     assert_eq!(source(init("version", "0.1"), "version")["version"].as_str(), Some("0.1"));
     for (name, profile) in [("git", "\ncli = {"), ("version", "\ntribunal-cli = {")] {
-        let manifest = fs::read_to_string(folder.join(name).join("Cargo.toml")).expect("written");
+        let manifest = fs::read_to_string(dir.join(name).join("Cargo.toml")).expect("written");
         assert!(manifest.contains(profile), "{manifest}");
     }
     let clone =
@@ -496,17 +495,17 @@ fn init_writes_a_source_that_stays() {
     let path = source(init("clone", shown(&clone)), "clone");
     assert_eq!(path["path"].as_str(), clone.join("crates/tribunal").to_str());
     for other in ["nowhere", env!("CARGO_MANIFEST_DIR")] {
-        init("none", other).ends(64).mentions(&["--tribunal", "a clone of Tribunal"]);
+        init("none", other).exits(64).mentions(&["--tribunal", "a clone of Tribunal"]);
     }
-    assert!(!folder.join("none").exists());
+    assert!(!dir.join("none").exists());
 
-    // As `cargo install --git` leaves it.
-    let program = folder.join("bin/tribunal");
-    fs::create_dir_all(folder.join("bin")).expect("a folder");
+    // Imitate the files that `cargo install --git` leaves.
+    let program = dir.join("bin/tribunal");
+    fs::create_dir_all(dir.join("bin")).expect("a directory");
     fs::hard_link(env!("CARGO_BIN_EXE_tribunal"), &program).expect("a program");
     let list =
         "[v1]\n\"cli 0.1.0 (git+https://example.org/t?branch=main#34cd)\" = [\"tribunal\"]\n";
-    fs::write(folder.join(".crates.toml"), list).expect("a list");
-    let installed = run(command(shown(&program), &["init", "own"]).current_dir(&folder));
+    fs::write(dir.join(".crates.toml"), list).expect("a list");
+    let installed = run(command(shown(&program), &["init", "own"]).current_dir(&dir));
     assert_eq!(source(installed, "own")["rev"].as_str(), Some("34cd"));
 }

@@ -1,99 +1,97 @@
-//! A campaign that several machines divide comes to what one machine finds.
+//! Merged shards give the same result as an unsharded campaign.
 
 use super::{EXHIBIT, json, tribunal};
-use crate::common::{folder, run};
+use crate::common::{run, scratch_dir};
 use serde_json::Value;
 use std::path::Path;
 
-/// The results of a campaign, run in so many shards; of none, by one machine.
-fn results(folder: &Path, asked: &[&str], shards: usize, code: i32) -> Vec<Value> {
+/// Runs a campaign in `shards` parts and merges them. With 0, runs it unsharded.
+fn results(dir: &Path, arguments: &[&str], shards: usize, code: i32) -> Vec<Value> {
     if shards == 0 {
-        let asked = [&["explore", "--json", "--no-shrink"], asked].concat();
-        return json(&run(tribunal(&asked).current_dir(folder)).ends(code));
+        let arguments = [&["explore", "--json", "--no-shrink"], arguments].concat();
+        return json(&run(tribunal(&arguments).current_dir(dir)).exits(code));
     }
     let mut merge = vec!["merge".to_owned(), "--json".to_owned(), "--no-shrink".to_owned()];
     for shard in (1..=shards).rev() {
         let (out, shard) = (format!("{shard}.jsonl"), format!("{shard}/{shards}"));
-        let asked =
-            [&["explore", "--no-shrink"], asked, &["--shard", &shard, "--out", &out]].concat();
-        let ran = run(tribunal(&asked).current_dir(folder));
+        let arguments =
+            [&["explore", "--no-shrink"], arguments, &["--shard", &shard, "--out", &out]].concat();
+        let ran = run(tribunal(&arguments).current_dir(dir));
         assert!(ran.code == 0 || ran.code == code, "{shard}: {}", ran.err);
         merge.push(out);
     }
     let merge: Vec<&str> = merge.iter().map(String::as_str).collect();
-    json(&run(tribunal(&merge).current_dir(folder)).ends(code))
+    json(&run(tribunal(&merge).current_dir(dir)).exits(code))
 }
 
 #[test]
-fn shards_come_to_what_one_machine_finds() {
+fn merged_shards_equal_an_unsharded_campaign() {
     let campaigns: [(&[&str], i32); 4] = [
         (&["login", "--seeds", "4200"], 0),
         (&["register", "--strategy", "sweep", "--faults", "loss", "--seeds", "2200"], 0),
         (&[EXHIBIT, "--seeds", "500", "--strategy", "random", "--campaign", "0x7"], 1),
         (&["register", "--mutant", "send_before_force", "--faults", "crash,loss", "--first"], 1),
     ];
-    for (nth, (asked, code)) in campaigns.into_iter().enumerate() {
-        let folder = folder(&format!("shards-{nth}"));
-        let mut whole = results(&folder, asked, 0, code);
+    for (nth, (arguments, code)) in campaigns.into_iter().enumerate() {
+        let dir = scratch_dir(&format!("shards-{nth}"));
+        let mut whole = results(&dir, arguments, 0, code);
         for line in &mut whole {
             if let Some(speed) = line.get_mut("cases_per_second") {
                 *speed = 0.into();
             }
         }
         for shards in [1, 2, 7] {
-            assert_eq!(results(&folder, asked, shards, code), whole, "{asked:?} in {shards}");
+            assert_eq!(results(&dir, arguments, shards, code), whole, "{arguments:?} in {shards}");
         }
     }
 }
 
 #[test]
 fn a_shard_that_is_missing_is_named() {
-    let folder = folder("missing-shard");
-    let ran =
-        |words: &str| run(tribunal(&words.split(' ').collect::<Vec<_>>()).current_dir(&folder));
-    ran("explore register --seeds 300 --shard 1/3").ends(64).complains(&["--out FILE"]);
-    ran("explore register --seeds 300 --shard 4/3 --out 4").ends(64).mentions(&["2/7"]);
-    ran("explore register --seeds 300 --shard 1/99999 --out 4").ends(64).mentions(&["65,535"]);
-    ran("explore register --seeds 300 --shard 1/3 --out 1").ends(0);
-    ran("explore register --seeds 300 --shard 3/3 --out 3").ends(0);
+    let dir = scratch_dir("missing-shard");
+    let ran = |words: &str| run(tribunal(&words.split(' ').collect::<Vec<_>>()).current_dir(&dir));
+    ran("explore register --seeds 300 --shard 1/3").exits(64).complains(&["--out FILE"]);
+    ran("explore register --seeds 300 --shard 4/3 --out 4").exits(64).mentions(&["2/7"]);
+    ran("explore register --seeds 300 --shard 1/99999 --out 4").exits(64).mentions(&["65,535"]);
+    ran("explore register --seeds 300 --shard 1/3 --out 1").exits(0);
+    ran("explore register --seeds 300 --shard 3/3 --out 3").exits(0);
     let again = "explore register --seeds 300 --shard 2/3 --out FILE";
-    ran("merge 1 3").ends(65).complains(&["shard 2/3", again]);
-    ran("explore register --seeds 200 --shard 2/3 --out 2").ends(0);
-    ran("merge 1 2 3").ends(65).complains(&["2:1", "--seeds 200", "--seeds 300"]);
-    ran("explore register --seeds 300 --out 2").ends(0);
-    ran("merge 1 2 3").ends(65).complains(&["no shard's result"]);
-    ran("merge 1 2 none").ends(65);
+    ran("merge 1 3").exits(65).complains(&["shard 2/3", again]);
+    ran("explore register --seeds 200 --shard 2/3 --out 2").exits(0);
+    ran("merge 1 2 3").exits(65).complains(&["2:1", "--seeds 200", "--seeds 300"]);
+    ran("explore register --seeds 300 --out 2").exits(0);
+    ran("merge 1 2 3").exits(65).complains(&["no shard's result"]);
+    ran("merge 1 2 none").exits(65);
 }
 
 #[test]
 fn a_shard_is_merged_only_as_it_was_written() {
-    let folder = folder("changed-shard");
-    let ran =
-        |words: &str| run(tribunal(&words.split(' ').collect::<Vec<_>>()).current_dir(&folder));
+    let dir = scratch_dir("changed-shard");
+    let ran = |words: &str| run(tribunal(&words.split(' ').collect::<Vec<_>>()).current_dir(&dir));
     let written = |flags: &str| {
-        ran(&format!("explore register {flags} --out other")).ends(0);
-        std::fs::read_to_string(folder.join("other")).expect("a result")
+        ran(&format!("explore register {flags} --out other")).exits(0);
+        std::fs::read_to_string(dir.join("other")).expect("a result")
     };
     let with = |text: String| {
-        std::fs::write(folder.join("other"), text).expect("a file");
+        std::fs::write(dir.join("other"), text).expect("a file");
         ran("merge 1 other")
     };
-    ran("explore register --seeds 200 --campaign 1 --shard 1/2 --out 1").ends(0);
+    ran("explore register --seeds 200 --campaign 1 --shard 1/2 --out 1").exits(0);
     let second = written("--seeds 200 --campaign 1 --shard 2/2");
-    ran("merge 1 other --out ./1").ends(64).complains(&["overwrite 1"]);
-    with(format!("\u{feff}{second}\r\n{second}")).ends(0);
-    with(second.replace("\"steps\":", "\"steps\":1")).ends(65).complains(&["other:1: changed"]);
-    // Other arguments under the first ones' name stand in for another build.
+    ran("merge 1 other --out ./1").exits(64).complains(&["overwrite 1"]);
+    with(format!("\u{feff}{second}\r\n{second}")).exits(0);
+    with(second.replace("\"steps\":", "\"steps\":1")).exits(65).complains(&["other:1: changed"]);
+    // Imitate another build: run different cases, but record the first shard's arguments.
     let other = written("--seeds 200 --campaign 2 --shard 2/2").replace("\"0x2\"", "\"0x1\"");
-    with(other).ends(65).complains(&["one build"]);
+    with(other).exits(65).complains(&["one build"]);
     let other = written("--seeds 100 --campaign 1 --shard 1/2").replace("\"100\"", "\"200\"");
-    with(other).ends(65).complains(&["different result for shard 1/2"]);
+    with(other).exits(65).complains(&["different result for shard 1/2"]);
 
-    let empty = ran("explore register --seeds 9 --shard 2/2 --out 2").ends(0).out;
+    let empty = ran("explore register --seeds 9 --shard 2/2 --out 2").exits(0).out;
     assert!(empty.contains("no cases") && !empty.contains("UNKNOWN"), "{empty}");
 }
 
-/// What a cluster would start on each machine is started here, one after the other.
+/// Runs the commands of each file in `examples/many-machines` locally, one shard at a time.
 #[cfg(unix)]
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the scripts look for `tribunal` where a shell does")]
@@ -101,16 +99,16 @@ fn the_files_for_clusters_divide_a_campaign() {
     use std::process::Command;
 
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/many-machines");
-    let folder = folder("clusters");
-    let program = Path::new(env!("CARGO_BIN_EXE_tribunal")).parent().expect("a folder");
+    let dir = scratch_dir("clusters");
+    let program = Path::new(env!("CARGO_BIN_EXE_tribunal")).parent().expect("a directory");
     let path = format!("{}:{}", program.display(), std::env::var("PATH").expect("a path"));
     let start = |command: &mut Command| {
-        run(command.current_dir(&folder).env("PATH", &path).env_remove("CI")).ends(0);
+        run(command.current_dir(&dir).env("PATH", &path).env_remove("CI")).exits(0);
     };
     let merged = |count: usize| {
         let files: Vec<String> = (1..=count).map(|shard| format!("shard-{shard}.jsonl")).collect();
         let words = [&["merge", "--json"], &*files.iter().map(String::as_str).collect::<Vec<_>>()];
-        let lines = json(&run(tribunal(&words.concat()).current_dir(&folder)).ends(0));
+        let lines = json(&run(tribunal(&words.concat()).current_dir(&dir)).exits(0));
         lines[0]["cases"].as_u64()
     };
 

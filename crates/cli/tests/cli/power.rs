@@ -1,70 +1,72 @@
-//! What searching is worth is measured on bugs that are there, and told without one that is not.
+//! `tribunal power` finds planted bugs, raises no false alarm, and updates Markdown tables.
 
 use crate::{json, ran, shown};
 
 #[test]
-fn a_planted_bug_is_found_and_the_right_protocol_is_green() {
+fn a_planted_bug_is_found_and_the_correct_protocol_holds() {
     let arguments = ["power", "register", "--mutants", "drop_force", "--campaigns", "1"];
     let arguments = [&arguments[..], &["--seeds", "4000"]].concat();
-    let table = ran(&arguments).ends(0).out;
+    let table = ran(&arguments).exits(0).out;
     let rows: Vec<&str> = table.lines().collect();
     assert_eq!(rows.len(), 5, "two strategies, without and with the bug:\n{table}");
     assert!(rows[4].starts_with("portfolio vs. random: 1.00× as fast"), "{table}");
     assert!(rows[..2].iter().all(|row| row.contains("holds, as expected")), "{table}");
     assert!(rows[2..].iter().any(|row| row.contains(" case")), "{table}");
 
-    let told = json(&ran(&[&arguments[..], &["--json"]].concat()).ends(0));
-    assert_eq!((&told[0]["mutant"], &told[0]["found"]), (&().into(), &Vec::<u64>::new().into()));
-    for (line, holds) in [(&told[0], true), (&told[2], false)] {
+    let printed = json(&ran(&[&arguments[..], &["--json"]].concat()).exits(0));
+    assert_eq!(
+        (&printed[0]["mutant"], &printed[0]["found"]),
+        (&().into(), &Vec::<u64>::new().into())
+    );
+    for (line, holds) in [(&printed[0], true), (&printed[2], false)] {
         assert!(line["holds"] == holds && line["should_hold"] == holds, "{line}");
     }
-    let found = told[2..].iter().flat_map(|line| line["found"].as_array().expect("numbers"));
-    assert!(found.count() > 0, "{told:?}");
+    let found = printed[2..].iter().flat_map(|line| line["found"].as_array().expect("numbers"));
+    assert!(found.count() > 0, "{printed:?}");
 }
 
 #[test]
 fn a_page_keeps_its_text_and_the_rows_that_were_not_measured() {
-    let page = crate::common::folder("power-table").join("bugs.md");
+    let page = crate::common::scratch_dir("power-table").join("bugs.md");
     std::fs::write(&page, "# Bugs\n").expect("a page");
     let path = page.to_str().expect("a plain path");
     for bug in ["drop_force", "send_before_force", "drop_force"] {
-        ran(&["power", "register", "--mutants", bug, "--seeds", "90", "--table", path]).ends(0);
+        ran(&["power", "register", "--mutants", bug, "--seeds", "90", "--table", path]).exits(0);
     }
     let text = std::fs::read_to_string(&page).expect("the page");
     assert!(text.starts_with("# Bugs\n\n| planted bug | about | random | portfolio |\n"), "{text}");
     let rows: Vec<&str> = text.lines().skip(4).filter_map(|row| row.split(" | ").next()).collect();
     assert_eq!(rows, ["| register", "| register + drop_force", "| register + send_before_force"]);
     ran(&["power", "register", "--mutants", "drop_force", "--table", &format!("{path}/below")])
-        .ends(74);
+        .exits(74);
 }
 
 #[test]
 fn a_formatted_table_is_updated_and_one_of_other_strategies_is_left_alone() {
-    let page = crate::common::folder("power-formatted").join("bugs.md");
+    let page = crate::common::scratch_dir("power-formatted").join("bugs.md");
     let before = "| planted bug   | about | aimed |\r\n| --- | --- | --- |\r\n\
                   | register      | old   | old   |\r\n| bank          | kept  | kept  |\r\n";
     std::fs::write(&page, before).expect("a page");
     let text = || std::fs::read_to_string(&page).expect("the page");
-    let asked =
+    let arguments =
         ["power", "register", "--mutants=drop_force", "--seeds=90", "--table", shown(&page)];
-    ran(&asked).ends(64).complains(&["--strategies aimed"]);
+    ran(&arguments).exits(64).complains(&["--strategies aimed"]);
     assert_eq!(text(), before);
-    ran(&[&asked[..], &["--strategies=aimed"]].concat()).ends(0);
+    ran(&[&arguments[..], &["--strategies=aimed"]].concat()).exits(0);
     let text = text();
     assert!(text.contains("kept") && !text.contains("old"), "{text}");
     assert_eq!(text.matches("\r\n").count(), 5, "{text}");
 }
 
-/// A search that is too short to have tried anything says so.
 #[test]
-fn what_was_not_tried_is_not_green() {
+fn a_search_without_cases_proves_nothing() {
     let arguments = ["power", "register", "--mutants", "drop_force", "--seeds", "0"];
-    let ran = ran(&arguments).ends(2);
+    let ran = ran(&arguments).exits(2);
     assert!(ran.out.contains("nothing proved") && !ran.out.contains("holds"), "{}", ran.out);
 }
 
 #[test]
-fn a_bug_that_nobody_planted_is_refused() {
+fn an_unknown_mutant_is_refused() {
     let arguments = ["power", "register", "--mutants", "drop_forse"];
-    ran(&arguments).ends(64).complains(&["\"drop_forse\"", "nearest is \"drop_force\""]);
+    ran(&arguments).exits(64).complains(&["\"drop_forse\"", "nearest is \"drop_force\""]);
 }

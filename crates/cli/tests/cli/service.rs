@@ -1,6 +1,6 @@
-//! The start of a service's trial, and what keeps one from working.
+//! Tests of `init --service` and `doctor`.
 
-use crate::common::{Ran, command, folder, run};
+use crate::common::{Ran, command, run, scratch_dir};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().expect("the root")
 }
 
-/// The doctor, with the versions that are built here.
+/// Runs `doctor` on a package, with this workspace's lock file.
 fn doctor(package: &Path) -> Ran {
     let lock = package.join("Cargo.lock");
     fs::copy(root().join("Cargo.lock"), lock).expect("the lock file");
@@ -21,12 +21,12 @@ fn init(package: &Path) -> Ran {
     run(&mut command(env!("CARGO_BIN_EXE_tribunal"), &init))
 }
 
-/// The workspace's own tests put that example on trial; the doctor finds nothing in it.
+/// The `tribunal` crate runs the example's tests. `doctor` must find nothing in it.
 #[test]
 fn what_init_writes_is_the_example_and_healthy() {
     let example = root().join("examples/own-service");
-    let made = folder("service").join("own-service");
-    let next = init(&made).ends(0);
+    let made = scratch_dir("service").join("own-service");
+    let next = init(&made).exits(0);
     assert!(next.out.contains("own-service && cargo test"), "{}", next.out);
     let read = |path: &Path| fs::read_to_string(path).expect("a text");
     for name in ["README.md", "src/lib.rs", "tests/trial.rs"] {
@@ -34,20 +34,20 @@ fn what_init_writes_is_the_example_and_healthy() {
     }
     let tribunal = format!("{}/crates/tribunal", root().display());
     let manifest = read(&example.join("Cargo.toml")).replace("../../crates/tribunal", &tribunal);
-    assert_eq!(read(&made.join("Cargo.toml")), manifest, "but for the place of Tribunal");
-    let healthy = doctor(&made).ends(0);
+    assert_eq!(read(&made.join("Cargo.toml")), manifest, "only the path to Tribunal differs");
+    let healthy = doctor(&made).exits(0);
     assert!(healthy.out.contains("nothing that breaks a trial"), "{}", healthy.out);
 }
 
-/// What is not simulated is named in every place, with what to do.
+/// Each use of an unsupported API is reported with its location and advice.
 #[test]
 fn the_doctor_names_what_breaks_a_trial() {
-    let made = folder("ill").join("own-service");
-    init(&made).ends(0);
+    let made = scratch_dir("ill").join("own-service");
+    init(&made).exits(0);
     let source = "//! Ill.\nuse tokio::net::UnixListener;\n// block_in_place is only named\n\
         pub fn last(log: &std::fs::Metadata) -> bool {\n    log.modified().is_ok()\n}\n";
     fs::write(made.join("src/ill.rs"), source).expect("a source");
-    let ill = doctor(&made).ends(1);
+    let ill = doctor(&made).exits(1);
     for what in
         ["ill.rs:2: UnixListener", "use tokio::net::TcpListener", "problems that break a trial: 1"]
     {
@@ -59,12 +59,12 @@ fn the_doctor_names_what_breaks_a_trial() {
 
 #[test]
 fn the_doctor_wants_a_package() {
-    let empty = folder("nobody");
+    let empty = scratch_dir("nobody");
     let arguments = ["doctor", empty.to_str().expect("a path in UTF-8")];
     let none = run(&mut command(env!("CARGO_BIN_EXE_tribunal"), &arguments));
-    none.ends(74).complains(&["no Cargo.toml"]);
+    none.exits(74).complains(&["no Cargo.toml"]);
     fs::write(empty.join("Cargo.toml"), "[package\n").expect("a file");
     run(&mut command(env!("CARGO_BIN_EXE_tribunal"), &arguments))
-        .ends(65)
+        .exits(65)
         .complains(&["Cargo.toml"]);
 }

@@ -1,9 +1,9 @@
-//! Runs a command line and looks at what it says.
+//! Runs the command line and asserts on its output.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// What a process left.
+/// The exit code and output of a finished process.
 pub struct Ran {
     pub code: i32,
     pub out: String,
@@ -22,21 +22,21 @@ impl From<Output> for Ran {
 }
 
 impl Ran {
-    /// Holds the exit code, and hands on.
+    /// Asserts the exit code.
     #[track_caller]
-    pub fn ends(self, code: i32) -> Self {
+    pub fn exits(self, code: i32) -> Self {
         assert_eq!(self.code, code, "\nout:\n{}\nerr:\n{}", self.out, self.err);
         self
     }
 
-    /// One line on standard error that says all of this, and nothing else there.
+    /// Asserts that standard error is a single line that contains all of `words`.
     #[track_caller]
     pub fn complains(self, words: &[&str]) -> Self {
         assert_eq!(self.err.lines().count(), 1, "not one line:\n{}", self.err);
         self.mentions(words)
     }
 
-    /// Standard error says all of this.
+    /// Asserts that standard error contains all of `words`.
     #[track_caller]
     pub fn mentions(self, words: &[&str]) -> Self {
         for word in words {
@@ -46,7 +46,7 @@ impl Ran {
     }
 }
 
-/// A command whose surroundings say nothing: no CI, no wish for colours or logs.
+/// Creates a command without the environment variables for CI, colors and logging.
 pub fn command(program: impl AsRef<Path>, arguments: &[&str]) -> Command {
     let mut command = Command::new(program.as_ref());
     command.args(arguments);
@@ -60,12 +60,12 @@ pub fn run(command: &mut Command) -> Ran {
     command.output().expect("the program starts").into()
 }
 
-/// An empty folder for one test.
-pub fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cli").join(name);
-    if folder.exists() {
-        std::fs::remove_dir_all(&folder).expect("an old folder of ours");
+/// Creates an empty directory for one test.
+pub fn scratch_dir(name: &str) -> PathBuf {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cli").join(name);
+    if dir.exists() {
+        std::fs::remove_dir_all(&dir).expect("an old directory of ours");
     }
-    std::fs::create_dir_all(&folder).expect("a new folder of ours");
-    folder
+    std::fs::create_dir_all(&dir).expect("a new directory of ours");
+    dir
 }

@@ -59,7 +59,7 @@ fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
         (_, "--engine", "NAME" | "ENGINE") => "heap",
         (_, "--mutant" | "--mutants", "ID") => "drop_force",
         (_, "--config", "FILE") => "DIR/cluster.toml",
-        // Never a folder outside the test's own.
+        // Never a directory outside the test's own.
         (_, "--data", _) => "DIR",
         ("check", _, "FILE") => "history.edn",
         ("merge", _, "FILE") => "whole.jsonl",
@@ -104,9 +104,9 @@ fn cheap<'a>(typed: &[&'a str]) -> Vec<&'a str> {
     words
 }
 
-/// The folder in which one document's commands run, and the cluster that it serves.
+/// The directory in which one document's commands run, and the cluster that it serves.
 struct Reader {
-    folder: PathBuf,
+    dir: PathBuf,
     server: Option<Server>,
 }
 
@@ -122,7 +122,7 @@ impl Drop for Server {
 impl Reader {
     fn tribunal(&self, words: &[&str]) -> Command {
         let mut command = Command::new(PROGRAM);
-        command.args(words).current_dir(&self.folder);
+        command.args(words).current_dir(&self.dir);
         command
     }
 
@@ -147,8 +147,8 @@ impl Reader {
             ("src/lib.rs", ""),
             (REPRO, &fs::read_to_string(root().join(REPRO)).expect("the saved case")),
         ] {
-            let file = self.folder.join(name);
-            fs::create_dir_all(file.parent().expect("a folder")).expect("a folder of ours");
+            let file = self.dir.join(name);
+            fs::create_dir_all(file.parent().expect("a directory")).expect("a directory of ours");
             fs::write(file, text).expect("a file of ours");
         }
         if words.contains(&"whole.jsonl") {
@@ -195,13 +195,13 @@ impl Reader {
 
 #[test]
 fn every_command_runs() {
-    let rooms = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
-    let _gone = fs::remove_dir_all(&rooms);
+    let scratch = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
+    let _gone = fs::remove_dir_all(&scratch);
     let verbs = verbs();
     let (mut wrong, mut unused) = (Vec::new(), verbs.clone());
     for (index, (path, text)) in documents().iter().enumerate() {
         // One level down, because `init` writes beside the reader's clone.
-        let mut reader = Reader { folder: rooms.join(format!("{index}/clone")), server: None };
+        let mut reader = Reader { dir: scratch.join(format!("{index}/clone")), server: None };
         for line in commands(text, &verbs) {
             let Some(words) = arguments(path, &line) else { continue };
             let mut words = cheap(&words);
@@ -223,8 +223,8 @@ fn every_command_runs() {
 
 /// The scripts and workflows of continuous integration, without their comments.
 fn scripts() -> String {
-    let folders = ["ci", ".github/workflows"].map(|name| root().join(name));
-    let files = folders.iter().flat_map(|folder| fs::read_dir(folder).expect("scripts")).flatten();
+    let dirs = ["ci", ".github/workflows"].map(|name| root().join(name));
+    let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).expect("scripts")).flatten();
     let text: String = files.map(|file| fs::read_to_string(file.path()).expect("a text")).collect();
     let code = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let code = code.collect::<Vec<_>>().join("\n").replace("\\\n", "");

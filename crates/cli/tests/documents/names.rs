@@ -52,9 +52,9 @@ const ELSEWHERE: &[&str] = &[
 
 const ENDINGS: [&str; 9] = [".rs", ".md", ".toml", ".sh", ".yml", ".yaml", ".tsv", ".ts", ".patch"];
 
-/// Every file and folder below this one, except generated ones.
-fn walk(folder: &Path, all: &mut Vec<String>) {
-    for entry in fs::read_dir(folder).expect("a folder").flatten() {
+/// Every file and directory below this one, except generated ones.
+fn walk(dir: &Path, all: &mut Vec<String>) {
+    for entry in fs::read_dir(dir).expect("a directory").flatten() {
         let path = entry.path();
         let generated = ["target", ".git", "node_modules"].iter().any(|name| path.ends_with(name));
         if path.is_dir() && !generated {
@@ -64,7 +64,7 @@ fn walk(folder: &Path, all: &mut Vec<String>) {
     }
 }
 
-/// Documents may leave out the first folders of a path, and the `.rs` of a module.
+/// Documents may leave out the first directories of a path, and the `.rs` of a module.
 fn is_missing(span: &str, all: &[String]) -> bool {
     let is_path = (span.contains('/') || ENDINGS.iter().any(|ending| span.ends_with(ending)))
         && !span.contains(' ')
