@@ -15,11 +15,11 @@ fn a_careless_bank_makes_money() {
     let trial = explore(&Transfers { careful: false }, Budget::seeds(2_000));
     let found = trial.assert_violated();
     assert_eq!(found.anomaly.class, "money made");
-    assert_eq!(found.after, (1, 1), "transfers and faults of the smallest case");
+    assert_eq!(found.after, (1, 1), "(transfers, faults) in the shrunk case");
     println!("{}", found.story.join("\n")); // cargo test careless -- --nocapture
 }
 
-/// A test that cannot fail proves nothing: without its forced writes the careful bank fails too.
+/// Shows that the first test can fail: if its log writes are dropped, the careful bank fails too.
 #[test]
 fn a_forgotten_write_is_noticed() {
     let narrow = Narrow { mutant: Some(MutationKind::DropForce.into()), ..Narrow::default() };
