@@ -1,14 +1,15 @@
 //! This engine as the adversary sees it: madsim's processes, and our own links, disks and clocks.
 
-use super::stage::{Event, Stage};
-use history::{Actor, What};
+use super::port::Port;
+use super::sim::{Event, Sim};
+use history::What;
 use node::{Node, NodeId};
+use world::Happening;
 use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, disk_dice};
-use world::{Fault, Happening, describe};
 
-impl<N: Node> Cluster for Stage<N> {
+impl<N: Node> Cluster for Sim<N> {
     fn now(&self) -> u64 {
-        self.now
+        self.env.now
     }
 
     fn size(&self) -> usize {
@@ -16,11 +17,11 @@ impl<N: Node> Cluster for Stage<N> {
     }
 
     fn plan(&mut self) -> &mut Plan {
-        &mut self.plan
+        &mut self.env.plan
     }
 
     fn links(&mut self) -> &mut Links {
-        &mut self.links
+        &mut self.env.links
     }
 
     fn host(&mut self, node: NodeId) -> &mut Host {
@@ -47,23 +48,20 @@ impl<N: Node> Cluster for Stage<N> {
         machine.node = None;
         machine.timers.clear();
         machine.own.clear();
-        machine.processes.clear();
         machine.sending = None;
-        machine.met = None;
-        let open = std::mem::take(&mut machine.open);
-        self.ports[node.index()].close();
+        machine.disk_fault = None;
+        self.ports[node.index()] = Port::default();
         if let Some(task) = killed {
             self.handle.kill(task);
             self.woken += 1;
         }
-        for (step, operation, process) in open {
-            self.note_end(node, origin, step, &What::Info);
-            self.tell_history(operation, Actor::Role(node.0), process, step.nth, What::Info);
+        for step in self.recorder.abandon_steps(self.env.now, node) {
+            self.env.note_end(node, origin, step, &What::<N::Op, N::Ret>::Info);
         }
     }
 
     fn strike_disk(&mut self, node: NodeId, fault: usize, end: Ending) -> bool {
-        let mut dice = disk_dice(self.seed, self.plan.fault(fault), node);
+        let mut dice = disk_dice(self.env.seed, self.env.plan.fault(fault), node);
         let files = &mut self.machine(node).files;
         match end {
             Ending::Crash => false,
@@ -97,27 +95,18 @@ impl<N: Node> Cluster for Stage<N> {
     }
 
     fn note_fault(&mut self, what: Happening, node: NodeId, fault: usize) {
-        let (origin, Fault { id, kind, .. }) =
-            (self.plan.origin(fault), self.plan.fault(fault).clone());
-        self.note(what, node, origin, &id, |event| event.text = describe(&kind));
+        self.env.note_fault(what, node, fault);
     }
 
     fn tell_harm(&mut self, node: NodeId, fault: OriginId, text: &str) {
-        if self.trace.events.is_some() {
-            self.append(Happening::Fault, node, fault, |event| event.text = text.to_owned());
-        }
+        self.env.trace_damage(node, fault, || text.to_owned());
     }
 
     fn end_faults(&mut self) -> OriginId {
-        self.healed = true;
-        let origin = self.heal_origin;
-        self.note(Happening::Heal, NodeId(0), origin, &0u8, |event| {
-            event.text = "all faults end".to_owned();
-        });
-        origin
+        self.env.heal()
     }
 
     fn is_healed(&self) -> bool {
-        self.healed
+        self.env.healed
     }
 }

@@ -1,30 +1,30 @@
-//! The worker's side: one case after the other, each on a madsim runtime of its own.
+//! The worker process: it runs cases one at a time, each on a fresh madsim runtime.
 //!
-//! - `run`: one case, from the first event to the verdict
-//! - `stage`: all that a run has in common, and what nodes do to it
-//! - what is faked: `port` (frames and alarms of a machine), `post` (the way between two), `medium`
-//!   (a disk), and a machine's clocks
-//! - `streams`: madsim's own TCP, in place of ours
-//! - who stands on it: `life` (a node, by the shell's server) and `clients`
-//! - what goes wrong: `adversary`
-//! - `scene`: what judges see
+//! - `sim`: the state of a run, built on `world`'s `Environment`, with `port` and `files`
+//! - `wire`, `frames`, `disk`: the shell's transport, clock and disk, simulated
+//! - `tcp`: madsim's own TCP, as an alternative transport
+//! - `process`, `observer`, `clients`: the shell's servers and clients, as madsim tasks
+//! - `adversary`, `scene`: the interfaces for faults and for checks
+//! - `run`: the event loop and the verdict
 
 mod adversary;
 mod clients;
-mod life;
-mod medium;
+mod disk;
+mod files;
+mod frames;
 mod observer;
 mod port;
-mod post;
+mod process;
 mod run;
 mod scene;
-mod stage;
-mod streams;
+mod sim;
+mod tcp;
 #[cfg(test)]
 mod tests;
+mod wire;
 
-pub use port::Wire;
 pub use run::{carry, serve};
+pub use wire::Wire;
 
 use crate::request::{Request, WORKER};
 use explorer::{CaseFor, Outcome, Record, Scenario};

@@ -1,41 +1,40 @@
 //! What the engine sees of a running node, and where it steps in.
 
-use super::port::Heard;
-use super::stage::{About, Machine, Shared, Stage};
+use super::port::FrameKind;
+use super::sim::{Shared, ShellNode, Sim};
 use checkers::Verdict;
-use history::{Actor, What};
-use node::{Context, Effect, Incarnation, Node, NodeId, Step, StepId};
+use node::{Context, Effect, Incarnation, Node, NodeId};
 use shell::{Event, Observer, Refused};
 use std::future::poll_fn;
 use std::ops::ControlFlow;
 use std::panic::Location;
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
-use world::parts::{self, MONOTONIC, OriginId, WALL};
+use world::parts::{self, OriginId};
 use world::{Edge, End, Happening};
 
 /// Watches one life.
-pub(super) struct Watch<N: Node> {
-    pub(super) stage: Shared<N>,
+pub(super) struct NodeObserver<N: Node> {
+    pub(super) sim: Shared<N>,
     pub(super) me: NodeId,
     pub(super) token: u32,
 }
 
 /// What becomes of a life's remaining effects.
 enum Flow {
-    On,
+    Running,
     /// They wait for the end of a pause.
     Blocked,
     /// The process has ended, and they with it.
     Dead,
 }
 
-impl<N: Node> Watch<N> {
+impl<N: Node> NodeObserver<N> {
     /// Waits while the process is paused; says whether it has ended.
-    async fn go_on(&self) -> ControlFlow<()> {
+    async fn wait_while_paused(&self) -> ControlFlow<()> {
         loop {
-            match self.stage.borrow_mut().flow(self.me, self.token) {
-                Flow::On => return ControlFlow::Continue(()),
+            match self.sim.borrow_mut().flow(self.me, self.token) {
+                Flow::Running => return ControlFlow::Continue(()),
                 Flow::Dead => return ControlFlow::Break(()),
                 Flow::Blocked => {}
             }
@@ -53,29 +52,22 @@ impl<N: Node> Watch<N> {
     }
 }
 
-impl<N: Node> Observer<N> for Watch<N> {
+impl<N: Node> Observer<N> for NodeObserver<N> {
     fn born(&mut self, node: &Arc<Mutex<N>>) {
-        self.stage.borrow_mut().machine(self.me).node = Some(Arc::clone(node));
+        self.sim.borrow_mut().machine(self.me).node = Some(Arc::clone(node));
     }
 
     fn booted(&mut self, incarnation: Incarnation, log: &[N::Record]) {
-        self.stage.borrow_mut().booted(self.me, incarnation, log);
+        self.sim.borrow_mut().booted(self.me, incarnation, log);
     }
 
     fn event(&mut self, event: &Event<N>) {
-        self.stage.borrow_mut().told(self.me, event);
+        self.sim.borrow_mut().note_input(self.me, event);
     }
 
     fn handled(&mut self, _: &N, context: &Context) {
-        let mut stage = self.stage.borrow_mut();
-        if context.read_wall {
-            stage.uses.wall = true;
-            stage.clock_used(self.me, WALL);
-        }
-        if context.read_now {
-            stage.uses.clock = true;
-            stage.clock_used(self.me, MONOTONIC);
-        }
+        let sim = &mut *self.sim.borrow_mut();
+        sim.env.count_clock_reads(&sim.machines[self.me.index()].host, context);
     }
 
     async fn effect(
@@ -85,15 +77,15 @@ impl<N: Node> Observer<N> for Watch<N> {
         place: &'static Location<'static>,
     ) -> ControlFlow<()> {
         if edge != shell::Edge::Before {
-            self.stage.borrow_mut().done(self.me, edge, effect);
-            return self.go_on().await;
+            self.sim.borrow_mut().done(self.me, edge, effect);
+            return self.wait_while_paused().await;
         }
-        self.stage.borrow_mut().approach(self.me, effect);
-        if self.go_on().await.is_break() {
+        self.sim.borrow_mut().before_effect(self.me, effect);
+        if self.wait_while_paused().await.is_break() {
             return ControlFlow::Break(());
         }
-        self.stage.borrow_mut().perform(self.me, effect, place);
-        match self.stage.borrow().end {
+        self.sim.borrow_mut().perform(self.me, effect, place);
+        match self.sim.borrow().end {
             End::Running => ControlFlow::Continue(()),
             _ => ControlFlow::Break(()),
         }
@@ -103,7 +95,7 @@ impl<N: Node> Observer<N> for Watch<N> {
     fn refused(&mut self, _: NodeId, _: &Refused) {}
 }
 
-impl<N: Node> Stage<N> {
+impl<N: Node> Sim<N> {
     fn flow(&mut self, id: NodeId, token: u32) -> Flow {
         let running = self.end == End::Running;
         let machine = self.machine(id);
@@ -113,7 +105,7 @@ impl<N: Node> Stage<N> {
             machine.held_up = true;
             Flow::Blocked
         } else {
-            Flow::On
+            Flow::Running
         }
     }
 
@@ -129,7 +121,7 @@ impl<N: Node> Stage<N> {
         machine.synced = log.len();
         machine.beside = None;
         machine.incarnation = incarnation;
-        machine.met = None;
+        machine.disk_fault = None;
         let origin = machine.host.boot;
         if !kept {
             let message = format!(
@@ -137,48 +129,45 @@ impl<N: Node> Stage<N> {
                  more behind them",
                 log.len()
             );
-            self.found(Verdict::violated("log", "durable record lost", message));
+            self.report(Verdict::violated("log", "durable record lost", message));
         }
         if incarnation <= before {
             let message = format!("{id} starts life {incarnation} after life {before}");
-            self.found(Verdict::violated("log", "life begun again", message));
+            self.report(Verdict::violated("log", "life begun again", message));
         }
         self.changed.push(id);
-        self.note(Happening::Boot, id, origin, &incarnation, |event| {
-            event.text = format!("incarnation {incarnation}");
-        });
+        self.env.note_boot(id, origin, incarnation, log.len());
     }
 
     /// A node is told something: from now on all that it does goes back to what caused that.
-    fn told(&mut self, id: NodeId, event: &Event<N>) {
+    fn note_input(&mut self, id: NodeId, event: &Event<N>) {
         self.tick();
         self.count_step();
-        let heard = self.heard[id.index()];
         let machine = &mut self.machines[id.index()];
         machine.host.busy = true;
         let boot = machine.host.boot;
-        let of = |heard: Option<Heard>| heard.map_or((boot, 0), |heard| (heard.origin, heard.nth));
+        let last = self.ports[id.index()].last;
+        let received = last.map_or((boot, 0), |(header, _)| (header.origin, header.nth));
         match event {
             Event::Message(from, msg) => {
                 let (origin, nth) = match *from == id {
                     true => (machine.own.pop_front().unwrap_or(boot), 0),
-                    false => of(heard),
+                    false => received,
                 };
                 machine.origin = origin;
-                self.note(Happening::Receive, id, origin, &(*from, msg), |event| {
+                self.env.note(Happening::Receive, id, origin, &(*from, msg), |event| {
                     event.peer = Some(*from);
                     event.nth = nth;
                     event.text = format!("{msg:?}");
                 });
             }
             Event::Request(request, op) => {
-                let (mut origin, nth) = of(heard);
+                let (mut origin, nth) = received;
                 if let Some(call) = self.calls.find(*request) {
-                    self.calls.calls[call as usize].asked = true;
-                    origin = self.call_origin(call);
+                    origin = self.env.call_origin(call);
                 }
                 self.machines[id.index()].origin = origin;
-                self.note(
+                self.env.note(
                     Happening::Request,
                     id,
                     origin,
@@ -193,7 +182,7 @@ impl<N: Node> Stage<N> {
             Event::Timer(timer) => {
                 let origin = machine.timers.remove(timer).unwrap_or(boot);
                 machine.origin = origin;
-                self.note(Happening::Timer, id, origin, timer, |event| {
+                self.env.note(Happening::Timer, id, origin, timer, |event| {
                     event.text = format!("{timer:?}");
                 });
             }
@@ -201,13 +190,13 @@ impl<N: Node> Stage<N> {
     }
 
     /// An effect is next: what is placed before it strikes.
-    fn approach(&mut self, id: NodeId, effect: &Effect<N>) {
+    fn before_effect(&mut self, id: NodeId, effect: &Effect<N>) {
         self.machine(id).due.clear();
-        if !self.plan.is_armed(id) || self.healed {
+        if !self.env.plan.is_armed(id) || self.env.healed {
             return;
         }
-        let origin = self.origins.get(self.machines[id.index()].origin);
-        self.machine(id).due = self.plan.due(id, effect, origin);
+        let origin = self.env.origins.get(self.machines[id.index()].origin);
+        self.machine(id).due = self.env.plan.due(id, effect, origin);
         self.strike_due(id, Edge::Before);
     }
 
@@ -226,34 +215,41 @@ impl<N: Node> Stage<N> {
         let machine = &mut self.machines[id.index()];
         let (origin, boot) = (machine.origin, machine.host.boot);
         match effect {
-            Effect::Persist(_) | Effect::Force(_) | Effect::Snapshot(_) => self.uses.disk = true,
+            Effect::Persist(_) | Effect::Force(_) | Effect::Snapshot(_) => {
+                self.env.uses.disk = true
+            }
             Effect::Send(to, _) if *to == id => machine.own.push_back(origin),
-            Effect::Send(..) => machine.sending = Some((origin, About::Peer)),
+            Effect::Send(..) => machine.sending = Some((origin, FrameKind::Peer)),
             Effect::SetTimer { timer, background, .. } => {
                 machine.timers.insert(timer.clone(), if *background { boot } else { origin });
-                self.uses.clock = true;
-                self.clock_used(id, MONOTONIC);
+                self.env.count_monotonic_use(&machine.host);
             }
             Effect::CancelTimer(timer) => drop(machine.timers.remove(timer)),
-            Effect::Reply(request, _) => self.answers(id, *request),
-            Effect::Invoke(step, op) => self.invoke_step(id, *step, op.clone(), origin),
-            Effect::Complete(step, outcome) => self.complete_step(id, *step, outcome, origin),
-            Effect::Mark(label) => self.mark(label),
+            Effect::Reply(request, _) => self.count_reply(id, *request),
+            Effect::Invoke(step, op) => {
+                self.env.note(Happening::Invoke, id, origin, op, |event| {
+                    event.text = format!("{op:?}")
+                });
+                self.recorder.begin_step(self.env.now, id, *step, op.clone());
+            }
+            Effect::Complete(step, outcome) => {
+                if let Some(what) = self.recorder.end_step(self.env.now, id, *step, outcome.clone())
+                {
+                    self.env.note_end(id, origin, step, what);
+                }
+            }
+            Effect::Mark(label) => self.env.mark(label),
         }
         self.note_effect(id, effect, place, origin);
     }
 
-    /// A node answers a request that a client has sent, to whichever node.
-    fn answers(&mut self, id: NodeId, request: node::RequestId) {
-        let unasked = || format!("{id} {}", world::Misuse::Reply(request));
-        let Some(index) = self.calls.find(request) else { return self.misuse(id, unasked()) };
-        let call = &mut self.calls.calls[index as usize];
-        if !call.asked {
-            return self.misuse(id, unasked());
-        }
-        let reply = call.attempts.reply();
-        let origin = self.call_origin(index);
-        self.machine(id).sending = Some((origin, About::Answer(index, reply)));
+    /// Counts a reply, and labels the frame that the shell is about to send for it.
+    fn count_reply(&mut self, id: NodeId, request: node::RequestId) {
+        let Some((call, reply)) = self.calls.reply(request) else {
+            return self.misuse(id, format!("{id} {}", world::Misuse::Reply(request)));
+        };
+        self.machine(id).sending =
+            Some((self.env.call_origin(call), FrameKind::Answer(call, reply)));
     }
 
     /// An effect has come so far.
@@ -275,47 +271,11 @@ impl<N: Node> Stage<N> {
             machine.sync();
             let boot = machine.host.boot;
             self.changed.push(id);
-            self.note(Happening::Synced, id, boot, &0u8, |_| {});
+            self.env.note(Happening::Synced, id, boot, &0u8, |_| {});
         } else {
             self.strike_due(id, Edge::During);
         }
         self.strike_due(id, Edge::After);
-    }
-
-    fn invoke_step(&mut self, id: NodeId, step: StepId, op: N::Op, origin: OriginId) {
-        let free = self.machine(id).processes.pop();
-        let process = free.unwrap_or_else(|| {
-            self.next_process += 1;
-            self.next_process - 1
-        });
-        let operation = self.operations;
-        self.operations += 1;
-        self.machine(id).open.push((step, operation, process));
-        self.note(Happening::Invoke, id, origin, &op, |event| event.text = format!("{op:?}"));
-        self.tell_history(operation, Actor::Role(id.0), process, step.nth, What::Invoke(op));
-    }
-
-    fn complete_step(&mut self, id: NodeId, step: StepId, outcome: &Step<N::Ret>, at: OriginId) {
-        let machine = self.machine(id);
-        let Some(index) = machine.open.iter().position(|(open, ..)| *open == step) else { return };
-        let (_, operation, process) = machine.open.swap_remove(index);
-        let what = match outcome {
-            Step::Ok(ret) => What::Ok(ret.clone()),
-            Step::Fail(reason) => What::Fail(reason.clone()),
-            Step::Info => What::Info,
-        };
-        if what != What::Info {
-            machine.processes.push(process);
-        }
-        self.note_end(id, at, step, &what);
-        self.tell_history(operation, Actor::Role(id.0), process, step.nth, what);
-    }
-
-    fn mark(&mut self, label: &'static str) {
-        match self.marks.iter_mut().find(|(known, _)| *known == label) {
-            Some((_, count)) => *count += 1,
-            None => self.marks.push((label, 1)),
-        }
     }
 
     /// An effect in the digest and, when recording, in the trace. `Invoke` and `Complete` are there
@@ -327,7 +287,7 @@ impl<N: Node> Stage<N> {
         place: &'static Location<'static>,
         origin: OriginId,
     ) {
-        let (trace, at) = (&mut self.trace, self.now);
+        let (trace, at) = (&mut self.env.trace, self.env.now);
         match effect {
             Effect::Persist(record) => trace.hash(at, Happening::Persist, id, record),
             Effect::Force(record) => trace.hash(at, Happening::Force, id, record),
@@ -347,13 +307,13 @@ impl<N: Node> Stage<N> {
             return;
         }
         let Some((what, peer, text)) = parts::told_of(effect) else { return };
-        self.append(what, id, origin, |event| {
+        if let Some(event) = self.env.event(what, id, origin) {
             (event.peer, event.text, event.source) = (peer, text, Some(place));
-        });
+        }
     }
 }
 
-impl<N: Node> Machine<N> {
+impl<N: Node> ShellNode<N> {
     /// What was written is synced.
     fn sync(&mut self) {
         if let Some(records) = self.beside.take() {

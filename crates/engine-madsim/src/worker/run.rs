@@ -6,11 +6,11 @@
 //! tasks that are ready at once.
 
 use super::clients;
-use super::life::start;
-use super::port::Wire;
+use super::process::start;
 use super::scene::View;
-use super::stage::{Event, Shared, Stage};
-use super::streams::{config, ip, stirred};
+use super::sim::{Event, Shared, Sim};
+use super::tcp::{activity, config, ip};
+use super::wire::Wire;
 use checkers::Verdict;
 use explorer::generate::time_to_end;
 use explorer::judge::{catch, conclude, ended};
@@ -31,7 +31,7 @@ use world::{CaseOf, End, Scene};
 const TURN: Duration = Duration::from_nanos(100);
 
 /// No tasks but those of nodes and clients.
-const NOBODY: Vec<Ready<()>> = Vec::new();
+const NO_TASKS: Vec<Ready<()>> = Vec::new();
 
 /// Runs a case and judges it. A panic in a node or in the scenario is a finding.
 pub(super) fn run<S: Scenario>(
@@ -49,14 +49,14 @@ pub(super) fn run_after<S: Scenario>(
     case: &CaseFor<S>,
     streams: bool,
     recording: bool,
-    prepare: impl Fn(&mut Stage<S::Node>),
+    prepare: impl Fn(&mut Sim<S::Node>),
 ) -> (Outcome, Record) {
     let (first, record, owed) = run_once(scenario, case, streams, recording, &prepare);
     let Some(until) = owed else { return (first, record) };
     // As `World::prolong` does. Tasks end with their run, so the same run is made again.
-    let prolong = |stage: &mut Stage<S::Node>| {
-        prepare(stage);
-        (stage.closes_at, stage.end_at) = (stage.end_at, until);
+    let prolong = |sim: &mut Sim<S::Node>| {
+        prepare(sim);
+        (sim.closes_at, sim.env.end_at) = (sim.env.end_at, until);
     };
     let (outcome, record, _) = run_once(scenario, case, streams, recording, &prolong);
     (Outcome { digest: first.digest, ..outcome }, record)
@@ -68,48 +68,48 @@ fn run_once<S: Scenario>(
     case: &CaseFor<S>,
     streams: bool,
     recording: bool,
-    prepare: &dyn Fn(&mut Stage<S::Node>),
+    prepare: &dyn Fn(&mut Sim<S::Node>),
 ) -> (Outcome, Record, Option<u64>) {
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
-    let stage = Stage::<S::Node>::new(case, recording, runtime.handle().clone());
-    prepare(&mut stage.borrow_mut());
+    let sim = Sim::<S::Node>::new(case, recording, runtime.handle().clone());
+    prepare(&mut sim.borrow_mut());
     if streams {
-        runtime.block_on(async { stage.borrow_mut().take_streams() });
+        runtime.block_on(async { sim.borrow_mut().use_tcp() });
     }
     let mut invariant = scenario.invariant();
-    let verdict = play(&runtime, &stage, NOBODY, |stage| judge(stage, &mut invariant));
-    let stage = &mut *stage.borrow_mut();
+    let verdict = play(&runtime, &sim, NO_TASKS, |sim| judge(sim, &mut invariant));
+    let sim = &mut *sim.borrow_mut();
     let (verdict, samples) = {
-        let view = View::new(stage, None);
+        let view = View::new(sim, None);
         let run = Run { case, scene: &view };
-        let judged = || conclude(scenario, &run, verdict.and_then(|| ended(stage.end)), identity);
+        let judged = || conclude(scenario, &run, verdict.and_then(|| ended(sim.end)), identity);
         catch(judged).unwrap_or_else(|panic| (panic.verdict(None), Vec::new()))
     };
     let (operations, errors) = {
-        let view = View::new(stage, None);
+        let view = View::new(sim, None);
         let run = Run { case, scene: &view };
         (run.counts(), run.errors())
     };
-    let until = last_asked(&stage.history).saturating_add(nanos(time_to_end(case)));
-    let owed = verdict.is_violated() && stage.end == End::Time && until > stage.end_at;
-    let marks = stage.marks.iter().map(|(mark, times)| (Cow::Borrowed(*mark), *times)).collect();
+    let until = last_asked(sim.recorder.history()).saturating_add(nanos(time_to_end(case)));
+    let owed = verdict.is_violated() && sim.end == End::Time && until > sim.env.end_at;
+    let marks = sim.env.marks.iter().map(|(mark, times)| (Cow::Borrowed(*mark), *times)).collect();
     let outcome = Outcome {
         verdict,
-        digest: stage.trace.digest.value(),
-        ended_at: stage.now,
-        steps: stage.steps,
-        deliveries: stage.deliveries,
+        digest: sim.env.trace.digest.value(),
+        ended_at: sim.env.now,
+        steps: sim.steps,
+        deliveries: sim.env.deliveries,
         operations,
         errors,
-        effective: stage.plan.effects(),
+        effective: sim.env.plan.effects(),
         marks,
-        uses: stage.uses,
+        uses: sim.env.uses,
         samples,
     };
     let record = Record {
-        events: stage.trace.events.take().unwrap_or_default(),
-        drawn: stage.drawn.take().unwrap_or_default(),
-        missed: if recording { stage.plan.missed().cloned().collect() } else { Vec::new() },
+        events: sim.env.trace.events.take().unwrap_or_default(),
+        drawn: sim.env.drawn.take().unwrap_or_default(),
+        missed: if recording { sim.env.plan.missed().cloned().collect() } else { Vec::new() },
     };
     (outcome, record, owed.then_some(until))
 }
@@ -118,9 +118,9 @@ fn run_once<S: Scenario>(
 /// Says how many frames have arrived.
 pub fn serve<N: Node>(case: &CaseOf<N>) -> u64 {
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
-    let stage = Stage::<N>::new(case, false, runtime.handle().clone());
-    play(&runtime, &stage, NOBODY, |_| Verdict::Holds);
-    stage.borrow().deliveries
+    let sim = Sim::<N>::new(case, false, runtime.handle().clone());
+    play(&runtime, &sim, NO_TASKS, |_| Verdict::Holds);
+    sim.borrow().env.deliveries
 }
 
 /// Runs these tasks in place of the nodes of a case, each on its machine's end of the network. Says
@@ -130,31 +130,31 @@ pub fn carry<N: Node, F: Future<Output = ()> + 'static>(
     task: impl Fn(NodeId, Wire<N>) -> F,
 ) -> u64 {
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
-    let stage = Stage::<N>::new(case, false, runtime.handle().clone());
+    let sim = Sim::<N>::new(case, false, runtime.handle().clone());
     let machines = (0..case.nodes.len() as u16).map(NodeId);
     // Their machines are up, so that no node starts there.
-    stage.borrow_mut().machines.iter_mut().for_each(|machine| machine.up = true);
-    let tasks = machines.map(|me| task(me, Wire { stage: stage.clone(), me, tcp: None })).collect();
-    play(&runtime, &stage, tasks, |_| Verdict::Holds);
-    stage.borrow().deliveries
+    sim.borrow_mut().machines.iter_mut().for_each(|machine| machine.up = true);
+    let tasks = machines.map(|me| task(me, Wire { sim: sim.clone(), me, tcp: None })).collect();
+    play(&runtime, &sim, tasks, |_| Verdict::Holds);
+    sim.borrow().env.deliveries
 }
 
 /// Lets a run come to its end, with its clients and these tasks, and clears the stage.
 fn play<N: Node, F: Future<Output = ()> + 'static>(
     runtime: &Runtime,
-    stage: &Shared<N>,
+    sim: &Shared<N>,
     tasks: Vec<F>,
     judge: impl FnMut(&Shared<N>) -> Verdict,
 ) -> Verdict {
     runtime.block_on(async {
         let mut tasks: Vec<_> = tasks.into_iter().map(madsim::task::spawn_local).collect();
-        let (servers, clients) = (stage.borrow().servers(), stage.borrow().calls.clients());
+        let (servers, clients) = (sim.borrow().servers(), sim.borrow().calls.config.count);
         for client in 0..clients {
             let machine = NodeId(servers + client);
-            let client = clients::client(stage.clone(), client);
-            let mut stage = stage.borrow_mut();
-            let handle = stage.handle.clone();
-            match &mut stage.streams {
+            let client = clients::client(sim.clone(), client);
+            let mut sim = sim.borrow_mut();
+            let handle = sim.handle.clone();
+            match &mut sim.streams {
                 // Connections are made from a machine of its own.
                 Some(streams) => {
                     let started = start(&handle, None, ip(machine), client);
@@ -163,14 +163,14 @@ fn play<N: Node, F: Future<Output = ()> + 'static>(
                 None => tasks.push(madsim::task::spawn_local(client)),
             }
         }
-        let verdict = drive(stage, tasks.len() as u32, judge).await;
+        let verdict = drive(sim, tasks.len() as u32, judge).await;
         // What is not killed and given the time to go is never freed.
         tasks.iter().for_each(|task| task.abort());
-        let mut nodes: Vec<_> = stage.borrow().machines.iter().filter_map(|m| m.task).collect();
-        if let Some(streams) = &stage.borrow().streams {
+        let mut nodes: Vec<_> = sim.borrow().machines.iter().filter_map(|m| m.task).collect();
+        if let Some(streams) = &sim.borrow().streams {
             nodes.extend(streams.tasks[usize::from(servers)..].iter().flatten());
         }
-        let handle = stage.borrow().handle.clone();
+        let handle = sim.borrow().handle.clone();
         nodes.into_iter().for_each(|node| handle.kill(node));
         madsim::time::sleep(Duration::from_millis(1)).await;
         verdict
@@ -179,27 +179,27 @@ fn play<N: Node, F: Future<Output = ()> + 'static>(
 
 /// Takes one event after the other until the run has ended or a judge has seen enough.
 async fn drive<N: Node>(
-    stage: &Shared<N>,
+    sim: &Shared<N>,
     tasks: u32,
     mut judge: impl FnMut(&Shared<N>) -> Verdict,
 ) -> Verdict {
-    let mut pace = Pace::new();
+    let mut pace = MadsimClock::new();
     pace.let_run(0, tasks).await;
     loop {
-        let verdict = judge(stage);
+        let verdict = judge(sim);
         if verdict.is_violated() {
             return verdict;
         }
-        let streams = stage.borrow().streams.is_some();
-        if streams && !pace.reach_next(stage).await {
+        let streams = sim.borrow().streams.is_some();
+        if streams && !pace.reach_next(sim).await {
             continue;
         }
-        let Some((at, event)) = stage.borrow_mut().next() else { return Verdict::Holds };
+        let Some((at, event)) = sim.borrow_mut().next() else { return Verdict::Holds };
         let woken = {
-            let mut stage = stage.borrow_mut();
-            stage.now = stage.now.max(at);
-            stage.step(event);
-            std::mem::take(&mut stage.woken)
+            let mut sim = sim.borrow_mut();
+            sim.env.now = sim.env.now.max(at);
+            sim.step(event);
+            std::mem::take(&mut sim.woken)
         };
         if woken > 0 {
             pace.let_run(at, woken).await;
@@ -210,19 +210,19 @@ async fn drive<N: Node>(
 /// What the engine has found by itself, and what the invariant says: once for every node whose
 /// durable log may have changed.
 fn judge<N: Node>(
-    stage: &Shared<N>,
+    sim: &Shared<N>,
     invariant: &mut impl FnMut(&dyn Scene<N>) -> Verdict,
 ) -> Verdict {
     let changed = {
-        let mut stage = stage.borrow_mut();
-        if let Some(wrong) = stage.wrong.take() {
-            return wrong;
+        let mut sim = sim.borrow_mut();
+        if let Some(violation) = sim.violation.take() {
+            return violation;
         }
-        std::mem::take(&mut stage.changed)
+        std::mem::take(&mut sim.changed)
     };
-    let stage = &*stage.borrow();
+    let sim = &*sim.borrow();
     let mut look = |changed: Option<NodeId>| {
-        let view = View::new(stage, changed);
+        let view = View::new(sim, changed);
         catch(|| invariant(&view)).unwrap_or_else(|panic| panic.verdict(None))
     };
     if changed.is_empty() {
@@ -231,13 +231,13 @@ fn judge<N: Node>(
     changed.into_iter().fold(Verdict::Holds, |verdict, node| verdict.and_then(|| look(Some(node))))
 }
 
-impl<N: Node> Stage<N> {
+impl<N: Node> Sim<N> {
     fn next(&mut self) -> Option<(u64, Event)> {
         if self.end != End::Running {
             return None;
         }
         // Connections go on by themselves: what they bring is not in the queue.
-        if self.streams.is_some() && self.queue.next_at().is_none_or(|at| at > self.end_at) {
+        if self.streams.is_some() && self.queue.next_at().is_none_or(|at| at > self.env.end_at) {
             self.end = End::Time;
             return None;
         }
@@ -245,7 +245,7 @@ impl<N: Node> Stage<N> {
             self.end = End::Quiet;
             return None;
         };
-        if at > self.end_at {
+        if at > self.env.end_at {
             self.end = End::Time;
             return None;
         }
@@ -258,13 +258,13 @@ impl<N: Node> Stage<N> {
 }
 
 /// madsim's clock, which goes on while tasks run, and follows ours.
-struct Pace {
+struct MadsimClock {
     time: TimeHandle,
     start: Instant,
     sleep: Pin<Box<Sleep>>,
 }
 
-impl Pace {
+impl MadsimClock {
     fn new() -> Self {
         let time = TimeHandle::current();
         let start = time.now_instant();
@@ -273,14 +273,14 @@ impl Pace {
     }
 
     /// Waits until the next event is due by madsim's clock; false if tasks did something first.
-    async fn reach_next<N: Node>(&mut self, stage: &Shared<N>) -> bool {
-        let at = stage.borrow().queue.next_at();
-        let at = at.unwrap_or(u64::MAX).min(stage.borrow().end_at.saturating_add(1));
+    async fn reach_next<N: Node>(&mut self, sim: &Shared<N>) -> bool {
+        let at = sim.borrow().queue.next_at();
+        let at = at.unwrap_or(u64::MAX).min(sim.borrow().env.end_at.saturating_add(1));
         self.sleep.as_mut().reset(self.start + Duration::from_nanos(at));
-        let mut stirred = pin!(stirred(stage));
+        let mut activity = pin!(activity(sim));
         poll_fn(|cx| match self.sleep.as_mut().poll(cx) {
             Poll::Ready(()) => Poll::Ready(true),
-            Poll::Pending => stirred.as_mut().poll(cx).map(|()| false),
+            Poll::Pending => activity.as_mut().poll(cx).map(|()| false),
         })
         .await
     }

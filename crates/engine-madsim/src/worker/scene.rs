@@ -1,6 +1,6 @@
 //! The stage as judges see it, between two steps.
 
-use super::stage::{Machine, Stage};
+use super::sim::{ShellNode, Sim};
 use history::History;
 use node::{Node, NodeId};
 use std::cell::OnceCell;
@@ -10,29 +10,29 @@ use world::{Clock, Scene};
 /// A look at the stage. A node is locked once somebody has looked at it: its task does not run
 /// while judges do.
 pub(super) struct View<'a, N: Node> {
-    stage: &'a Stage<N>,
+    sim: &'a Sim<N>,
     changed: Option<NodeId>,
     nodes: Vec<OnceCell<MutexGuard<'a, N>>>,
 }
 
 impl<'a, N: Node> View<'a, N> {
-    pub(super) fn new(stage: &'a Stage<N>, changed: Option<NodeId>) -> Self {
-        let nodes = stage.machines.iter().map(|_| OnceCell::new()).collect();
-        Self { stage, changed, nodes }
+    pub(super) fn new(sim: &'a Sim<N>, changed: Option<NodeId>) -> Self {
+        let nodes = sim.machines.iter().map(|_| OnceCell::new()).collect();
+        Self { sim, changed, nodes }
     }
 
-    fn machine(&self, id: NodeId) -> Option<&'a Machine<N>> {
-        self.stage.machines.get(id.index())
+    fn machine(&self, id: NodeId) -> Option<&'a ShellNode<N>> {
+        self.sim.machines.get(id.index())
     }
 }
 
 impl<N: Node> Scene<N> for View<'_, N> {
     fn now(&self) -> u64 {
-        self.stage.now
+        self.sim.env.now
     }
 
     fn nodes(&self) -> usize {
-        self.stage.machines.len()
+        self.sim.machines.len()
     }
 
     fn state(&self, id: NodeId) -> Option<&N> {
@@ -54,7 +54,7 @@ impl<N: Node> Scene<N> for View<'_, N> {
     }
 
     fn config(&self, id: NodeId) -> Option<&N::Config> {
-        self.stage.configs.get(id.index())
+        self.sim.configs.get(id.index())
     }
 
     fn clock(&self, id: NodeId) -> Option<&Clock> {
@@ -66,10 +66,10 @@ impl<N: Node> Scene<N> for View<'_, N> {
     }
 
     fn is_healed(&self) -> bool {
-        self.stage.healed
+        self.sim.env.healed
     }
 
     fn history(&self) -> &History<N::Op, N::Ret> {
-        &self.stage.history
+        self.sim.recorder.history()
     }
 }

@@ -1,9 +1,9 @@
 //! The engine's own findings: each has a planted bug that it finds, and none is found without.
 
-use super::medium::Lie;
-use super::port::Heard;
+use super::files::DiskBug;
+use super::port::FrameKind;
 use super::run::{run, run_after};
-use super::stage::{About, Stage};
+use super::sim::Sim;
 use checkers::Verdict;
 use explorer::{CaseFor, Narrow, Run, Scenario, case_of_seed, seed_of};
 use madsim::runtime::Runtime;
@@ -18,37 +18,38 @@ fn case<S: Scenario>(scenario: &S, index: u64) -> CaseFor<S> {
 }
 
 /// The signatures of what is found when this is done to the stage of every case.
-fn found<S: Scenario>(scenario: &S, prepare: impl Fn(&mut Stage<S::Node>)) -> BTreeSet<String> {
+fn signatures<S: Scenario>(scenario: &S, prepare: impl Fn(&mut Sim<S::Node>)) -> BTreeSet<String> {
     let outcomes = (0..1_000)
         .map(|index| run_after(scenario, &case(scenario, index), false, false, &prepare).0);
     outcomes.filter_map(|outcome| Some(outcome.verdict.anomaly()?.signature())).collect()
 }
 
-fn lying<S: Scenario>(scenario: &S, lie: Option<Lie>) -> BTreeSet<String> {
-    found(scenario, |stage| stage.machines.iter_mut().for_each(|m| m.files.lie = lie))
+fn lying<S: Scenario>(scenario: &S, bug: Option<DiskBug>) -> BTreeSet<String> {
+    signatures(scenario, |sim| sim.machines.iter_mut().for_each(|m| m.files.bug = bug))
 }
 
 #[test]
 fn a_disk_that_lies_is_found_and_an_honest_one_is_not() {
     let scenario = two_phase_commit();
     assert_eq!(lying(&scenario, None), BTreeSet::new());
-    let syncs = lying(&scenario, Some(Lie::Sync));
+    let syncs = lying(&scenario, Some(DiskBug::Sync));
     assert!(syncs.contains("log / durable record lost"), "{syncs:?}");
-    let reads = lying(&scenario, Some(Lie::Read));
+    let reads = lying(&scenario, Some(DiskBug::Read));
     assert!(reads.contains("log / refused for nothing"), "{reads:?}");
 }
 
 #[test]
 fn a_frame_that_nobody_has_damaged_must_not_be_refused() {
-    let scenario = Trouble(Misdeed::Panics);
-    for (corrupt, wrong) in [(true, false), (false, true)] {
+    let scenario = BadScenario(Mistake::Panics);
+    for (corrupt, violation) in [(true, false), (false, true)] {
         let runtime = Runtime::new();
-        let stage = Stage::<Misfit>::new(&case(&scenario, 1), false, runtime.handle().clone());
-        let mut stage = stage.borrow_mut();
-        let (origin, about) = (OriginId(0), About::Peer);
-        stage.heard[0] = Some(Heard { origin, nth: 1, epoch: 0, corrupt, about });
-        stage.distrusted(NodeId(0), NodeId(1));
-        assert_eq!(stage.wrong.is_some(), wrong);
+        let sim = Sim::<BadNode>::new(&case(&scenario, 1), false, runtime.handle().clone());
+        let mut sim = sim.borrow_mut();
+        let (mut header, _) = sim.env.draw_fate(NodeId(1), NodeId(0), OriginId(0));
+        header.corrupt = corrupt;
+        sim.ports[0].last = Some((header, FrameKind::Peer));
+        sim.reject_frame(NodeId(0), NodeId(1));
+        assert_eq!(sim.violation.is_some(), violation);
     }
 }
 
@@ -63,24 +64,24 @@ fn a_case_runs_the_same_whatever_ran_before_and_whoever_looks_on() {
 }
 
 /// A node that does on request what no node should.
-struct Misfit(Misdeed);
+struct BadNode(Mistake);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
-enum Misdeed {
+enum Mistake {
     Panics,
     TalksToItself,
     SpeaksToNobody,
 }
 
-impl Node for Misfit {
-    type Config = Misdeed;
+impl Node for BadNode {
+    type Config = Mistake;
     type Op = u8;
     type Ret = u8;
     type Msg = u8;
     type Record = u8;
     type Timer = u8;
 
-    fn new(_: NodeId, config: &Misdeed) -> Self {
+    fn new(_: NodeId, config: &Mistake) -> Self {
         Self(*config)
     }
 
@@ -88,9 +89,9 @@ impl Node for Misfit {
 
     fn on_request(&mut self, _: RequestId, _: u8, cx: &mut Cx<Self>) {
         match self.0 {
-            Misdeed::Panics => panic!("as planned"),
-            Misdeed::TalksToItself => cx.send(cx.me(), 1),
-            Misdeed::SpeaksToNobody => cx.send(NodeId(999), 1),
+            Mistake::Panics => panic!("as planned"),
+            Mistake::TalksToItself => cx.send(cx.me(), 1),
+            Mistake::SpeaksToNobody => cx.send(NodeId(999), 1),
         }
     }
 
@@ -101,10 +102,10 @@ impl Node for Misfit {
     fn on_timer(&mut self, _: u8, _: &mut Cx<Self>) {}
 }
 
-struct Trouble(Misdeed);
+struct BadScenario(Mistake);
 
-impl Scenario for Trouble {
-    type Node = Misfit;
+impl Scenario for BadScenario {
+    type Node = BadNode;
 
     fn name(&self) -> String {
         "trouble".to_owned()
@@ -114,11 +115,11 @@ impl Scenario for Trouble {
         any::<u8>()
     }
 
-    fn cluster(&self, _: &explorer::Shape) -> impl Strategy<Value = Vec<Misdeed>> {
+    fn cluster(&self, _: &explorer::Shape) -> impl Strategy<Value = Vec<Mistake>> {
         Just(vec![self.0; 2])
     }
 
-    fn check(&self, _: &Run<Misfit>) -> Verdict {
+    fn check(&self, _: &Run<BadNode>) -> Verdict {
         Verdict::Holds
     }
 }
@@ -126,18 +127,18 @@ impl Scenario for Trouble {
 /// What no run survives is a finding, and the next run is as if nothing had been.
 #[test]
 fn misfits_are_findings_and_leave_nothing_behind() {
-    for (misdeed, expected) in [
-        (Misdeed::Panics, "panic / panic"),
-        (Misdeed::TalksToItself, "progress / livelock"),
-        (Misdeed::SpeaksToNobody, "engine / no such way"),
+    for (mistake, expected) in [
+        (Mistake::Panics, "panic / panic"),
+        (Mistake::TalksToItself, "progress / livelock"),
+        (Mistake::SpeaksToNobody, "engine / no such way"),
     ] {
-        let scenario = Trouble(misdeed);
+        let scenario = BadScenario(mistake);
         let calm = Narrow { faults: Some(world::Faults::NONE), ..Narrow::default() };
         let case = case_of_seed(&scenario, seed_of(1, 1), &calm);
         let outcome = run(&scenario, &case, false, false).0;
         let signature = outcome.verdict.anomaly().map(checkers::Anomaly::signature);
         let signature = signature.unwrap_or_default();
-        assert!(signature.starts_with(expected), "{misdeed:?}: {signature}");
+        assert!(signature.starts_with(expected), "{mistake:?}: {signature}");
         assert_eq!(run(&scenario, &case, false, false).0.digest, outcome.digest);
     }
 }

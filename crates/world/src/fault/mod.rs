@@ -1,0 +1,14 @@
+//! Faults as data: their kinds, their parameters and where they are injected.
+//!
+//! To add a fault, declare it in `kind.rs`, describe it in `describe.rs`, and implement it in
+//! `model/adversary.rs`. Every simulated engine then supports it.
+
+mod describe;
+mod kind;
+mod place;
+mod set;
+
+pub use describe::{describe, describe_with};
+pub use kind::{Direction, Fault, FaultKind, Kind, SyncFailure};
+pub use place::{Address, Edge, EffectPattern, Origin, Place};
+pub use set::Faults;

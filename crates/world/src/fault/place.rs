@@ -1,0 +1,191 @@
+//! Where a fault is injected: at a time, at an effect, on a message or on a call.
+
+use node::{Effect, EffectKind, Node, NodeId};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::time::Duration;
+
+/// What caused an event: the client operation, boot, fault or heal that its chain of messages and
+/// timers goes back to.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub enum Origin {
+    /// The call of that id.
+    Call(u32),
+    /// The first boot of a node, and its background timers.
+    Boot(u16),
+    /// The fault of that id: what follows from a restart.
+    Fault(u32),
+    /// The end of all faults.
+    Heal,
+}
+
+impl Origin {
+    /// The origin as a key for random draws.
+    pub fn code(self) -> u64 {
+        match self {
+            Self::Call(id) => 1 << 32 | u64::from(id),
+            Self::Boot(node) => 2 << 32 | u64::from(node),
+            Self::Fault(id) => 3 << 32 | u64::from(id),
+            Self::Heal => 4 << 32,
+        }
+    }
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Call(id) => write!(f, "call {id}"),
+            Self::Boot(node) => write!(f, "boot {node}"),
+            Self::Fault(id) => write!(f, "fault {id}"),
+            Self::Heal => f.write_str("heal"),
+        }
+    }
+}
+
+impl TryFrom<String> for Origin {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let parsed = match text.split_once(' ') {
+            None if text == "heal" => Some(Self::Heal),
+            Some(("call", id)) => id.parse().ok().map(Self::Call),
+            Some(("boot", node)) => node.parse().ok().map(Self::Boot),
+            Some(("fault", id)) => id.parse().ok().map(Self::Fault),
+            _ => None,
+        };
+        parsed.ok_or_else(|| {
+            format!("origin {text:?}: expected \"call N\", \"boot N\", \"fault N\" or \"heal\"")
+        })
+    }
+}
+
+impl From<Origin> for String {
+    fn from(origin: Origin) -> Self {
+        origin.to_string()
+    }
+}
+
+/// A message, named by what it is and not by when it is sent: the `nth` (from 1) that `origin`
+/// caused on the link. What another origin causes never changes it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Address {
+    /// Sender.
+    pub from: NodeId,
+    /// Receiver.
+    pub to: NodeId,
+    /// What caused it.
+    pub origin: Origin,
+    /// Counted from 1.
+    pub nth: u32,
+}
+
+/// Which side of an effect.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Edge {
+    /// The effect has not happened.
+    Before,
+    /// A force or a snapshot has been written and not synced. For other effects the same as
+    /// `After`.
+    During,
+    /// The effect has happened.
+    After,
+}
+
+/// Effects of one kind, or of one kind and variant: `any`, `Force`, `Send(Prepare)`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct EffectPattern {
+    /// The kind; every kind if absent.
+    pub kind: Option<EffectKind>,
+    /// The variant name of the record, message, timer or operation; any if absent.
+    pub variant: Option<String>,
+}
+
+impl EffectPattern {
+    /// Whether an effect is one of these.
+    pub fn fits<N: Node>(&self, effect: &Effect<N>) -> bool {
+        self.kind.is_none_or(|kind| kind == effect.kind())
+            && self.variant.as_ref().is_none_or(|variant| *variant == effect.variant())
+    }
+}
+
+const EFFECT_KINDS: [EffectKind; 10] = [
+    EffectKind::Persist,
+    EffectKind::Force,
+    EffectKind::Snapshot,
+    EffectKind::Send,
+    EffectKind::SetTimer,
+    EffectKind::CancelTimer,
+    EffectKind::Reply,
+    EffectKind::Invoke,
+    EffectKind::Complete,
+    EffectKind::Mark,
+];
+
+impl fmt::Display for EffectPattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.kind, &self.variant) {
+            (None, _) => f.write_str("any"),
+            (Some(kind), None) => write!(f, "{kind:?}"),
+            (Some(kind), Some(variant)) => write!(f, "{kind:?}({variant})"),
+        }
+    }
+}
+
+impl TryFrom<String> for EffectPattern {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        if text == "any" {
+            return Ok(Self { kind: None, variant: None });
+        }
+        let (name, variant) = match text.split_once('(') {
+            None => (text.as_str(), None),
+            Some((name, rest)) => (name, rest.strip_suffix(')')),
+        };
+        let kind = EFFECT_KINDS.into_iter().find(|kind| format!("{kind:?}") == name);
+        match kind {
+            Some(_) if text.contains('(') == variant.is_some() => {
+                Ok(Self { kind, variant: variant.map(str::to_owned) })
+            }
+            _ => Err(format!(
+                "effect {text:?}: expected \"any\", \"Force\", \"Send(Prepare)\" or the like"
+            )),
+        }
+    }
+}
+
+impl From<EffectPattern> for String {
+    fn from(pattern: EffectPattern) -> Self {
+        pattern.to_string()
+    }
+}
+
+/// Where a fault strikes.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Place {
+    /// At a virtual time.
+    At(#[serde(with = "humantime_serde")] Duration),
+    /// At the `nth` (from 1) effect of a node that fits.
+    Effect {
+        /// Before, during or after it.
+        edge: Edge,
+        /// Whose effect.
+        node: NodeId,
+        /// Which effects count.
+        effect: EffectPattern,
+        /// Only those with this origin, if one is given.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        origin: Option<Origin>,
+        /// Counted from 1.
+        nth: u32,
+    },
+    /// On one message.
+    Message(Address),
+    /// On the client's call of that id.
+    Call(u32),
+}

@@ -1,0 +1,78 @@
+//! Describes the damage done by a fault: lost records, prevented effects and unhandled inputs. This
+//! goes only into the trace; the digest already covers the consequences.
+
+use super::sim_node::{Input, Waiting};
+use super::state::World;
+use crate::fault::{FaultKind, Kind, describe};
+use crate::model::origin::OriginId;
+use crate::model::routing::Header;
+use crate::trace::{Happening, debug, texts};
+use node::{Answer, Effect, Node, NodeId};
+
+impl<N: Node> World<N> {
+    /// Records are gone from a node's log.
+    pub(super) fn trace_lost_records(
+        &mut self,
+        node: NodeId,
+        fault: OriginId,
+        records: &[N::Record],
+    ) {
+        if !records.is_empty() {
+            let text = || format!("gone from the log: {}", texts(records).join(", "));
+            self.env.trace_damage(node, fault, text);
+        }
+    }
+
+    /// A process has ended before this effect. What ended it is the cause of its next boot.
+    pub(super) fn trace_prevented(&mut self, node: NodeId, effect: &Effect<N>) {
+        let (what, peer) = match effect {
+            _ if self.env.trace.events.is_none() => return,
+            Effect::Persist(_) | Effect::Force(_) | Effect::Snapshot(_) => ("written", None),
+            Effect::Send(to, _) => ("sent", Some(*to)),
+            Effect::Reply(request, _) => ("sent", Some(request.client)),
+            // A new life knows nothing of these.
+            Effect::SetTimer { .. }
+            | Effect::CancelTimer(_)
+            | Effect::Invoke(..)
+            | Effect::Complete(..)
+            | Effect::Mark(_) => return,
+        };
+        let text = effect.carried().map_or_else(|| "a snapshot".to_owned(), debug);
+        let fault = self.machine(node).host.boot;
+        if let Some(event) = self.env.event(Happening::Fault, node, fault) {
+            (event.text, event.peer) = (format!("never {what}: {text}"), peer);
+        }
+    }
+
+    /// A process has ended before it was told this.
+    pub(super) fn trace_unhandled(&mut self, node: NodeId, fault: OriginId, waiting: &Waiting<N>) {
+        self.env.trace_damage(node, fault, || {
+            let text = match waiting {
+                Waiting::Input(Input::Request(_, op), _) => debug(op),
+                Waiting::Input(Input::Message(_, msg), _) => debug(msg),
+                Waiting::Input(Input::Timer(timer), _) => debug(timer),
+                Waiting::Timer(_) => "a timer".to_owned(),
+            };
+            format!("never handled: {text}")
+        });
+    }
+
+    /// An answer reaches its client late, or once more. Any other one is told by what it ends.
+    pub(super) fn trace_faulty_answer(&mut self, header: Header, answer: &Answer<N::Ret>) {
+        let (address, counts) = (self.env.address(&header), header.counts);
+        let fated = self.env.drawn.iter().flatten().find(|drawn| {
+            let late = matches!(drawn.kind, Kind::Delay { .. } | Kind::Reorder { .. });
+            late && drawn.address == address
+        });
+        let fate = match fated {
+            _ if counts.has(FaultKind::Duplicate) => "once more".to_owned(),
+            Some(drawn) => describe(&drawn.kind),
+            None if counts.has(FaultKind::SlowLink) => "late".to_owned(),
+            None => return,
+        };
+        if let Some(event) = self.env.event(Happening::Receive, header.to, header.origin) {
+            (event.peer, event.nth) = (Some(header.from), header.nth);
+            event.text = format!("{fate}: {answer:?}");
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Starts a node's process, runs its handlers, and queues its inputs while it is blocked.
+
+use super::sim_node::{ArmedTimer, Flow, Input, Queued, SimNode, Waiting};
+use super::state::World;
+use crate::model::adversary::{self, Cluster as _};
+use crate::model::disk::READ_AGAIN;
+use crate::model::origin::OriginId;
+use crate::trace::{Happening, debug};
+use node::{Effect, Node, NodeId};
+
+impl<N: Node> World<N> {
+    pub(super) fn machine(&mut self, id: NodeId) -> &mut SimNode<N> {
+        &mut self.machines[id.index()]
+    }
+
+    /// Tells a node something, or lets it wait behind a slow sync or a pause.
+    #[inline(always)]
+    pub(super) fn dispatch(&mut self, id: NodeId, input: Input<N>, origin: OriginId) {
+        match self.machine(id).flow() {
+            Flow::Running => self.handle(id, input, origin),
+            Flow::Blocked => self.machine(id).inputs.push_back(Waiting::Input(input, origin)),
+            Flow::Dead => {}
+        }
+    }
+
+    /// A timer runs out, unless it was cancelled or set again.
+    pub(super) fn fire_timer(&mut self, id: NodeId, key: u64) {
+        let machine = self.machine(id);
+        let Some(at) = machine.timers.iter().position(|armed| armed.key == key) else { return };
+        if machine.flow() == Flow::Blocked {
+            return machine.inputs.push_back(Waiting::Timer(key));
+        }
+        let ArmedTimer { timer, origin, .. } = machine.timers.swap_remove(at);
+        self.env.note(Happening::Timer, id, origin, &timer, |event| event.text = debug(&timer));
+        self.handle(id, Input::Timer(timer), origin);
+    }
+
+    /// Runs one handler, and then its effects.
+    #[inline(always)]
+    fn handle(&mut self, id: NodeId, input: Input<N>, origin: OriginId) {
+        let machine = &mut self.machines[id.index()];
+        machine.host.busy = true;
+        self.running = Some(id);
+        let cx = &mut self.cx;
+        cx.context =
+            machine.context(id, self.env.now, self.env.seed, self.env.origins.code(origin));
+        let Some(node) = machine.node.as_mut() else { return };
+        match (&self.mutation, input) {
+            (None, Input::Message(from, msg)) => node.on_message(from, msg, cx),
+            (None, Input::Timer(timer)) => node.on_timer(timer, cx),
+            (None, Input::Request(request, op)) => node.on_request(request, op, cx),
+            (Some(bug), Input::Message(from, msg)) => bug.on_message(node, from, msg, cx),
+            (Some(bug), Input::Timer(timer)) => bug.on_timer(node, timer, cx),
+            (Some(bug), Input::Request(request, op)) => bug.on_request(node, request, op, cx),
+        }
+        self.apply_effects(id, origin);
+    }
+
+    /// After a handler: does what it asked for.
+    #[inline]
+    fn apply_effects(&mut self, id: NodeId, origin: OriginId) {
+        self.running = None;
+        let machine = &mut self.machines[id.index()];
+        machine.steps = self.cx.context.next_step;
+        self.env.count_clock_reads(&machine.host, &self.cx.context);
+        // The next one last, as where they wait.
+        if self.cx.buffer().len() > 1 {
+            self.cx.buffer().reverse();
+        }
+        let watched = self.is_watched(id);
+        while let Some((effect, place)) = self.cx.buffer().pop() {
+            let flow = match effect {
+                Effect::Send(to, msg) if !watched => {
+                    self.send_peer(id, to, origin, msg);
+                    continue;
+                }
+                effect => self.apply(id, effect, place, origin),
+            };
+            if flow != Flow::Running {
+                return self.defer_effects(id, flow, origin);
+            }
+        }
+    }
+
+    /// The rest of a handler's effects wait, or end with the process.
+    #[inline(never)]
+    fn defer_effects(&mut self, id: NodeId, flow: Flow, origin: OriginId) {
+        // One that was itself held up comes before them.
+        let behind = self.machine(id).effects.len().saturating_sub(1);
+        while let Some((effect, place)) = self.cx.buffer().pop() {
+            if flow == Flow::Dead {
+                self.trace_prevented(id, &effect);
+            } else {
+                let queued = Queued { effect, place, origin, due: None };
+                self.machine(id).effects.insert(behind, queued);
+            }
+        }
+    }
+
+    /// A node can go on: first with the effects that waited, then with what arrived meanwhile.
+    pub(super) fn resume_work(&mut self, id: NodeId) {
+        while self.machine(id).flow() == Flow::Running {
+            if let Some(queued) = self.machine(id).effects.pop() {
+                let Queued { effect, place, origin, due } = queued;
+                match due {
+                    None => self.apply(id, effect, place, origin),
+                    Some(due) => self.apply_due(id, effect, place, origin, due),
+                };
+                continue;
+            }
+            match self.machine(id).inputs.pop_front() {
+                Some(Waiting::Input(input, origin)) => self.handle(id, input, origin),
+                Some(Waiting::Timer(key)) => self.fire_timer(id, key),
+                None => return,
+            }
+        }
+    }
+
+    /// A process starts, if its disk lets it.
+    pub(super) fn start(&mut self, id: NodeId) {
+        let machine = &mut self.machines[id.index()];
+        // The incarnation is forced at boot, which a full disk does not allow.
+        if let Some(fault) = machine.host.full {
+            self.env.plan.effective(fault);
+            let text = "the disk is full: it cannot start";
+            return self.tell_harm(id, self.env.plan.origin(fault), text);
+        }
+        if let Some((permanent, fault)) = machine.host.rot.take()
+            && !machine.disk.written().is_empty()
+        {
+            return self.fail_start(id, permanent, fault);
+        }
+        machine.disk.sync();
+        machine.incarnation += 1;
+        machine.host.start();
+        let (origin, incarnation) = (machine.host.boot, machine.incarnation);
+        let records = machine.disk.written().len();
+        self.changed = Some(id);
+        self.env.note_boot(id, origin, incarnation, records);
+        self.running = Some(id);
+        let machine = &mut self.machines[id.index()];
+        let cx = &mut self.cx;
+        cx.context =
+            machine.context(id, self.env.now, self.env.seed, self.env.origins.code(origin));
+        let node = machine.node.insert((self.make)(id, &self.configs[id.index()]));
+        match &self.mutation {
+            None => node.on_start(machine.disk.written(), cx),
+            Some(bug) => bug.on_start(node, machine.disk.written(), cx),
+        }
+        self.apply_effects(id, origin);
+    }
+
+    /// A start meets bad data: read again, it is good; or the node stays down.
+    fn fail_start(&mut self, id: NodeId, permanent: bool, fault: usize) {
+        self.env.plan.effective(fault);
+        let origin = self.env.plan.origin(fault);
+        if permanent {
+            self.tell_harm(id, origin, "its log cannot be read: it stays down");
+            self.machine(id).host.retired = true;
+        } else {
+            self.tell_harm(id, origin, "a record cannot be read: it tries again");
+            adversary::boot_later(self, id, READ_AGAIN);
+        }
+    }
+}

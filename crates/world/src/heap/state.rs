@@ -1,0 +1,110 @@
+//! The state of the heap engine, and its events.
+
+use super::lane::Lane;
+use super::sim_node::SimNode;
+use super::stage::{Kept, Order};
+use crate::model::adversary::Act;
+use crate::model::clients::Calls;
+use crate::model::end::{End, Misuse};
+use crate::model::environment::Environment;
+use crate::model::queue::Queue;
+use crate::model::routing::Header;
+use crate::trace::{Outline, Recorder};
+use derive_where::derive_where;
+use node::{Answer, Cx, Mutation, Node, NodeId};
+
+/// What makes a node at every boot, as [`Node::new`] does.
+pub type Make<N> = fn(NodeId, &<N as Node>::Config) -> N;
+
+/// A simulated cluster that runs one case.
+#[doc(alias("simulator", "simulation"))]
+pub struct World<N: Node> {
+    pub(super) env: Environment,
+    pub(super) end: End,
+    /// The invalid effect behind [`End::Misuse`].
+    pub(super) misuse: Option<Misuse>,
+    pub(super) steps: u64,
+    pub(super) step_limit: u64,
+    pub(super) queue: Queue<Event<N>>,
+    pub(super) configs: Vec<N::Config>,
+    pub(super) make: Make<N>,
+    pub(super) machines: Vec<SimNode<N>>,
+    pub(super) clients: Calls,
+    /// The operation of each call.
+    pub(super) ops: Vec<N::Op>,
+    pub(super) mutation: Option<Mutation>,
+    pub(super) recorder: Recorder<N::Op, N::Ret>,
+    pub(super) outline: Option<Outline>,
+    pub(super) steering: Option<Steering<N>>,
+    /// The node whose durable log the last step changed.
+    pub(super) changed: Option<NodeId>,
+    /// The node whose handler is running.
+    pub(super) running: Option<NodeId>,
+    /// The number of timers set so far.
+    pub(super) timers: u64,
+    pub(super) cx: Cx<N>,
+}
+
+/// What is still to happen.
+pub(super) enum Event<N: Node> {
+    Deliver(Envelope<N>),
+    Timer {
+        node: NodeId,
+        key: u64,
+    },
+    Synced {
+        node: NodeId,
+        token: u32,
+    },
+    Act(Act),
+    Begin {
+        client: u16,
+    },
+    /// A Retry answer sends the request on.
+    Redirect {
+        call: u32,
+    },
+    /// A client's fault sends it again.
+    RepeatRequest {
+        call: u32,
+        fault: usize,
+    },
+    Timeout {
+        call: u32,
+    },
+    ClientCrash {
+        call: u32,
+        fault: usize,
+    },
+    /// A message that was kept back.
+    Release {
+        kept: usize,
+    },
+}
+
+/// A message in flight.
+pub(super) struct Envelope<N: Node> {
+    pub(super) header: Header,
+    pub(super) payload: Payload<N>,
+}
+
+#[derive_where(Clone)]
+pub(super) enum Payload<N: Node> {
+    Peer(N::Msg),
+    /// The index of the call, and its operation.
+    Request(u32, N::Op),
+    /// The index of the call, the answer, and its number among the replies to that call.
+    Answer(u32, Answer<N::Ret>, u32),
+}
+
+/// The pending and past actions of a strategy that steers the run.
+#[derive_where(Default)]
+pub(super) struct Steering<N: Node> {
+    pub(super) lanes: Vec<Lane>,
+    pub(super) orders: Vec<Order>,
+    pub(super) kept: Vec<Kept>,
+    /// For each entry of `kept`: its latest arrival time, and the message until it is released.
+    pub(super) held: Vec<(u64, Option<Envelope<N>>)>,
+    /// The new target of each call that was started early.
+    pub(super) sent: Vec<(u32, NodeId)>,
+}

@@ -1,0 +1,14 @@
+//! The records of a run: its digest, its events, its outline and the clients' history.
+
+mod digest;
+mod event;
+mod outline;
+mod recorder;
+mod text;
+
+pub use digest::Digest;
+pub use event::{Happening, Trace, TraceEvent};
+pub use outline::{Acted, Outline, Sent};
+pub use recorder::{Recorder, last_asked};
+pub(crate) use text::debug;
+pub use text::{describe_end, texts, told_of};

@@ -1,0 +1,55 @@
+//! The text of effects and results in a trace.
+
+use super::event::Happening;
+use history::What;
+use node::{Effect, EffectKind, Node, NodeId, Reason};
+use std::fmt::Debug;
+
+/// The `Debug` text of a value. It is made once for all protocols.
+pub(crate) fn debug(value: &dyn Debug) -> String {
+    format!("{value:?}")
+}
+
+/// The `Debug` text of each value.
+pub fn texts<T: Debug>(values: &[T]) -> Vec<String> {
+    values.iter().map(|value| debug(value)).collect()
+}
+
+/// An effect's kind, peer and text for a trace. `None` for a role's own steps, which are traced
+/// when they enter the history.
+pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(Happening, Option<NodeId>, String)> {
+    let carried = effect.carried().map_or_else(String::new, debug);
+    let text = match effect {
+        Effect::Snapshot(records) => debug(records),
+        Effect::SetTimer { after, .. } => format!("{carried} after {after:?}"),
+        Effect::Mark(label) => (*label).to_owned(),
+        _ => carried,
+    };
+    let peer = match effect {
+        Effect::Send(to, _) => Some(*to),
+        Effect::Reply(request, _) => Some(request.client),
+        _ => None,
+    };
+    let what = match effect.kind() {
+        EffectKind::Persist => Happening::Persist,
+        EffectKind::Force => Happening::Force,
+        EffectKind::Snapshot => Happening::Snapshot,
+        EffectKind::Send => Happening::Send,
+        EffectKind::SetTimer => Happening::SetTimer,
+        EffectKind::CancelTimer => Happening::CancelTimer,
+        EffectKind::Reply => Happening::Reply,
+        EffectKind::Mark => Happening::Mark,
+        EffectKind::Invoke | EffectKind::Complete => return None,
+    };
+    Some((what, peer, text))
+}
+
+/// What became of an operation, in words.
+pub fn describe_end<Op: Debug, Ret: Debug>(what: &What<Op, Ret>) -> String {
+    match what {
+        What::Invoke(op) => format!("{op:?}"),
+        What::Ok(ret) => format!("{ret:?}"),
+        What::Fail(reason) => Reason::to_string(reason),
+        What::Info => "outcome unknown".to_owned(),
+    }
+}
