@@ -2,12 +2,17 @@
 //! answer, and drains.
 
 use super::Recording;
-use super::source::is_keyed;
 use history::recorded::{Kind, Misread, Problem, Process, Recorded};
 use history::value::{Scalar, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::replace;
+
+/// Returns whether a line's value includes the key of an object.
+pub(super) fn is_keyed<Op: Recording>(recorded: &Recorded<'_>) -> bool {
+    let pair = recorded.value.pair();
+    pair.is_some_and(|(key, _)| key.scalar().is_some()) && Op::is_keyed(recorded)
+}
 
 /// What [`Recording`] says of operations, without their type: what follows is compiled once.
 pub(super) struct Manner {

@@ -1,6 +1,6 @@
 //! Prepares recorded lines for a checker: reads them, finds their objects and normalises them.
 
-use super::settle::{Manner, Oddity, settle};
+use super::settle::{Manner, Oddity, is_keyed, settle};
 use super::{Dialect, Recording, Records};
 use history::recorded::{Format, Kind, Misread, Problem, Recorded, read};
 use history::value::{Scalar, Value};
@@ -124,12 +124,6 @@ fn gathered<'a, Op: Recording>(
             }
         },
     )
-}
-
-/// Whether the value of a line has the key of an object in it.
-pub(super) fn is_keyed<Op: Recording>(recorded: &Recorded<'_>) -> bool {
-    let pair = recorded.value.pair();
-    pair.is_some_and(|(key, _)| key.scalar().is_some()) && Op::is_keyed(recorded)
 }
 
 /// The key and the value proper.

@@ -4,7 +4,11 @@ use std::path::{Path, PathBuf};
 
 /// Quotes a word for a POSIX shell.
 pub(crate) fn quote(word: &str) -> String {
-    shell_words::quote(word).into_owned()
+    match shell_words::quote(word) {
+        // POSIX leaves these characters alone, but bash and zsh expand them.
+        std::borrow::Cow::Borrowed(word) if word.contains(['{', '!']) => format!("'{word}'"),
+        quoted => quoted.into_owned(),
+    }
 }
 
 /// Formats a command of this program.

@@ -1,11 +1,11 @@
 //! Adds up the results of cases, in seed order.
 
-use super::{Broken, Budget, Finding, Report, Tally};
-use crate::erased::{AnyCase, Erased};
-use crate::judge::Outcome;
-use crate::measure::Metric;
-use crate::planted;
-use crate::scenario::Shape;
+use super::budget::Budget;
+use super::report::{Broken, Finding, Report, Tally};
+use crate::case::erased::{AnyCase, Erased};
+use crate::run::measure::Metric;
+use crate::run::outcome::Outcome;
+use crate::run::shape::Shape;
 use crate::search::Swept;
 use checkers::Verdict;
 use node::{Map, mix};
@@ -169,7 +169,6 @@ impl Stats {
         self,
         scenario: &dyn Erased,
         budget: &Budget,
-        campaign: u64,
         elapsed: Duration,
         interrupted: bool,
     ) -> Report {
@@ -186,8 +185,8 @@ impl Stats {
         Report {
             scenario: scenario.name(),
             mutant: budget.narrow.mutant.as_ref().map(ToString::to_string),
-            campaign,
-            strategy: super::strategy(budget),
+            campaign: budget.campaign_for(scenario),
+            strategy: budget.effective_strategy(),
             cases: self.cases,
             digest: self.digest,
             steps: self.steps,
@@ -209,7 +208,7 @@ impl Stats {
             broken: self.broken,
             interrupted,
             elapsed,
-            expected: planted::expected(scenario, budget.narrow.mutant.as_ref()),
+            expected: scenario.expected(budget.narrow.mutant.as_ref()),
         }
     }
 
@@ -243,7 +242,7 @@ impl Stats {
             }
         }
         // One strategy alone does not try all that random cases do.
-        let strategy = super::strategy(budget);
+        let strategy = budget.effective_strategy();
         let alone = (strategy.begins_at_random() == 0).then(|| strategy.name());
         let allowed = shape.kinds().only(budget.narrow.faults.unwrap_or(Faults::ALL));
         let calm = self.cases >= 100 && self.faults.iter().all(|tally| tally.drawn == 0);

@@ -1,8 +1,8 @@
 //! Fault plans: what goes wrong in a generated case, where and for how long.
 
-use super::Choices;
-use crate::erased::AnyCase;
-use crate::scenario::Shape;
+use super::choices::Choices;
+use crate::case::erased::AnyCase;
+use crate::run::shape::Shape;
 use node::NodeId;
 use std::time::Duration;
 use world::fault::{Direction, EffectPattern};

@@ -1,7 +1,7 @@
 //! Sends one operation to a running cluster, from a new client.
 
-use crate::real::deployment::DeploymentOf;
-use crate::real::serve::Error;
+use super::deployment::DeploymentOf;
+use super::error::Error;
 use node::{Node, NodeId};
 use shell::tcp::{Limits, Tcp};
 use shell::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};

@@ -1,9 +1,9 @@
 //! The clients of a run. They send the case's operations through proxies, and record the outcomes.
 
-use crate::real::clock::RunClock;
-use crate::real::journal::nanos;
-use crate::real::links::Links;
-use crate::real::replay::Moment;
+use super::clock::RunClock;
+use super::journal::nanos;
+use super::links::Links;
+use super::replay::Moment;
 use history::What;
 use node::{Node, NodeId};
 use shell::tcp::{Limits, Tcp};

@@ -1,12 +1,12 @@
 //! The processes of a run, and what the faults of its case do to them.
 
-use crate::real::clients::Moments;
-use crate::real::deployment::DeploymentOf;
-use crate::real::journal::nanos;
-use crate::real::links::Links;
-use crate::real::process::{Process, StartError};
-use crate::real::replay::Moment;
-use crate::real::run::Trouble;
+use super::clients::Moments;
+use super::deployment::DeploymentOf;
+use super::error::Trouble;
+use super::journal::nanos;
+use super::links::Links;
+use super::process::{Process, StartError};
+use super::replay::Moment;
 use node::{Node, NodeId};
 use shell::Clock as _;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,14 +1,13 @@
 //! The file that describes a cluster: the nodes' addresses and the data folder.
 
+use super::error::{Error, FileError};
+use crate::case::repro::{self, ReproError};
 use crate::generate::{Narrow, case_of_seed};
-use crate::real::serve::Error;
-use crate::repro::{self, ReproError};
-use crate::scenario::{ConfigOf, Scenario};
+use crate::run::scenario::{ConfigOf, Scenario};
 use node::{Mutation, Node, NodeId};
 use serde::{Deserialize, Serialize};
 use shell::Identity;
 use std::fs;
-use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use world::{Faults, Seed};
@@ -44,27 +43,6 @@ pub(crate) struct Deployment<Config> {
 
 fn is_zero(n: &u64) -> bool {
     *n == 0
-}
-
-/// Why a deployment's file cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum FileError {
-    /// It cannot be read or written.
-    #[error("{}: {source}", .path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// What the system says.
-        source: io::Error,
-    },
-    /// Its content is not valid.
-    #[error("{}: {reason}", .path.display())]
-    Text {
-        /// The file.
-        path: PathBuf,
-        /// What was found, and what was expected.
-        reason: String,
-    },
 }
 
 /// A deployment of a scenario with these nodes.

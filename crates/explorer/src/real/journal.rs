@@ -5,7 +5,7 @@
 //! the node's state and log at every moment. Each entry reaches the operating system before the
 //! next effect begins, so SIGKILL loses no entry whose consequences were visible.
 
-use crate::real::clock::RunClock;
+use super::clock::RunClock;
 use node::{Context, Effect, EffectKind, Incarnation, Node, NodeId, RequestId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

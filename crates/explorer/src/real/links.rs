@@ -1,6 +1,6 @@
 //! The network between processes: the faults of each directed link, and their counts.
 
-use crate::real::clock::RunClock;
+use super::clock::RunClock;
 use node::{Dice, NodeId, mix};
 use shell::Clock as _;
 use std::cell::RefCell;

@@ -3,7 +3,7 @@
 //!
 //! A connection carries two links, one each way. It breaks, as any connection does, as a whole.
 
-use crate::real::links::{Fate, Links};
+use super::links::{Fate, Links};
 use bytes::{Bytes, BytesMut};
 use node::NodeId;
 use shell::Clock as _;

@@ -5,7 +5,7 @@
 //! and before its consequences. So sorting by time gives a possible order, and checkers see the run
 //! step by step, as on the heap engine.
 
-use crate::real::journal::{Entry, Told, ToldTo};
+use super::journal::{Entry, Told, ToldTo};
 use derive_where::derive_where;
 use history::{Actor, Event, History, What};
 use node::{

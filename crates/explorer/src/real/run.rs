@@ -1,17 +1,18 @@
 //! One run of one case: its processes, its proxies, its clients, and the verdict on what they did.
 
+use super::clients::{Caller, Moments};
+use super::clock::RunClock;
+use super::cluster::Cluster;
+use super::deployment::{Deployment, DeploymentOf};
+use super::error::Trouble;
+use super::journal::{self, nanos};
+use super::links::Links;
+use super::proxy::Proxy;
+use super::replay::{Mismatch, Moment, Stage};
 use crate::generate::time_to_end;
-use crate::judge::{catch, conclude};
-use crate::real::clients::{Caller, Moments};
-use crate::real::clock::RunClock;
-use crate::real::cluster::Cluster;
-use crate::real::deployment::{Deployment, DeploymentOf, FileError};
-use crate::real::journal::{self, nanos};
-use crate::real::links::Links;
-use crate::real::process::StartError;
-use crate::real::proxy::Proxy;
-use crate::real::replay::{Mismatch, Moment, Stage};
-use crate::{CaseFor, Outcome, Record, Run, Scenario};
+use crate::run::judge::{catch, conclude};
+use crate::run::outcome::{Outcome, Record};
+use crate::run::scenario::{CaseFor, Run, Scenario};
 use checkers::Verdict;
 use history::What;
 use node::{Node, NodeId, RequestId};
@@ -34,36 +35,6 @@ const QUIET: Duration = Duration::from_millis(200);
 /// What a message or a sync may take longer here than the case says, on a busy machine: what a
 /// scenario expects to be done in a certain time is judged with as much patience.
 const GRACE: Duration = Duration::from_millis(200);
-
-/// Why a run came to no history.
-#[derive(Debug)]
-pub(crate) enum Trouble {
-    /// A process did what none should: a finding.
-    Died(String),
-    /// The machine lets us down: nothing is known.
-    Broken(String),
-}
-
-impl From<StartError> for Trouble {
-    fn from(error: StartError) -> Self {
-        match error {
-            StartError::Ended { .. } => Self::Died(error.to_string()),
-            StartError::Spawn { .. } => Self::Broken(error.to_string()),
-        }
-    }
-}
-
-impl From<FileError> for Trouble {
-    fn from(error: FileError) -> Self {
-        Self::Broken(error.to_string())
-    }
-}
-
-impl From<io::Error> for Trouble {
-    fn from(error: io::Error) -> Self {
-        Self::Broken(error.to_string())
-    }
-}
 
 /// How often faults have had an effect, each time counted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -106,11 +77,7 @@ pub(crate) fn run<S: Scenario>(
         Err(Trouble::Died(what)) => {
             (Outcome::violated("process", "died", what), Record::default(), Tally::default())
         }
-        Err(Trouble::Broken(what)) => {
-            let mut outcome = Outcome::violated("process", "broken", "");
-            outcome.verdict = Verdict::Unknown(what);
-            (outcome, Record::default(), Tally::default())
-        }
+        Err(Trouble::Broken(what)) => (Outcome::unknown(what), Record::default(), Tally::default()),
     }
 }
 

@@ -1,11 +1,12 @@
 //! One node of a scenario as a process: TCP, files, the machine's clocks.
 
-use crate::real::clock::RunClock;
-use crate::real::deployment::{DeploymentOf, FileError};
-use crate::real::journal::Journal;
+use super::clock::RunClock;
+use super::deployment::DeploymentOf;
+use super::error::Error;
+use super::journal::Journal;
 use node::{Node, NodeId};
-use shell::tcp::{BindError, Limits, Tcp};
-use shell::{End, Files, OpenError, Server, terminated};
+use shell::tcp::{Limits, Tcp};
+use shell::{End, Files, Server, terminated};
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -18,50 +19,6 @@ pub struct Terms<'a> {
     pub journal: Option<&'a Path>,
     /// The process ends when its standard input closes, and so whenever its parent ends.
     pub leashed: bool,
-}
-
-/// Why a node could not start, or stopped.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// Its deployment.
-    #[error(transparent)]
-    Deployment(#[from] FileError),
-    /// The cluster has no node with this number.
-    #[error("no node {node}: the deployment has n0 to n{}", .nodes.saturating_sub(1))]
-    NoNode {
-        /// The number.
-        node: NodeId,
-        /// How many there are.
-        nodes: usize,
-    },
-    /// The deployment is of another scenario.
-    #[error("the cluster runs scenario {found:?}, expected {expected:?}")]
-    Scenario {
-        /// The deployment's.
-        found: String,
-        /// That of the command.
-        expected: String,
-    },
-    /// Its port.
-    #[error(transparent)]
-    Bind(#[from] BindError),
-    /// Its folder.
-    #[error(transparent)]
-    Folder(#[from] OpenError),
-    /// Its log, or the protocol.
-    #[error(transparent)]
-    Server(#[from] shell::Error),
-    /// The system.
-    #[error("cannot {doing}: {source}")]
-    System {
-        /// What was tried.
-        doing: &'static str,
-        /// What the system says.
-        source: io::Error,
-    },
-    /// The engine's journal.
-    #[error("the journal cannot be written any more")]
-    Journal,
 }
 
 /// As [`serve`](crate::real::serve()), with the cluster as it was read.

@@ -1,9 +1,9 @@
 //! What runs have done, and which of it is rare. For each thing a corpus keeps one case that did
 //! it, and the step at which it did. A search goes on from there.
 
-use crate::campaign::campaign_of;
+use crate::generate::choices::campaign_of;
 use crate::generate::{Choices, Stream};
-use crate::judge::Outcome;
+use crate::run::outcome::Outcome;
 use node::{EffectKind, mix};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::rc::Rc;

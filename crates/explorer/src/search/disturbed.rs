@@ -4,7 +4,7 @@
 
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
 use crate::generate::{Choices, Stream, in_time};
 use node::NodeId;
 use std::time::Duration;

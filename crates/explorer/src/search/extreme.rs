@@ -2,7 +2,7 @@
 //! one, the fewest attempts, the smallest batch. Random cases seldom have two of these at once.
 
 use super::space::Space;
-use crate::erased::{AnyCase, AnyConfig};
+use crate::case::erased::{AnyCase, AnyConfig};
 use crate::generate::{Choices, Stream};
 use node::mix;
 

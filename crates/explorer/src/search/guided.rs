@@ -6,7 +6,7 @@ use super::disturbed::Disturbed;
 use super::sketch::{Run, Sketch};
 use super::space::Space;
 use super::{echo, extreme, stall, workload, zombie};
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
 use crate::generate::{Choices, Stream, in_time, one_op};
 use node::mix;
 use world::{Call, Place, Seed};

@@ -4,7 +4,7 @@
 use super::Tried;
 use super::sketch::Sketch;
 use super::space::Space;
-use crate::engine::Runner;
+use crate::case::runner::Runner;
 use crate::generate::{Choices, LATEST, Stream};
 use node::{Dice, mix};
 use world::parts::nanos;

@@ -32,11 +32,10 @@ pub use sweep::Swept;
 
 pub(crate) use sweep::Sweep;
 
-use crate::campaign::TWICE;
-use crate::engine::Runner;
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
+use crate::case::runner::{Runner, TWICE};
 use crate::generate::{Narrow, of_seed};
-use crate::judge::Outcome;
+use crate::run::outcome::Outcome;
 use aimed::Aimed;
 use coverage::{Corpus, Feature, features};
 use lanes::Lanes;

@@ -5,8 +5,8 @@ use super::adversary::{Adversary, Comes, Habit, Place, Trouble, Until, What, tro
 use super::coverage::{Aspect, Corpus};
 use super::space::Space;
 use super::{Tried, workload};
-use crate::engine::Runner;
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
+use crate::case::runner::Runner;
 use crate::generate::{Choices, LATEST, Stream};
 use node::{Dice, EffectKind, Incarnation, Map, NodeId, mix};
 use std::rc::Rc;

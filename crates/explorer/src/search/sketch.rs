@@ -1,7 +1,7 @@
 //! A run that is over, as the next cases want to know it: what happened when, so that faults can be
 //! placed where something does.
 
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
 use crate::generate::{Choices, Stream};
 use node::{EffectKind, Map, mix};
 use std::ops::Deref;

@@ -1,10 +1,9 @@
 //! The cases that a strategy may propose: calm ones, and the faults that can be added to them.
 
 use super::sketch::Sketch;
-use super::{extreme, workload};
-use crate::erased::{AnyCase, Erased};
+use crate::case::erased::{AnyCase, Erased};
 use crate::generate::{Choices, LATEST, Narrow, Stream, of_seed, one_fault};
-use crate::scenario::Shape;
+use crate::run::shape::Shape;
 use node::NodeId;
 use world::fault::Direction;
 use world::{Acted, Fault, FaultKind, Faults, Kind, Place, Profile, Seed, Sent};
@@ -76,29 +75,6 @@ impl<'a> Space<'a> {
     /// A few calls as random cases have them, and nothing goes wrong.
     pub(super) fn fresh(&self, seed: Seed, c: &mut Stream) -> AnyCase {
         self.calm(seed, c.of(&[1, 2, 3, 4, 6]))
-    }
-
-    /// So many calls at most, which meet, and nothing goes wrong.
-    pub(super) fn aimed(&self, seed: Seed, calls: u16, c: &mut Stream) -> AnyCase {
-        let mut case = self.calm(seed, calls);
-        self.unorder(&mut case);
-        if c.below(2) == 0 {
-            extreme::configure(self, &mut case, c);
-        }
-        workload::aim(self, &mut case, c);
-        case
-    }
-
-    /// A random case whose calls meet. Often a node is lost early, so that all others are needed.
-    pub(super) fn strained(&self, seed: Seed, c: &mut Stream) -> AnyCase {
-        let drawn = of_seed(self.scenario, seed, self.narrow);
-        let mut case = drawn.clone();
-        extreme::configure(self, &mut case, c);
-        workload::aim(self, &mut case, c);
-        if c.below(2) == 0 {
-            self.lose_early(&mut case, c);
-        }
-        if self.scenario.valid(&case) { case } else { drawn }
     }
 
     /// Loses a node for good, if the scenario survives that.

@@ -3,7 +3,7 @@
 
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
 use crate::generate::{Choices, Stream, in_time};
 use std::time::Duration;
 use world::parts::nanos;

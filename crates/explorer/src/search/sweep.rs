@@ -6,9 +6,9 @@
 
 use super::sketch::{Run, place, what};
 use super::space::{Space, place_fault};
-use crate::campaign::seed_of;
-use crate::engine::Runner;
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
+use crate::case::runner::Runner;
+use crate::generate::choices::seed_of;
 use crate::generate::{LATEST, Narrow};
 use node::{EffectKind, Set};
 use serde::{Deserialize, Serialize};

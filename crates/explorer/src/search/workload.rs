@@ -1,11 +1,13 @@
 //! Workloads that aim. Most rare bugs need a few operations that meet: of the right sorts, on one
 //! key, at one time. Operations are always drawn from the scenario, and only chosen here.
 
+use super::extreme;
 use super::space::Space;
-use crate::campaign::campaign_of;
-use crate::erased::{AnyCase, AnyOp};
-use crate::generate::{Choices, Stream, some_ops};
+use crate::case::erased::{AnyCase, AnyOp};
+use crate::generate::choices::campaign_of;
+use crate::generate::{Choices, Stream, of_seed, some_ops};
 use std::time::Duration;
+use world::Seed;
 
 /// So many operations are drawn for each one that is chosen.
 const CHOICE: usize = 6;
@@ -35,6 +37,31 @@ fn edit(space: &Space<'_>, case: &mut AnyCase, change: impl FnOnce(&mut AnyCase)
     change(case);
     if !space.scenario.valid(case) {
         case.calls = before;
+    }
+}
+
+impl Space<'_> {
+    /// So many calls at most, which meet, and nothing goes wrong.
+    pub(super) fn aimed(&self, seed: Seed, calls: u16, c: &mut Stream) -> AnyCase {
+        let mut case = self.calm(seed, calls);
+        self.unorder(&mut case);
+        if c.below(2) == 0 {
+            extreme::configure(self, &mut case, c);
+        }
+        aim(self, &mut case, c);
+        case
+    }
+
+    /// A random case whose calls meet. Often a node is lost early, so that all others are needed.
+    pub(super) fn strained(&self, seed: Seed, c: &mut Stream) -> AnyCase {
+        let drawn = of_seed(self.scenario, seed, self.narrow);
+        let mut case = drawn.clone();
+        extreme::configure(self, &mut case, c);
+        aim(self, &mut case, c);
+        if c.below(2) == 0 {
+            self.lose_early(&mut case, c);
+        }
+        if self.scenario.valid(&case) { case } else { drawn }
     }
 }
 

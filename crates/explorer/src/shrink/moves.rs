@@ -1,13 +1,14 @@
 //! Small changes to a case, for the walk. Each stays within what random cases of the scenario have.
 
+use super::edit::{drop_call, without_node};
 use super::needs::ENDS;
+use super::places::struck;
 use super::simpler::{simpler, time_mut};
-use super::{drop_call, struck, without_node};
-use crate::engine::Runner;
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
+use crate::case::runner::Runner;
 use crate::generate::{LATEST, Narrow, in_time, of_seed};
-use crate::scenario::Shape;
-use crate::story::address;
+use crate::run::outcome::address;
+use crate::run::shape::Shape;
 use node::{Dice, EffectKind, NodeId};
 use std::time::Duration;
 use world::parts::nanos;

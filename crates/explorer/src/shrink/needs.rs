@@ -1,6 +1,6 @@
 //! What a failure needs. A case that fails without it has another bug, whatever its signature says.
 
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
 use world::FaultKind::{
     BitRot, Crash, CrashLoop, Duplicate, DuplicateRequest, FailedSync, FullDisk, PowerLoss, Reboot,
     Restart, Retry, TornWrite, WallDrift, WallJump, WallOffset,

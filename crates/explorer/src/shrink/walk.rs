@@ -7,7 +7,7 @@
 use super::moves::Moves;
 use super::needs::{causes, without};
 use super::{LONGER, Shrinker};
-use crate::erased::AnyCase;
+use crate::case::erased::AnyCase;
 use node::Dice;
 use world::parts::STEP_LIMIT;
 use world::{Faults, Kind, Seed};

@@ -1,0 +1,99 @@
+//! The settings of a campaign, and its live progress.
+
+use super::report::Finding;
+use crate::case::erased::Erased;
+use crate::generate::Narrow;
+use crate::generate::choices::campaign_of;
+use crate::search::Strategy;
+use checkers::Verdict;
+use std::num::NonZero;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use world::Seed;
+
+/// How many cases a campaign runs, and which.
+#[derive(Clone, Debug)]
+pub struct Budget {
+    /// The maximum number of cases.
+    pub seeds: u64,
+    /// The time limit. Each thread then stops where it is, so the cases may have gaps.
+    pub time: Option<Duration>,
+    /// Exactly this case and no other.
+    pub only: Option<Seed>,
+    /// Names the stream of seeds; a hash of the scenario's name if absent.
+    pub campaign: Option<u64>,
+    /// Restrictions on the cases, and the planted bug.
+    pub narrow: Narrow,
+    /// The number of threads. By default the engine chooses: one per core on the heap engine. The
+    /// report does not depend on it.
+    pub jobs: Option<NonZero<usize>>,
+    /// End at the first violation.
+    pub first: bool,
+    /// How cases are proposed.
+    pub strategy: Strategy,
+    /// Signatures of known failures to ignore. Such a failure neither changes the verdict nor stops
+    /// the campaign. It is listed in [`Report::known`].
+    pub except: Vec<String>,
+}
+
+impl Budget {
+    /// This many random cases, the same ones each time, on all cores.
+    pub fn seeds(seeds: u64) -> Self {
+        Self {
+            seeds,
+            time: None,
+            only: None,
+            campaign: None,
+            narrow: Narrow::default(),
+            jobs: None,
+            first: false,
+            strategy: Strategy::default(),
+            except: Vec::new(),
+        }
+    }
+
+    /// Returns the number that the campaign's seeds derive from.
+    pub(super) fn campaign_for(&self, scenario: &dyn Erased) -> u64 {
+        self.campaign.unwrap_or_else(|| campaign_of(&scenario.name()))
+    }
+
+    /// Returns the strategy to use: random if the cases are too restricted for any other.
+    pub(super) fn effective_strategy(&self) -> Strategy {
+        let Narrow { engine, max_faults, max_calls, .. } = &self.narrow;
+        let narrowed = engine.is_some() || max_faults.is_some() || max_calls.is_some();
+        if narrowed || self.only.is_some() { Strategy::Random } else { self.strategy }
+    }
+
+    /// Returns whether a verdict is a known failure, listed in `except`.
+    pub(super) fn knows(&self, verdict: &Verdict) -> bool {
+        verdict.anomaly().is_some_and(|found| self.except.contains(&found.signature()))
+    }
+}
+
+/// Lets another thread watch a running campaign, and stop it.
+#[derive(Debug, Default)]
+pub struct Progress {
+    /// Cases done.
+    pub cases: AtomicU64,
+    /// Engine steps done.
+    pub steps: AtomicU64,
+    /// Violations so far, including repeats.
+    pub violations: AtomicU64,
+    /// One case per signature, added as soon as a thread finds it. It may not be the earliest case,
+    /// and the list is unordered.
+    pub found: Mutex<Vec<Finding>>,
+    /// Set this to stop the campaign. It still reports its results so far.
+    pub stop: AtomicBool,
+}
+
+impl Progress {
+    pub(super) fn find(&self, finding: Option<&Finding>) {
+        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(finding) = finding else { return };
+        let signature = finding.anomaly.signature();
+        if found.iter().all(|known| known.anomaly.signature() != signature) {
+            found.push(finding.clone());
+        }
+    }
+}

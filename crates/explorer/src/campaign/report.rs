@@ -1,0 +1,201 @@
+//! The results of a campaign.
+
+use crate::case::repro::Repro;
+use crate::run::measure::Metric;
+use crate::run::shape::Expected;
+use crate::search::{Strategy, Swept};
+use checkers::{Anomaly, Verdict};
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+use world::Seed;
+
+/// How often a kind of fault was drawn, and how often it changed anything.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Tally {
+    /// Cases that had it.
+    pub drawn: u64,
+    /// Cases in which it had an effect.
+    pub effective: u64,
+}
+
+/// The first case that showed an anomaly, and how many more did.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Finding {
+    /// Its index in the campaign.
+    pub index: u64,
+    /// Its seed.
+    pub seed: Seed,
+    /// The digest of its run.
+    pub digest: u64,
+    /// What is wrong.
+    pub anomaly: Anomaly,
+    /// Cases with this signature.
+    pub count: u64,
+    /// The case, as text.
+    pub case: String,
+}
+
+impl Finding {
+    /// The text of a repro of it, with the case as large as it was found.
+    ///
+    /// # Errors
+    /// If the case was not kept.
+    pub fn repro(&self, engine: Option<&str>) -> Result<String, String> {
+        let case: toml::Table = self.case.parse().map_err(|error| format!("its case: {error}"))?;
+        Repro::open(&self.anomaly, self.digest, case).on(engine).to_text()
+    }
+}
+
+/// A defect of the scenario that makes its cases impossible to replay.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Broken {
+    /// Two runs of one case differ.
+    Nondeterminism {
+        /// The case.
+        seed: Seed,
+        /// The first event that differs.
+        event: String,
+    },
+    /// A case cannot be saved and read back unchanged.
+    File {
+        /// The case.
+        seed: Seed,
+        /// What is lost.
+        reason: String,
+    },
+}
+
+impl fmt::Display for Broken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Nondeterminism { seed, event } => write!(
+                f,
+                "seed {seed} runs differently when run again: {event}; use BTreeMap instead of \
+                 HashMap, and take time and random numbers from `cx`"
+            ),
+            Self::File { seed, reason } => {
+                write!(f, "seed {seed}: the case cannot be saved and read back unchanged: {reason}")
+            }
+        }
+    }
+}
+
+/// The result of a campaign.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The scenario.
+    pub scenario: String,
+    /// The planted bug, if any.
+    pub mutant: Option<String>,
+    /// The stream of seeds.
+    pub campaign: u64,
+    /// How its cases were proposed.
+    pub strategy: Strategy,
+    /// Cases judged.
+    pub cases: u64,
+    /// A hash of all cases' digests, in seed order. With a single case, that case's digest.
+    pub digest: u64,
+    /// Engine steps.
+    pub steps: u64,
+    /// Messages that arrived.
+    pub deliveries: u64,
+    /// Operations begun, and those that took effect.
+    pub operations: (u64, u64),
+    /// Fault kinds, in the order of tables.
+    pub faults: BTreeMap<&'static str, Tally>,
+    /// Marks, with the cases that reached them. The scenario's own are there even if never reached.
+    pub marks: BTreeMap<String, u64>,
+    /// Marks first reached in the last tenth of the cases, which suggests that more cases would
+    /// reach more. Empty below 100 cases.
+    pub late: Vec<String>,
+    /// What its sweep consists of, if it is one.
+    pub swept: Option<Swept>,
+    /// The measurements, by name.
+    pub metrics: BTreeMap<Cow<'static, str>, Metric>,
+    /// Cases whose verdict is unknown.
+    pub unknown: u64,
+    /// Why one of those cases is unknown.
+    pub reason: Option<String>,
+    /// One of each signature, in the order of their first cases.
+    pub findings: Vec<Finding>,
+    /// Those that [`Budget::except`] set aside.
+    pub known: Vec<Finding>,
+    /// Why the campaign proves nothing, where that is so.
+    pub vacuous: Vec<String>,
+    /// The campaign could not go on.
+    pub broken: Option<Broken>,
+    /// It was ended early.
+    pub interrupted: bool,
+    /// Real time. Nothing else in here depends on it.
+    pub elapsed: Duration,
+    /// The expected verdict. A planted bug must be found, unless it is a harmless control.
+    pub expected: Expected,
+}
+
+impl Report {
+    /// The verdict on the scenario.
+    pub fn verdict(&self) -> Verdict {
+        if let Some(finding) = self.findings.first() {
+            return Verdict::Violated(finding.anomaly.clone());
+        }
+        if let Some(why) = self.vacuous.first() {
+            return Verdict::Unknown(why.clone());
+        }
+        match &self.reason {
+            Some(reason) => Verdict::Unknown(reason.clone()),
+            None if self.interrupted => {
+                Verdict::Unknown(format!("interrupted after {} cases", self.cases))
+            }
+            None if self.cases == 0 => Verdict::Unknown("no case was tried".into()),
+            None => Verdict::Holds,
+        }
+    }
+
+    /// Whether the verdict is the expected one.
+    pub fn is_expected(&self) -> bool {
+        match self.expected {
+            Expected::Holds => self.verdict().holds(),
+            Expected::Violated => self.verdict().is_violated(),
+        }
+    }
+
+    /// Returns `n` such that fewer than 1 in `n` random cases fail, at 95 % confidence. Cases that
+    /// a strategy chose do not count. `None` if a case failed or was undecided, or below 30 cases.
+    pub fn bound(&self) -> Option<u64> {
+        let green = self.verdict().holds() && self.known.is_empty();
+        // Of `n` cases none fails in one campaign of twenty, if one in `n / 3` does.
+        let drawn = self.strategy.drawn_at_random(self.cases);
+        (green && drawn >= 30).then_some(drawn / 3)
+    }
+
+    /// Marks that fewer than 1 case in 1,000 reached. What follows them is barely tested.
+    pub fn rare(&self) -> Vec<String> {
+        let rare =
+            self.marks.iter().filter(|(_, cases)| (1..self.cases.div_ceil(1000)).contains(cases));
+        rare.map(|(mark, _)| mark.clone()).collect()
+    }
+
+    /// What a sweep has shown, in a sentence. `None` if a case failed or was not decided.
+    pub fn shown_by_sweep(&self) -> Option<String> {
+        let green = self.verdict().holds() && self.known.is_empty();
+        self.swept.filter(|_| green).map(|swept| swept.shown(self.cases))
+    }
+
+    /// Cases per second of real time, or 0 if the time is unknown.
+    pub fn cases_per_second(&self) -> u64 {
+        let cases = u128::from(self.cases) * 1_000_000;
+        cases.checked_div(self.elapsed.as_micros()).unwrap_or_default() as u64
+    }
+
+    /// Asserts that the scenario holds.
+    ///
+    /// # Panics
+    /// On any other verdict. The message lists the findings.
+    pub fn assert_holds(&self) {
+        let verdict = self.verdict();
+        assert!(verdict.holds() && self.broken.is_none(), "{}: {verdict}", self.scenario);
+    }
+}

@@ -1,0 +1,153 @@
+//! Divides a campaign among machines. Each runs one shard, and the merged report equals that of a
+//! single machine.
+//!
+//! The public signatures here take an [`AnyScenario`], which forces an import from a higher layer.
+
+use super::budget::{Budget, Progress};
+use super::execute::{BLOCK, Tried, tried};
+use super::report::Report;
+use super::stats::Stats;
+use crate::any::AnyScenario;
+use crate::search::Strategy;
+use node::mix;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+/// One of several parts of a campaign, written `2/7`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Shard {
+    number: u16,
+    of: u16,
+}
+
+impl Shard {
+    /// The whole campaign.
+    const WHOLE: Self = Self { number: 1, of: 1 };
+
+    /// Shard `number` out of `of`, counted from 1. `None` if it is out of range.
+    pub fn new(number: u16, of: u16) -> Option<Self> {
+        (1..=of).contains(&number).then_some(Self { number, of })
+    }
+
+    /// How many there are.
+    pub fn of(self) -> u16 {
+        self.of
+    }
+
+    /// All shards of the campaign, including this one.
+    pub fn all(self) -> impl Iterator<Item = Self> {
+        (1..=self.of).map(move |number| Self { number, ..self })
+    }
+
+    /// Of so many cases the first that is this shard's, and the first that is the next one's,
+    /// before they are moved to where a block begins.
+    fn of_cases(self, cases: u64) -> (u64, u64) {
+        let part = |number: u16| u128::from(cases) * u128::from(number) / u128::from(self.of);
+        (part(self.number - 1) as u64, part(self.number) as u64)
+    }
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.number, self.of)
+    }
+}
+
+impl FromStr for Shard {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let numbers = text.split_once('/');
+        let numbers = numbers.and_then(|(n, of)| Some((n.parse().ok()?, of.parse().ok()?)));
+        let shard = numbers.and_then(|(number, of)| Self::new(number, of));
+        shard.ok_or_else(|| {
+            "expected I/N, such as 2/7, with I from 1 to N and N at most 65,535".to_owned()
+        })
+    }
+}
+
+impl TryFrom<String> for Shard {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<Shard> for String {
+    fn from(shard: Shard) -> Self {
+        shard.to_string()
+    }
+}
+
+/// A shard's result, which can be saved. It does not depend on the machine.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Share {
+    /// Which one it is.
+    pub shard: Shard,
+    /// It was ended early, and is of no use to [`merge`].
+    pub interrupted: bool,
+    /// The digest of the campaign's first random cases, on the heap engine. Where it differs, two
+    /// shards ran different code.
+    pub fingerprint: Option<u64>,
+    /// Of each block of cases, in their order.
+    digests: Vec<u64>,
+    stats: Stats,
+}
+
+/// Runs one shard of a campaign. Its report leaves out what only the whole campaign can show, such
+/// as a mark that was never reached.
+pub fn explore_shard(
+    scenario: &dyn AnyScenario,
+    budget: &Budget,
+    shard: Shard,
+    progress: &Progress,
+) -> (Share, Report) {
+    let scenario = scenario.erased();
+    let Tried { merged, elapsed, interrupted } =
+        tried(scenario, budget, progress, Some(&|cases| shard.of_cases(cases)));
+    let (stats, digests) = (merged.total, merged.digests.unwrap_or_default());
+    let mut report = stats.clone().report(scenario, budget, elapsed, interrupted);
+    report.vacuous.clear();
+    report.late.clear();
+    report.swept = None;
+    let fingerprint = budget.narrow.engine.is_none().then(|| {
+        let few = Budget { seeds: BLOCK, strategy: Strategy::Random, time: None, ..budget.clone() };
+        tried(scenario, &few, &Progress::default(), None).merged.total.digest
+    });
+    (Share { shard, interrupted, fingerprint, digests, stats }, report)
+}
+
+/// Combines the results of all shards. The report equals that of a single machine, except that
+/// [`Report::elapsed`] is zero.
+///
+/// # Errors
+/// With the shards that are missing, or were interrupted.
+pub fn merge(
+    scenario: &dyn AnyScenario,
+    budget: &Budget,
+    shares: &[Share],
+) -> Result<Report, Vec<Shard>> {
+    let of = shares.first().map_or(Shard::WHOLE, |share| share.shard);
+    let whole = |shard| shares.iter().find(|share| share.shard == shard && !share.interrupted);
+    let missing: Vec<Shard> = of.all().filter(|shard| whole(*shard).is_none()).collect();
+    if !missing.is_empty() {
+        return Err(missing);
+    }
+    let (mut total, mut digest) = (Stats::default(), None);
+    for share in of.all().filter_map(whole) {
+        // One that ended at its first violation has ended the campaign.
+        if total.last {
+            break;
+        }
+        let later = share.digests.iter().copied();
+        digest = digest.into_iter().chain(later).reduce(mix);
+        total.append(share.stats.clone());
+    }
+    total.digest = digest.unwrap_or_default();
+    let scenario = scenario.erased();
+    Ok(total.report(scenario, budget, Duration::ZERO, false))
+}

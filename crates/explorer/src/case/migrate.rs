@@ -1,0 +1,63 @@
+//! Saved cases of a scenario that has grown: its configuration or an operation has a new field.
+//! The field gets the smallest value that the scenario draws for it.
+
+use super::erased::{Erased, test_runner};
+use toml::{Table, Value};
+
+/// Clusters and operations that are drawn to learn what a field can be.
+const DRAWN: usize = 256;
+
+/// Gives the nodes and operations of a case this field, where drawn ones have it. Returns its value
+/// if any lacked it.
+pub(super) fn fill(scenario: &dyn Erased, case: &mut Value, field: &str) -> Option<Value> {
+    let (mut runner, shape, draw) = (test_runner(0), scenario.shape(), scenario.op());
+    let clusters = (0..DRAWN).flat_map(|_| scenario.cluster(&shape, &mut runner));
+    let nodes: Vec<Value> = clusters.flatten().flat_map(|node| node.data()).collect();
+    let ops: Vec<Value> =
+        (0..DRAWN).flat_map(|_| draw(&mut runner)).flat_map(|op| op.data()).collect();
+    let calls = ops.into_iter().map(|op| Value::Table(Table::from_iter([("op".into(), op)])));
+    let parts = [("nodes", nodes), ("calls", calls.collect())];
+    let drawn = Table::from_iter(parts.map(|(name, all)| (name.into(), Value::Array(all))));
+    let mut filled = None;
+    // A case without these is damaged, and not old.
+    if !["nodes", "calls"].iter().all(|part| case.get(part).is_some())
+        || case["calls"].as_array()?.iter().any(|call| call.get("op").is_none())
+    {
+        return None;
+    }
+    fill_in(case, &[&Value::Table(drawn)], field, &mut filled);
+    filled
+}
+
+/// `drawn` is what drawn values have in the place of `value`.
+fn fill_in(value: &mut Value, drawn: &[&Value], field: &str, filled: &mut Option<Value>) {
+    let at = |key: &str| drawn.iter().filter_map(|one| one.get(key)).collect::<Vec<_>>();
+    match value {
+        Value::Table(table) => {
+            for (key, inner) in table.iter_mut() {
+                fill_in(inner, &at(key), field, filled);
+            }
+            // What only some have is optional there, or the name of a variant.
+            let values = at(field);
+            if !table.contains_key(field)
+                && values.len() == drawn.len()
+                && let Some(smallest) = values.into_iter().min_by_key(|value| size(value))
+            {
+                table.insert(field.into(), filled.insert(smallest.clone()).clone());
+            }
+        }
+        Value::Array(items) => {
+            let drawn: Vec<_> = drawn.iter().filter_map(|one| one.as_array()).flatten().collect();
+            items.iter_mut().for_each(|item| fill_in(item, &drawn, field, filled));
+        }
+        _ => {}
+    }
+}
+
+fn size(value: &Value) -> u64 {
+    match value {
+        Value::Integer(number) => number.unsigned_abs(),
+        Value::Boolean(is) => u64::from(*is),
+        other => other.to_string().len() as u64,
+    }
+}

@@ -1,0 +1,8 @@
+//! Cases without their types: erasure, TOML text, repro files, and a runner for any engine.
+
+pub(crate) mod erased;
+mod migrate;
+pub mod repro;
+pub(crate) mod runner;
+pub(crate) mod text;
+pub(crate) mod value;

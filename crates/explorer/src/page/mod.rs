@@ -1,0 +1,220 @@
+//! Collects the data for the HTML page of a run.
+
+mod cut;
+mod sources;
+
+use crate::any::AnyScenario;
+use crate::case::repro;
+use crate::report::exhibit::Exhibit;
+use crate::report::story;
+use crate::report::why::{Futures, Why, Without};
+use crate::run::look::Seen;
+use ::page::write;
+use checkers::Verdict;
+use cut::Cut;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+use world::{Happening, TraceEvent};
+
+/// A run to be shown.
+pub struct Run<'a> {
+    /// The scenario, with its planted bug.
+    pub title: String,
+    /// How it ended.
+    pub verdict: &'a Verdict,
+    /// The command that shows it again.
+    pub command: String,
+    /// What else is worth knowing: names and values.
+    pub facts: Vec<(&'static str, String)>,
+    /// The machines' names.
+    pub names: &'a [String],
+    /// All that happened.
+    pub events: &'a [TraceEvent],
+    /// The explanation of the failure, and the nodes' states and logs.
+    pub inside: &'a Inside,
+}
+
+/// What the events of a run do not tell: why it fails, and what nodes believed and had written.
+#[derive(Clone, Debug, Default)]
+pub struct Inside {
+    why: Option<Why>,
+    states: Vec<Seen>,
+}
+
+impl Inside {
+    /// Analyses a saved case; `path` is used only in messages. The result is empty unless the case
+    /// runs on the heap engine.
+    pub fn of(scenario: &dyn AnyScenario, path: &Path, text: &str) -> Self {
+        if repro::header(path, text).is_ok_and(|header| header.engine.is_some()) {
+            return Self::default();
+        }
+        Self {
+            why: scenario.why(path, text).ok().flatten(),
+            states: scenario.look(path, text).unwrap_or_default(),
+        }
+    }
+}
+
+impl Run<'_> {
+    /// The page's data, in the format that `crates/page` reads.
+    pub fn data(&self) -> Value {
+        let (verdict, message) = match self.verdict {
+            Verdict::Holds => ("holds", "every property holds".to_owned()),
+            Verdict::Unknown(why) => ("unknown", why.clone()),
+            Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
+        };
+        let cut = Cut::new(self.events.len(), self.places());
+        let mut facts = self.facts.clone();
+        match cut.left_out(self.events.len()) {
+            0 => {}
+            left_out => facts.push(("left out", format!("{left_out} events in its middle"))),
+        }
+        json!({
+            "kind": "run",
+            "title": self.title,
+            "verdict": verdict,
+            "message": message,
+            "command": self.command,
+            "facts": facts,
+            "names": self.names,
+            "servers": self.names.iter().filter(|name| !name.starts_with("client ")).count(),
+            "events": cut.of(self.events).map(event).collect::<Vec<_>>(),
+            "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
+            "sources": sources::lines(self.events),
+            "why": self.inside.why.as_ref().map(|of| why(of, self.events, &cut)),
+        })
+    }
+
+    /// The events that explain the run.
+    fn places(&self) -> Vec<usize> {
+        let why = self.inside.why.as_ref();
+        let turning = why.and_then(|why| why.turning.as_ref()).map(|turning| turning.after.events);
+        let nearest = why.and_then(|why| why.nearest.as_ref()).map(|nearest| nearest.first);
+        let is_fault = |event: &TraceEvent| event.what == Happening::Fault;
+        let fault = self.events.iter().position(is_fault);
+        [turning, nearest, fault].into_iter().flatten().collect()
+    }
+
+    /// The page.
+    pub fn html(&self) -> String {
+        ::page::html(&self.data())
+    }
+}
+
+/// The source that asked for an effect: file and line.
+fn source(event: &TraceEvent) -> Option<String> {
+    event.source.map(|at| format!("{}:{}", at.file(), at.line()))
+}
+
+fn event(event: &TraceEvent) -> Value {
+    json!([
+        event.at,
+        event.node.0,
+        event.incarnation,
+        event.what.to_string(),
+        event.peer.map_or(-1, |peer| i32::from(peer.0)),
+        event.nth,
+        event.origin.map(|origin| origin.to_string()).unwrap_or_default(),
+        event.text,
+        source(event).unwrap_or_default(),
+    ])
+}
+
+fn seen(seen: &Seen, cut: &Cut) -> Value {
+    let Seen { events, node, state, is_up, kept, added } = seen;
+    json!([cut.place(events.start), cut.place(events.end), node.0, is_up, state, kept, added])
+}
+
+/// Why the run of these events fails.
+fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
+    let needed = why.parts.iter().filter(|part| part.without == Without::Passes);
+    let needs: Vec<&String> = needed.map(|part| &part.what).collect();
+    let nearest = why.nearest.as_ref().map(|nearest| {
+        let events = beside(nearest.events.get(nearest.first..).unwrap_or_default(), failed);
+        json!({
+            "change": nearest.change,
+            "first": cut.place(nearest.first),
+            "events": events.iter().map(event).collect::<Vec<_>>(),
+        })
+    });
+    let place = |of: &Futures| why.futures.iter().position(|futures| futures == of);
+    let turning = why.turning.as_ref();
+    let futures = why.futures.iter().map(|f| (cut.place(f.events), f.failed, f.tried));
+    json!({
+        "needs": needs,
+        "nearest": nearest,
+        "futures": futures.collect::<Vec<_>>(),
+        "turning": turning.map(|turning| (place(&turning.before), place(&turning.after))),
+    })
+}
+
+/// So much is told of what passes at least, however soon the other run fails, and at most.
+const LEAST: usize = 50;
+const MOST: usize = 600;
+
+/// What passes, for as long as the other run took to fail: a run that holds goes on to its end.
+fn beside<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a [TraceEvent] {
+    let end = failed.last().map_or(u64::MAX, |event| event.at);
+    let by_then = passes.partition_point(|event| event.at <= end);
+    &passes[..by_then.clamp(LEAST, MOST).min(passes.len())]
+}
+
+/// Writes a failure's page into a folder, and returns its path. `command` replays the failure.
+///
+/// # Errors
+/// If it cannot be written.
+pub fn save(
+    exhibit: &Exhibit,
+    inside: &Inside,
+    command: &str,
+    folder: &Path,
+) -> std::io::Result<PathBuf> {
+    let run = Run {
+        title: story::title(&exhibit.scenario, exhibit.mutant.as_deref()),
+        verdict: &Verdict::Violated(exhibit.anomaly.clone()),
+        command: command.to_owned(),
+        facts: vec![
+            ("checker", exhibit.anomaly.checker.to_string()),
+            ("seed", exhibit.small_seed.to_string()),
+            ("digest", repro::hex(exhibit.small_digest)),
+        ],
+        names: &exhibit.names,
+        events: &exhibit.events,
+        inside,
+    };
+    let path = folder.join(format!("{}.html", repro::id(&exhibit.repro)));
+    write(&path, &run.html())?;
+    Ok(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{LEAST, beside};
+    use node::NodeId;
+    use world::{Happening, TraceEvent};
+
+    fn events(moments: impl IntoIterator<Item = u64>) -> Vec<TraceEvent> {
+        let event = |at| TraceEvent {
+            at,
+            node: NodeId(0),
+            incarnation: 1,
+            origin: None,
+            what: Happening::Timer,
+            peer: None,
+            nth: 0,
+            text: String::new(),
+            digest: 0,
+            source: None,
+        };
+        moments.into_iter().map(event).collect()
+    }
+
+    #[test]
+    fn what_passes_is_told_until_the_other_run_has_failed() {
+        let failed = events(0..=200);
+        let told = |moments| beside(&events(moments), &failed).len();
+        assert_eq!(told(100..5_000), 101);
+        assert_eq!(told(100..120), 20, "there is no more");
+        assert_eq!(told(199..5_000), LEAST);
+    }
+}

@@ -1,0 +1,86 @@
+//! Saves a failing case as soon as it is found, so that an interrupt does not lose it. The shrunk
+//! case replaces it later.
+
+use super::exhibit::Exhibit;
+use crate::campaign::Finding;
+use crate::case::repro::{self, ReproError};
+use crate::generate::Narrow;
+use crate::run::engine::Engine;
+use node::Map;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The failing cases of a campaign that are saved and not yet small.
+#[derive(Debug)]
+pub struct Drafts {
+    root: PathBuf,
+    folder: PathBuf,
+    engine: Option<&'static str>,
+    /// By their signatures.
+    saved: Mutex<Map<String, PathBuf>>,
+}
+
+impl Drafts {
+    /// Drafts for one campaign, whose repros are saved below `root`.
+    pub fn new(root: &Path, scenario: &str, narrow: &Narrow) -> Self {
+        let mutant = narrow.mutant.as_ref().map(ToString::to_string);
+        Self {
+            root: root.to_owned(),
+            folder: repro::folder(root, scenario, mutant.as_deref()),
+            engine: narrow.engine.as_deref().map(Engine::name),
+            saved: Mutex::default(),
+        }
+    }
+
+    fn saved(&self) -> MutexGuard<'_, Map<String, PathBuf>> {
+        self.saved.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Saves a finding, unless a case with its signature is already saved. Returns the path.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn save(&self, finding: &Finding) -> Result<PathBuf, ReproError> {
+        let text = finding.repro(self.engine);
+        let text = text.map_err(|reason| ReproError::Text { path: self.folder.clone(), reason })?;
+        let path = self.folder.join(format!("{}.toml", repro::id(&text)));
+        let was_there = path.exists();
+        let kept = repro::keep(&self.folder, &text)?;
+        if kept == path && !was_there {
+            self.saved().insert(finding.anomaly.signature(), path);
+        }
+        Ok(kept)
+    }
+
+    /// Replaces the draft by the shrunk case. Without a draft, works like [`repro::keep`].
+    ///
+    /// # Errors
+    /// If it cannot be written: then the large one stays.
+    pub fn replace(&self, exhibit: &Exhibit) -> Result<PathBuf, ReproError> {
+        let Some(draft) = self.saved().remove(&exhibit.anomaly.signature()) else {
+            return repro::keep(&self.folder, &exhibit.repro);
+        };
+        let saved = repro::save(&self.folder, &exhibit.repro)?;
+        if saved != draft {
+            self.remove(&draft);
+        }
+        Ok(saved)
+    }
+
+    /// Deletes the drafts that no shrunk case has replaced.
+    pub fn clear(&self) {
+        std::mem::take(&mut *self.saved()).values().for_each(|draft| self.remove(draft));
+    }
+
+    /// Removes a file, and the folders below the root that hold nothing else.
+    fn remove(&self, draft: &Path) {
+        let _gone = fs::remove_file(draft);
+        let folders = draft.ancestors().skip(1).take_while(|folder| *folder != self.root);
+        for folder in folders {
+            if fs::remove_dir(folder).is_err() {
+                break;
+            }
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Presents failures to people: shrunk exhibits, stories, explanations, and replays of saved cases.
+
+pub mod drafts;
+pub(crate) mod exhibit;
+pub(crate) mod refit;
+pub(crate) mod replay;
+pub mod story;
+pub mod why;

@@ -1,0 +1,52 @@
+//! What has befallen messages and calls: faults that strike nothing else, and so leave no event of
+//! their own.
+
+use crate::run::outcome::{Record, address};
+use node::Map;
+use world::{Address, Fault, Kind, Place, TraceEvent};
+
+/// The fates of a run, by what they befell.
+pub(super) struct Fates<'a> {
+    messages: Map<Address, Vec<&'a Kind>>,
+    calls: Map<u32, Vec<&'a Kind>>,
+}
+
+impl<'a> Fates<'a> {
+    /// Those that a case places, and those that its dice drew.
+    pub(super) fn new(record: &'a Record, faults: &'a [Fault]) -> Self {
+        let mut fates = Self { messages: Map::new(), calls: Map::new() };
+        let drawn = record.drawn.iter().map(|drawn| (&drawn.address, &drawn.kind));
+        let placed = faults.iter().filter_map(|fault| match &fault.place {
+            Place::Message(address) => Some((address, &fault.kind)),
+            _ => None,
+        });
+        for (address, kind) in placed.chain(drawn) {
+            let kinds = fates.messages.entry(*address).or_default();
+            if !kinds.contains(&kind) {
+                kinds.push(kind);
+            }
+        }
+        for fault in faults {
+            if let Place::Call(call) = fault.place {
+                fates.calls.entry(call).or_default().push(&fault.kind);
+            }
+        }
+        fates
+    }
+
+    /// What befell the message that this event is about.
+    pub(super) fn of_message(&self, event: &TraceEvent) -> &[&'a Kind] {
+        let address = address(event);
+        address.and_then(|address| self.messages.get(&address)).map_or(&[], Vec::as_slice)
+    }
+
+    /// What befalls a call, with how long after its begin.
+    pub(super) fn of_call(&self, call: u32) -> impl Iterator<Item = (u64, &'a Kind)> {
+        self.calls.get(&call).into_iter().flatten().filter_map(|kind| match kind {
+            Kind::Retry { after }
+            | Kind::DuplicateRequest { after }
+            | Kind::ClientCrash { after } => Some((world::parts::nanos(*after), *kind)),
+            _ => None,
+        })
+    }
+}

@@ -1,0 +1,275 @@
+//! Why a case fails: what it needs, the nearest run that passes, and the point of no return.
+
+use super::replay::place;
+use super::story::{terse, time};
+use crate::case::erased::AnyCase;
+use crate::case::runner::Runner;
+use crate::generate::other_trouble;
+use crate::run::watch::Turn;
+use crate::shrink::{drop_call, simpler};
+use checkers::{Anomaly, Verdict};
+use node::{Map, NodeId, mix};
+use world::{Fault, Happening, Kind, Origin, Place, TraceEvent, describe_with};
+
+/// Other futures that are tried from each step.
+const FUTURES: u32 = 200;
+/// Steps from which they are tried, at most.
+const POINTS: usize = 40;
+/// Steps that all of them may take together.
+const MOST_STEPS: u64 = 60_000_000;
+
+/// What is known of why a case fails.
+#[derive(Clone, Debug)]
+pub struct Why {
+    /// What is wrong.
+    pub anomaly: Anomaly,
+    /// Each of its operations and faults.
+    pub parts: Vec<Part>,
+    /// The passing run with the same operations that matches this one longest. If there is none, a
+    /// passing run with one operation removed.
+    pub nearest: Option<Nearest>,
+    /// For some steps, in order: how many random continuations fail the same way.
+    pub futures: Vec<Futures>,
+    /// Where that share rises most.
+    pub turning: Option<Turning>,
+    /// Every event of the failing run.
+    pub events: Vec<TraceEvent>,
+    /// The machines' names, for events.
+    pub names: Vec<String>,
+}
+
+/// An operation or a fault of a case.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Part {
+    /// What it is.
+    pub what: String,
+    /// How a run without it ends.
+    pub without: Without,
+}
+
+/// How the run ends when one part of its case is removed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Without {
+    /// Nothing is wrong.
+    Passes,
+    /// It fails alike: the part is not needed.
+    Same,
+    /// It fails otherwise, or is undecided.
+    Otherwise(String),
+    /// There is no such case.
+    Impossible,
+}
+
+/// A run that passes.
+#[derive(Clone, Debug)]
+pub struct Nearest {
+    /// What is different in its case.
+    pub change: String,
+    /// The number of the first event that differs.
+    pub first: usize,
+    /// Every event of it.
+    pub events: Vec<TraceEvent>,
+}
+
+/// Random continuations of a run from one step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Futures {
+    /// The number of steps before they start.
+    pub step: u64,
+    /// How many events had happened by then.
+    pub events: usize,
+    /// How many fail with the same signature.
+    pub failed: u32,
+    /// How many were tried.
+    pub tried: u32,
+}
+
+/// The point of no return.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Turning {
+    /// The futures from the step before it.
+    pub before: Futures,
+    /// The futures from after it.
+    pub after: Futures,
+}
+
+impl Futures {
+    fn share(self) -> f64 {
+        f64::from(self.failed) / f64::from(self.tried.max(1))
+    }
+}
+
+/// Looks into a failing case; `None` if it does not fail.
+pub(crate) fn of(runner: Runner<'_>, case: &AnyCase) -> Option<Why> {
+    let (outcome, record) = runner.record(case);
+    let anomaly = outcome.verdict.anomaly()?.clone();
+    let names = runner.scenario().machine_names(case);
+    let probe = Probe { runner, case, signature: anomaly.signature(), names: &names };
+    let (parts, nearest) = probe.changes(&record.events);
+    let futures = probe.futures(outcome.steps);
+    let rise = |pair: &[Futures]| pair[1].share() - pair[0].share();
+    let steepest = futures.windows(2).max_by(|a, b| rise(a).total_cmp(&rise(b)));
+    let turning = steepest.filter(|pair| rise(pair) >= 0.2);
+    let turning = turning.map(|pair| Turning { before: pair[0], after: pair[1] });
+    Some(Why { anomaly, parts, nearest, futures, turning, events: record.events, names })
+}
+
+struct Probe<'a> {
+    runner: Runner<'a>,
+    case: &'a AnyCase,
+    signature: String,
+    names: &'a [String],
+}
+
+impl Probe<'_> {
+    /// Runs the case without each of its parts, and with simpler faults.
+    fn changes(&self, events: &[TraceEvent]) -> (Vec<Part>, Option<Nearest>) {
+        let mut parts = Vec::new();
+        let mut nearest: Option<(bool, Nearest)> = None;
+        let mut note = |change: String, case: &AnyCase| {
+            let without = self.ends(case);
+            if without == Without::Passes {
+                let found = self.compare(change, events, case);
+                // Where an operation is left out, nobody may have looked: that says less.
+                let asks_alike = case.calls.len() == self.case.calls.len();
+                let nearer = |(asks, nearest): &(bool, Nearest)| {
+                    (*asks, nearest.first) < (asks_alike, found.first)
+                };
+                if nearest.as_ref().is_none_or(nearer) {
+                    nearest = Some((asks_alike, found));
+                }
+            }
+            without
+        };
+        for (index, call) in self.case.calls.iter().enumerate() {
+            let mut fewer = self.case.clone();
+            drop_call(&mut fewer, index..index + 1);
+            let client = self.names.get(self.case.nodes.len() + usize::from(call.client));
+            let client = client.map_or("", String::as_str);
+            let what = format!("{client}: {}", terse(&format!("{:?}", call.op)));
+            let without = note(format!("without this: {what}"), &fewer);
+            parts.push(Part { what, without });
+        }
+        for (index, fault) in self.case.faults.iter().enumerate() {
+            let mut fewer = self.case.clone();
+            fewer.faults.remove(index);
+            let what = self.fault(fault, &fault.kind, events);
+            let without = note(format!("without this: {what}"), &fewer);
+            for kind in simpler(&fault.kind) {
+                let mut milder = self.case.clone();
+                let milder_one = self.fault(fault, &kind, events);
+                let change = format!("with this in place of it: {milder_one}");
+                milder.faults[index].kind = kind;
+                note(change, &milder);
+            }
+            parts.push(Part { what, without });
+        }
+        (parts, nearest.map(|(_, nearest)| nearest))
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        self.names.get(node.index()).cloned().unwrap_or_default()
+    }
+
+    /// A fault in words, by what it has struck in this run; `kind` may be a milder one.
+    fn fault(&self, fault: &Fault, kind: &Kind, events: &[TraceEvent]) -> String {
+        let what = describe_with(kind, |node| self.name(node));
+        match &fault.place {
+            Place::Message(address) => {
+                let is_it = |event: &&TraceEvent| {
+                    let at = (event.peer, event.node, event.origin, event.nth);
+                    at == (Some(address.from), address.to, Some(address.origin), address.nth)
+                };
+                let message = events.iter().find(is_it).map_or("a message", |event| {
+                    let dropped =
+                        event.text.split_once(": ").filter(|_| event.what == Happening::Drop);
+                    dropped.map_or(&*event.text, |(_, message)| message)
+                });
+                let (from, to) = (self.name(address.from), self.name(address.to));
+                format!("{}, from {from} to {to}: {what}", terse(message))
+            }
+            Place::Call(id) => {
+                let call = self.case.calls.iter().find(|call| call.id == *id);
+                let client = call.map(|call| self.case.nodes.len() as u16 + call.client);
+                let client = client.map_or(String::new(), |client| self.name(NodeId(client)));
+                format!("{client}: {what}")
+            }
+            Place::At(_) | Place::Effect { .. } => {
+                let strikes = |event: &&TraceEvent| {
+                    (event.what, event.origin) == (Happening::Fault, Some(Origin::Fault(fault.id)))
+                };
+                let Some(event) = events.iter().find(strikes) else {
+                    return format!("{}: {what}", place(fault));
+                };
+                let (at, node) = (time(event.at), self.name(event.node));
+                if what.contains(&node) {
+                    format!("{at}: {what}")
+                } else {
+                    format!("{at}, {node}: {what}")
+                }
+            }
+        }
+    }
+
+    fn ends(&self, case: &AnyCase) -> Without {
+        if case.calls.is_empty() || case.check().is_err() || !self.runner.scenario().valid(case) {
+            return Without::Impossible;
+        }
+        match self.runner.judge(case).verdict {
+            Verdict::Holds => Without::Passes,
+            Verdict::Unknown(why) => Without::Otherwise(why),
+            Verdict::Violated(anomaly) if anomaly.signature() == self.signature => Without::Same,
+            Verdict::Violated(anomaly) => Without::Otherwise(anomaly.signature()),
+        }
+    }
+
+    fn compare(&self, change: String, events: &[TraceEvent], case: &AnyCase) -> Nearest {
+        let passing = self.runner.record(case).1.events;
+        let alike = |(a, b): &(&TraceEvent, &TraceEvent)| {
+            (a.at, a.node, a.what, &a.text) == (b.at, b.node, b.what, &b.text)
+        };
+        let first = events.iter().zip(&passing).take_while(alike).count();
+        Nearest { change, first, events: passing }
+    }
+
+    /// How many other futures fail alike, from steps that close in on where most of them begin to.
+    fn futures(&self, steps: u64) -> Vec<Futures> {
+        let each = MOST_STEPS / (steps.max(1) * POINTS as u64);
+        let each = u32::try_from(each).unwrap_or(FUTURES).min(FUTURES);
+        // A run that long is a livelock: its futures are as long.
+        if steps < 2 || each < 20 {
+            return Vec::new();
+        }
+        let mut known = Map::new();
+        for step in [1, steps] {
+            known.insert(step, self.from(step, steps, each));
+        }
+        while known.len() < POINTS {
+            let pairs = known.values().zip(known.values().skip(1));
+            let apart = pairs.filter(|(a, b)| b.step - a.step > 1);
+            let rise = |(a, b): &(&Futures, &Futures)| b.share() - a.share();
+            let widest = apart.max_by(|a, b| {
+                rise(a).total_cmp(&rise(b)).then((a.1.step - a.0.step).cmp(&(b.1.step - b.0.step)))
+            });
+            let Some((before, after)) = widest else { break };
+            let step = before.step.midpoint(after.step);
+            known.insert(step, self.from(step, steps, each));
+        }
+        known.into_values().collect()
+    }
+
+    /// The other futures from one step.
+    fn from(&self, step: u64, steps: u64, tried: u32) -> Futures {
+        let scenario = self.runner.scenario();
+        let fails = |future: &u32| {
+            let seed = mix(mix(self.case.seed.0, step), u64::from(*future));
+            let trouble = other_trouble(scenario, self.case, seed);
+            let turn = Turn { after: step, seed, links: trouble.links, faults: trouble.faults };
+            let run = self.runner.within(steps * 20).turning(&turn).judge(self.case);
+            run.verdict.anomaly().is_some_and(|anomaly| anomaly.signature() == self.signature)
+        };
+        let failed = (0..tried).filter(fails).count() as u32;
+        let events = self.runner.within(step).record(self.case).1.events.len();
+        Futures { step, events, failed, tried }
+    }
+}

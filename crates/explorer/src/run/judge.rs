@@ -1,0 +1,231 @@
+//! Runs one case on the heap engine and checks it.
+
+pub use super::outcome::{Outcome, Record};
+#[doc(hidden)]
+pub use super::panic::{Panic, catch};
+#[doc(hidden)]
+pub use super::watch::{Live, Turn, Watch};
+
+use super::look::Look;
+use super::measure::Sample;
+use super::monitor::Monitor;
+use super::planted::{Planted, unknown_mutant};
+use super::scenario::{CaseFor, Run, Scenario};
+use super::shape::{Expected, time_to_end};
+use checkers::Verdict;
+use node::Node;
+use std::borrow::Cow;
+use std::sync::PoisonError;
+use world::{End, Make, Misuse, Mutant, Scene, World};
+
+/// Runs a case and judges it. A panic in a node or in the scenario is a finding.
+pub fn judge<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> Outcome {
+    watched(scenario, case, Watch::default()).0
+}
+
+/// As [`judge`], and keeps every event. The outcome is the same.
+pub fn judge_recorded<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> (Outcome, Record) {
+    watched(scenario, case, Watch { record: true, ..Watch::default() })
+}
+
+impl Watch<'_> {
+    /// What is left of a verdict.
+    fn hear(&self, verdict: Verdict) -> Verdict {
+        let unheard = verdict.anomaly().is_some_and(|a| self.deaf_to == Some(&*a.checker));
+        if unheard { Verdict::Holds } else { verdict }
+    }
+}
+
+/// Runs a case on the right node, or on the broken one that it names.
+pub(crate) fn watched<S: Scenario>(
+    scenario: &S,
+    case: &CaseFor<S>,
+    watch: Watch<'_>,
+) -> (Outcome, Record) {
+    let Some(Mutant::Own(id)) = &case.mutant else {
+        return run(scenario, World::new(case), case, watch);
+    };
+    match scenario.mutants().iter().find(|planted| planted.id == id) {
+        Some(planted) => planted.run(case, watch),
+        None => (Outcome::unknown(unknown_mutant(&scenario.name(), id)), Record::default()),
+    }
+}
+
+impl<Op: 'static, Config: 'static> Planted<Op, Config> {
+    /// A planted bug whose nodes `make` creates. Only `invariant`, `progress`, `check` and
+    /// `measure` of `scenario` are used; the cases come from the correct scenario.
+    pub fn new<S, N>(
+        id: &'static str,
+        about: String,
+        expected: Expected,
+        scenario: S,
+        make: Make<N>,
+    ) -> Self
+    where
+        N: Node<Op = Op, Config = Config>,
+        S: Scenario<Node = N>,
+    {
+        let run = move |case: &_, watch: Watch<'_>| {
+            run(&scenario, World::made_by(case, make), case, watch)
+        };
+        Self { id, about, expected, run: Some(Box::new(run)) }
+    }
+}
+
+/// Runs a world of this case to its end.
+fn run<S: Scenario>(
+    scenario: &S,
+    mut world: World<S::Node>,
+    case: &CaseFor<S>,
+    watch: Watch<'_>,
+) -> (Outcome, Record) {
+    // Judges may ask what could go wrong.
+    let other = watch.turn.map(|turn| {
+        let faults = case.faults.iter().chain(&turn.faults).cloned().collect();
+        CaseFor::<S> { network: turn.links.clone(), faults, ..case.clone() }
+    });
+    let case = other.as_ref().unwrap_or(case);
+    if watch.record {
+        world.record();
+    }
+    if watch.sketch.is_some() {
+        world.sketch();
+    }
+    if let Some(steps) = watch.steps {
+        world.limit_steps(steps);
+    }
+    let mut live = watch.live.map(|live| live.lock().unwrap_or_else(PoisonError::into_inner));
+    if live.is_some() {
+        world.watch();
+    }
+    // Of the run as long as the case has it.
+    let mut digest = None;
+    let judged = catch(|| {
+        let mut invariant = scenario.invariant();
+        let turning = watch.turn.map_or(u64::MAX, |turn| turn.after);
+        let mut look = watch.look.map(Look::new);
+        let mut monitor = watch.monitor.then(Monitor::default);
+        while world.step() {
+            if let Some(look) = &mut look {
+                look.step(&world, &|node| scenario.shown(node));
+            }
+            if let Some(monitor) = monitor.as_mut().filter(|it| it.is_due(world.now())) {
+                monitor.look(world.now(), scenario.pending(&world));
+            }
+            if let Some(turn) = watch.turn.filter(|_| world.steps() == turning) {
+                world.diverge(turn.seed, &turn.links, &turn.faults);
+            }
+            if let Some(live) = &mut live {
+                (live.react)(&mut world);
+            }
+            if watch.sketch.is_some() && !world.is_healed() {
+                world.sketch_phase(scenario.phase(&world));
+            }
+            if let Verdict::Violated(anomaly) = invariant(&world)
+                && watch.deaf_to != Some(&*anomaly.checker)
+            {
+                return (Verdict::Violated(anomaly), Vec::new());
+            }
+        }
+        let went = live.as_ref().map(|_| {
+            let mut case = case.clone();
+            case.take_in(&world.went());
+            case
+        });
+        let judge = |world: &World<S::Node>| {
+            let run = Run { case: went.as_ref().unwrap_or(case), scene: world };
+            conclude(scenario, &run, ended_by(world.end(), world.misused()), |verdict| {
+                watch.hear(verdict)
+            })
+        };
+        let (mut verdict, mut samples) = judge(&world);
+        // Half of an operation can look like anything: money that is gone, replicas that differ.
+        if verdict.is_violated() && world.prolong(time_to_end(case)) {
+            digest = Some(world.digest());
+            world.run();
+            (verdict, samples) = judge(&world);
+        }
+        if let Some(monitor) = monitor.filter(|_| verdict.holds()) {
+            samples.extend(monitor.end(world.now()));
+        }
+        (verdict, samples)
+    });
+    let (verdict, samples) =
+        judged.unwrap_or_else(|panic| (panic.verdict(world.running()), Vec::new()));
+    if let Some(live) = &mut live {
+        live.went = world.went();
+    }
+    let run = Run { case, scene: &world };
+    let outcome = Outcome {
+        verdict,
+        digest: digest.unwrap_or_else(|| world.digest()),
+        ended_at: world.now(),
+        steps: world.steps(),
+        deliveries: world.deliveries(),
+        operations: run.counts(),
+        errors: run.errors(),
+        effective: world.effective(),
+        marks: marks(world.marks()),
+        uses: world.uses(),
+        samples,
+    };
+    if let Some(sketch) = watch.sketch {
+        *sketch.lock().unwrap_or_else(PoisonError::into_inner) = world.outline();
+    }
+    let record = match watch.record {
+        false => Record::default(),
+        true => Record {
+            events: world.events().to_vec(),
+            drawn: world.drawn().to_vec(),
+            missed: world.missed(),
+        },
+    };
+    (outcome, record)
+}
+
+fn marks(counted: &[(&'static str, u32)]) -> Vec<(Cow<'static, str>, u32)> {
+    counted.iter().map(|(mark, times)| (Cow::Borrowed(*mark), *times)).collect()
+}
+
+/// Runs the scenario's final checks and measurements on a run that has not failed so far. `hear`
+/// filters each verdict.
+pub fn conclude<S: Scenario>(
+    scenario: &S,
+    run: &Run<S::Node>,
+    so_far: Verdict,
+    hear: impl Fn(Verdict) -> Verdict,
+) -> (Verdict, Vec<Sample>) {
+    let checked = hear(so_far).and_then(|| hear(scenario.check(run)));
+    let verdict = checked.and_then(|| hear(scenario.progress(run)));
+    let samples = if verdict.holds() { scenario.measure(run) } else { Vec::new() };
+    (verdict, samples)
+}
+
+/// As [`ended`], and says what a node did that ended the run.
+fn ended_by(end: End, misuse: Option<Misuse>) -> Verdict {
+    match (end, misuse) {
+        (End::Misuse(node), Some(what)) => no_such_way(format!("{node} {what}")),
+        _ => ended(end),
+    }
+}
+
+/// The verdict on a node that asked for an impossible effect.
+pub fn no_such_way(message: String) -> Verdict {
+    Verdict::violated("engine", "no such way", message)
+}
+
+/// The verdict that follows from how a run ended.
+pub fn ended(end: End) -> Verdict {
+    match end {
+        End::Running | End::Quiet | End::Time => Verdict::Holds,
+        End::Steps => Verdict::violated(
+            "progress",
+            "livelock",
+            "the run does not end: it exceeds the limit on steps or waiting events",
+        ),
+        End::Misuse(node) => no_such_way(format!(
+            "{node} answers a request that no client has sent, or sends to a node that does not \
+             exist"
+        )),
+    }
+}

@@ -1,0 +1,14 @@
+//! One run of one case: the [`Scenario`](scenario::Scenario) that users write, and how its case is
+//! run and checked. This layer is generic over the node type.
+
+pub mod engine;
+pub mod judge;
+pub mod look;
+pub mod measure;
+pub(crate) mod monitor;
+pub(crate) mod outcome;
+pub(crate) mod panic;
+pub mod planted;
+pub mod scenario;
+pub(crate) mod shape;
+pub(crate) mod watch;

@@ -1,0 +1,50 @@
+//! A scenario's own planted bugs: its cases, run on nodes that each break one rule.
+//!
+//! A case names its planted bug, so only the run itself differs. Campaigns, shrinking and repros
+//! need no special handling.
+
+use super::outcome::{Outcome, Record};
+use super::shape::Expected;
+use super::watch::Watch;
+use world::Case;
+
+/// A planted bug, and what runs a case under it.
+pub struct Planted<Op, Config> {
+    /// Its name on command lines and in files: one plain word.
+    pub id: &'static str,
+    /// One line for lists.
+    pub about: String,
+    /// What a campaign must show: a control does no harm, and must stay green.
+    pub expected: Expected,
+    pub(super) run: Option<Run<Op, Config>>,
+}
+
+pub(super) type Run<Op, Config> =
+    Box<dyn Fn(&Case<Op, Config>, Watch<'_>) -> (Outcome, Record) + Send + Sync>;
+
+impl<Op: 'static, Config: 'static> Planted<Op, Config> {
+    /// A bug that this build knows by name and cannot run: another build has its copy.
+    pub fn unbuilt(id: &'static str, about: String, expected: Expected) -> Self {
+        Self { id, about, expected, run: None }
+    }
+
+    /// Whether this build can run it.
+    pub fn is_built(&self) -> bool {
+        self.run.is_some()
+    }
+
+    pub(crate) fn run(&self, case: &Case<Op, Config>, watch: Watch<'_>) -> (Outcome, Record) {
+        match &self.run {
+            Some(run) => run(case, watch),
+            None => {
+                let reason = format!("this build does not include the planted bug {}", self.id);
+                (Outcome::unknown(reason), Record::default())
+            }
+        }
+    }
+}
+
+/// Returns the error for a case that names an unknown planted bug.
+pub(crate) fn unknown_mutant(scenario: &str, id: &str) -> String {
+    format!("{scenario} has no mutant {id:?}")
+}

@@ -1,0 +1,79 @@
+//! Edits that remove a part of a case and keep the rest consistent.
+
+use crate::case::erased::{AnyCase, Erased};
+use node::NodeId;
+use world::{Address, Fault, Kind, Origin, Place};
+
+/// A case without a node, and without the calls and faults that it had.
+pub(super) fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) -> Option<AnyCase> {
+    let mut case = AnyCase { nodes: scenario.without_node(&case.nodes, node)?, ..case.clone() };
+    case.faults.retain(|fault| !strikes(fault, node));
+    case.faults.iter_mut().for_each(|fault| leave_out(fault, node));
+    case.calls.retain(|call| call.to != node);
+    for call in &mut case.calls {
+        scenario.fit(&mut call.op, &case.nodes);
+    }
+    renumber(&mut case, |n| if n > node { NodeId(n.0 - 1) } else { n });
+    Some(case)
+}
+
+/// Leaves calls out, with what struck them.
+pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
+    let gone: Vec<u32> = case.calls.drain(range).map(|call| call.id).collect();
+    case.faults.retain(|fault| match fault.place {
+        Place::Call(call)
+        | Place::Message(Address { origin: Origin::Call(call), .. })
+        | Place::Effect { origin: Some(Origin::Call(call)), .. } => !gone.contains(&call),
+        _ => true,
+    });
+}
+
+/// Whether a fault is about a machine alone and goes with it.
+pub(super) fn strikes(fault: &Fault, machine: NodeId) -> bool {
+    let mut kind = fault.kind.clone();
+    let nodes = kind.nodes_mut();
+    let about = !nodes.is_empty() && nodes.iter().all(|node| **node == machine);
+    about
+        || match &fault.place {
+            Place::Effect { node, .. } => *node == machine,
+            Place::Message(address) => address.from == machine || address.to == machine,
+            Place::At(_) | Place::Call(_) => false,
+        }
+}
+
+/// Takes a machine out of the faults that strike several.
+pub(super) fn leave_out(fault: &mut Fault, machine: NodeId) {
+    if let Kind::Cut { nodes, .. } | Kind::PowerLoss { nodes, .. } = &mut fault.kind {
+        nodes.retain(|node| *node != machine);
+    }
+}
+
+/// Gives every machine that a case names another number.
+pub(super) fn renumber(case: &mut AnyCase, to: impl Fn(NodeId) -> NodeId) {
+    for call in &mut case.calls {
+        call.to = to(call.to);
+    }
+    for fault in &mut case.faults {
+        for node in fault.kind.nodes_mut() {
+            *node = to(*node);
+        }
+        match &mut fault.place {
+            Place::Effect { node, origin, .. } => {
+                *node = to(*node);
+                renumber_origin(origin.as_mut(), &to);
+            }
+            Place::Message(address) => {
+                address.from = to(address.from);
+                address.to = to(address.to);
+                renumber_origin(Some(&mut address.origin), &to);
+            }
+            Place::At(_) | Place::Call(_) => {}
+        }
+    }
+}
+
+fn renumber_origin(origin: Option<&mut Origin>, to: &impl Fn(NodeId) -> NodeId) {
+    if let Some(Origin::Boot(node)) = origin {
+        *node = to(NodeId(*node)).0;
+    }
+}

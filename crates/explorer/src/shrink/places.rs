@@ -1,0 +1,60 @@
+//! Finds the effects at which a timed fault can be placed instead.
+
+use node::EffectKind;
+use world::{Edge, EffectPattern, Fault, Happening, Origin, Place, TraceEvent};
+
+/// The event at which a fault struck.
+pub(super) fn struck(events: &[TraceEvent], fault: &Fault) -> Option<usize> {
+    let origin = Some(Origin::Fault(fault.id));
+    events.iter().position(|event| event.what == Happening::Fault && event.origin == origin)
+}
+
+/// The effects right before and right after a fault struck, as places for it.
+pub(super) fn beside(events: &[TraceEvent], fault: &Fault) -> Vec<Place> {
+    let Some(at) = struck(events, fault) else { return Vec::new() };
+    let node = events[at].node;
+    let effect = |event: &TraceEvent| -> Option<EffectKind> {
+        if event.node != node {
+            return None;
+        }
+        match event.what {
+            Happening::Force => Some(EffectKind::Force),
+            Happening::Send => Some(EffectKind::Send),
+            Happening::Persist => Some(EffectKind::Persist),
+            Happening::Reply => Some(EffectKind::Reply),
+            _ => None,
+        }
+    };
+    let name = |event: &TraceEvent| -> String {
+        event.text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
+    };
+    let place = |index: usize, edge: Edge| -> Option<Place> {
+        let kind = effect(&events[index])?;
+        let variant = name(&events[index]);
+        // Within one call the count stays the same whatever other calls do.
+        let origin = events[index].origin.filter(|origin| matches!(origin, Origin::Call(_)));
+        let same = events[..=index]
+            .iter()
+            .filter(|e| effect(e) == Some(kind) && name(e) == variant)
+            .filter(|e| origin.is_none() || e.origin == origin)
+            .count();
+        Some(Place::Effect {
+            edge,
+            node,
+            effect: EffectPattern { kind: Some(kind), variant: Some(variant) },
+            origin,
+            nth: same as u32,
+        })
+    };
+    let before = (0..at).rev().find(|i| effect(&events[*i]).is_some());
+    let after = (at + 1..events.len()).find(|i| effect(&events[*i]).is_some());
+    let mut places = Vec::new();
+    if let Some(index) = before {
+        places.extend(place(index, Edge::After));
+        places.extend(place(index, Edge::During));
+    }
+    if let Some(index) = after {
+        places.extend(place(index, Edge::Before));
+    }
+    places
+}
