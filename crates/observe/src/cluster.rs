@@ -1,9 +1,9 @@
 //! The servers of a run, their folders and their proxies.
 
+use crate::error::Error;
 use crate::process::Process;
 use crate::proxy::Way;
 use crate::recorder::Recorder;
-use crate::run::Error;
 use crate::{Place, Service};
 use std::cell::{Cell, RefCell};
 use std::fs;

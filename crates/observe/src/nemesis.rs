@@ -1,8 +1,8 @@
 //! Injects faults one after the other: kills, pauses and cuts.
 
 use crate::cluster::Cluster;
+use crate::error::Error;
 use crate::recorder::Recorder;
-use crate::run::Error;
 use crate::{Fault, LEASE, Service};
 use node::Dice;
 use std::time::Duration;

@@ -1,12 +1,12 @@
 //! One run: servers start, clients ask, faults strike, and at the end all is well for a while.
 
 use crate::cluster::Cluster;
+use crate::error::Error;
 use crate::nemesis::Nemesis;
 use crate::proxy::until;
 use crate::recorder::{Recorder, Tally};
 use crate::{Failure, Fault, Operation, Plan, Service};
 use check::Said;
-use history::jsonl::WriteError;
 use node::{Dice, mix};
 use std::cell::Cell;
 use std::future::Future;
@@ -39,44 +39,6 @@ pub struct Observed {
     pub tally: Tally,
     /// Whether somebody wanted it to end early.
     pub interrupted: bool,
-}
-
-/// Why there is no verdict.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// A file, a folder, a port or a program.
-    #[error(transparent)]
-    Io(#[from] io::Error),
-    /// The history cannot be written.
-    #[error("{}: {source}", .out.display())]
-    History {
-        /// Where it should be.
-        out: PathBuf,
-        /// What is wrong.
-        source: WriteError,
-    },
-    /// A server does not come up.
-    #[error("server {server} does not answer: {why}; its output: {said}")]
-    Silent {
-        /// Its number.
-        server: usize,
-        /// What a client is told.
-        why: String,
-        /// Its last words.
-        said: String,
-    },
-    /// Somebody ended it before there was anything to see.
-    #[error("interrupted before every server was up: no history is written")]
-    Early,
-    /// A server ends by itself, again and again.
-    #[error("{0}")]
-    Ended(String),
-    /// What is needed beforehand was refused.
-    #[error("cannot prepare the server: {}", .0.why())]
-    Unprepared(Failure),
-    /// The history cannot be judged.
-    #[error("{0}")]
-    Unjudged(String),
 }
 
 /// Puts a server on trial. `stop` ends the run early, when it ends.

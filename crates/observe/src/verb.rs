@@ -1,8 +1,9 @@
 //! `tribunal observe`: runs a trial, and says what was done and seen.
 
 use crate::arguments::Plan;
+use crate::error::Error;
 use crate::recorder::Tally;
-use crate::run::{Error, Observed, observe};
+use crate::run::{Observed, observe};
 use crate::trials::Trial;
 use crate::{Fault, Service};
 use check::{FILE, HOLDS, UNKNOWN, USAGE, quoted};
@@ -19,7 +20,7 @@ use tokio::time::sleep;
 /// Where histories go.
 const FOLDER: &str = "target/tribunal/observe";
 /// Our own fault.
-const OURS: u8 = 70;
+pub(crate) const OURS: u8 = 70;
 /// How often somebody looks whether it should end.
 const LOOK: Duration = Duration::from_millis(50);
 
@@ -154,40 +155,8 @@ fn program(trial: Option<&Trial>) -> String {
     }
 }
 
+/// Runs one of the named trials, and returns the exit code.
 #[cfg(feature = "named")]
-pub use named::{on, verb};
-
-#[cfg(feature = "named")]
-mod named {
-    use super::{FILE, HOLDS, OURS, told};
-    use crate::trials::{Arguments, Trial, list};
-    use crate::{Plan, Service, servers};
-
-    /// The verb. Answers with the exit code.
-    pub fn verb(arguments: &Arguments) -> u8 {
-        let Some(trial) = arguments.trial else {
-            print!("{}", list());
-            return HOLDS;
-        };
-        if !trial.server.is_installed() {
-            let (program, package) = (trial.server.program(), trial.server.package());
-            eprintln!("tribunal: no {}: apt-get install {package}", program.display());
-            return FILE;
-        }
-        let faults = arguments.plan.faults.clone().unwrap_or_else(|| trial.faults.to_vec());
-        let plan = Plan { faults: Some(faults), ..arguments.plan.clone() };
-        servers::run(trial, &plan).unwrap_or_else(|| {
-            let feature = trial.server.feature();
-            eprintln!(
-                "tribunal: {}: this program was built without the feature {feature}",
-                trial.name
-            );
-            OURS
-        })
-    }
-
-    /// Runs a trial that has a name.
-    pub fn on<S: Service>(trial: &Trial, service: &S, plan: &Plan) -> u8 {
-        told(trial.name, Some(trial), service, plan)
-    }
+pub(crate) fn on<S: Service>(trial: &Trial, service: &S, plan: &Plan) -> u8 {
+    told(trial.name, Some(trial), service, plan)
 }

@@ -38,9 +38,9 @@ pub use client::{Client, Outcome, Policy, Resend};
 pub use clock::Clock;
 pub use disk::Disk;
 pub use identity::Identity;
-pub use observer::{Edge, Observer};
+pub use observer::{Edge, Event, Observer, Refused};
 #[cfg(all(unix, not(madsim)))]
 pub use real::{Files, OpenError, SystemClock, terminated};
-pub use server::{End, Error, Event, Refused, Server};
+pub use server::{End, Error, Server};
 pub use transport::Transport;
 pub use wire::{Wire, WireOf, WireRef};

@@ -1,11 +1,33 @@
 //! What an engine may see of a running node, and where it may step in.
 
-use crate::server::{Event, Refused};
-use node::{Context, Effect, Incarnation, Node, NodeId};
+use derive_where::derive_where;
+use node::{Context, Effect, Incarnation, Node, NodeId, RequestId};
 use std::future::Future;
 use std::ops::ControlFlow;
 use std::panic::Location;
 use std::sync::{Arc, Mutex};
+
+/// What a node is told.
+#[derive_where(Clone, PartialEq, Eq, Debug)]
+pub enum Event<N: Node> {
+    /// A client asks.
+    Request(RequestId, N::Op),
+    /// A node says something.
+    Message(NodeId, N::Msg),
+    /// A timer has run out.
+    Timer(N::Timer),
+}
+
+/// Why a frame was dropped.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Refused {
+    /// Bytes that mean nothing.
+    #[error(transparent)]
+    Codec(#[from] codec::Error),
+    /// A message from a client, a request from a node, or an answer.
+    #[error("{0}")]
+    OutOfPlace(&'static str),
+}
 
 /// Which side of an effect.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

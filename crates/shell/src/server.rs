@@ -4,12 +4,11 @@ use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::identity::Identity;
 use crate::log::{self, Log};
-use crate::observer::{Edge, Observer};
+use crate::observer::{Edge, Event, Observer, Refused};
 use crate::timers::Timers;
 use crate::transport::Transport;
 use crate::wire::{Wire, WireOf, WireRef};
 use bytes::Bytes;
-use derive_where::derive_where;
 use node::{
     Answer, Context, Cx, Dice, Effect, Incarnation, Mutation, Node, NodeId, RequestId, mix,
 };
@@ -39,28 +38,6 @@ pub struct Server<N: Node, T, D, C, O> {
     pub clock: C,
     /// Who watches: `()` for nobody.
     pub observer: O,
-}
-
-/// What a node is told.
-#[derive_where(Clone, PartialEq, Eq, Debug)]
-pub enum Event<N: Node> {
-    /// A client asks.
-    Request(RequestId, N::Op),
-    /// A node says something.
-    Message(NodeId, N::Msg),
-    /// A timer has run out.
-    Timer(N::Timer),
-}
-
-/// Why a frame was dropped.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Refused {
-    /// Bytes that mean nothing.
-    #[error(transparent)]
-    Codec(#[from] codec::Error),
-    /// A message from a client, a request from a node, or an answer.
-    #[error("{0}")]
-    OutOfPlace(&'static str),
 }
 
 /// How a life ended, unless it failed.
