@@ -58,7 +58,7 @@ fn an_open_case_must_fail() {
     );
     let line = open.lines().find(|line| line.starts_with("signature = ")).expect("a signature");
     let other = with(&open, line, "signature = \"another / thing\"");
-    falls("open_other", &other, &["drifted: another signature", "another / thing"]);
+    falls("open_other", &other, &["drifted: different signature", "another / thing"]);
 }
 
 #[test]

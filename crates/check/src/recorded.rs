@@ -73,6 +73,38 @@ impl Dialect {
 }
 
 /// An operation that recorded lines tell of.
+///
+/// # Examples
+///
+/// An operation `:next` that returns an integer:
+///
+/// ```
+/// use check::recorded::{Dialect, Recording};
+/// use history::Answer;
+/// use history::recorded::{Kind, Problem, Recorded};
+/// use history::value::Value;
+///
+/// struct Next;
+///
+/// impl Recording for Next {
+///     type Ret = i64;
+///
+///     fn asked(line: &Recorded<'_>, _: &Value<'_>) -> Result<Self, Problem> {
+///         if line.f == "next" { Ok(Self) } else { Err(Problem::function(line, "next")) }
+///     }
+///     fn answer(
+///         &self,
+///         _: &Dialect,
+///         line: &Recorded<'_>,
+///         value: &Value<'_>,
+///     ) -> Result<Answer<i64>, Problem> {
+///         Ok(match line.kind {
+///             Kind::Fail => Answer::Fail,
+///             _ => value.int().map_or(Answer::Nothing, Answer::Ok),
+///         })
+///     }
+/// }
+/// ```
 pub trait Recording: Sized {
     /// What is answered to it.
     type Ret;

@@ -4,7 +4,7 @@
 //!   start, and each balance ends as its changes make it. Money, stock.
 //! - [`Reservations`]: what was reserved is sold or released in the end, and never more than that.
 //!   Read as charges and refunds: a refund is the charge, once.
-//! - [`bank`]: Jepsen's workload of the same name, over a recorded history of transfers and reads.
+//! - [`Bank`]: Jepsen's bank workload, over a recorded history of transfers and reads.
 //! - [`counter`]: Jepsen's counter: a read lies between what must have been added and what may.
 //!
 //! These checks ignore who saw what when: an old snapshot passes if its sum is right.

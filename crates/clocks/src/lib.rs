@@ -35,6 +35,41 @@ use std::fmt::Debug;
 ///
 /// A restart loses all but one number: before a stamp leaves its node, [`Clock::reserved`] must be
 /// forced to disk where it has changed, and the next life starts from there. It changes seldom.
+///
+/// # Examples
+///
+/// A Lamport clock that reserves one count at a time:
+///
+/// ```
+/// use clocks::Clock;
+///
+/// struct Counter {
+///     node: u8,
+///     count: u64,
+/// }
+///
+/// impl Clock for Counter {
+///     type Stamp = (u64, u8);
+///
+///     fn start(node: u8, reserved: u64) -> Self {
+///         Self { node, count: reserved }
+///     }
+///     fn tick(&mut self, _wall: u64) -> (u64, u8) {
+///         self.count += 1;
+///         (self.count, self.node)
+///     }
+///     fn receive(&mut self, wall: u64, (count, _): (u64, u8)) -> Option<(u64, u8)> {
+///         self.count = self.count.max(count);
+///         Some(self.tick(wall))
+///     }
+///     fn reserved(&self) -> u64 {
+///         self.count + 1
+///     }
+/// }
+///
+/// let sent = Counter::start(0, 7).tick(0);
+/// assert!(Counter::start(1, 0).receive(0, sent) > Some(sent));
+/// ```
 pub trait Clock {
     /// What an event is stamped with.
     type Stamp: Ord + Clone + Debug;

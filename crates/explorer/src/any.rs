@@ -1,4 +1,5 @@
-//! Scenarios with their types erased: what the command line, the registry and the fuzzer see.
+//! The object-safe interface to a scenario, which the command line, the registry and the fuzzer
+//! use.
 
 pub use crate::report::exhibit::Exhibit;
 pub use crate::report::replay::{Replay, Replayed};
@@ -8,8 +9,8 @@ use crate::case::erased::{Erased, erase};
 use crate::case::repro::{self, ReproError};
 use crate::case::runner::Runner;
 use crate::case::text;
-use crate::generate::{Narrow, of_bytes, of_seed};
-use crate::report::exhibit::{self, exhibit_on};
+use crate::generate::{Narrow, from_bytes, from_seed};
+use crate::report::exhibit::{self, exhibit_case};
 use crate::report::refit::refit;
 use crate::report::replay::replay;
 use crate::report::why::{self, Why};
@@ -25,34 +26,35 @@ use world::{Mutant, Seed};
 /// The engine to run on, if it is not the heap engine.
 pub type On<'a> = Option<&'a Arc<dyn Engine>>;
 
-/// A scenario as the registry knows it.
+/// A [`Scenario`] of any type. Every scenario implements this trait.
+#[doc(alias = "DynScenario")]
 pub trait AnyScenario: Send + Sync {
-    /// Its name.
+    /// Returns the scenario's name.
     fn name(&self) -> String {
         self.erased().name()
     }
 
-    /// One line about it.
+    /// Returns a one-line description.
     fn about(&self) -> String {
         self.erased().about()
     }
 
-    /// Its shape.
+    /// Returns the scenario's [`Shape`].
     fn shape(&self) -> Shape {
         self.erased().shape()
     }
 
-    /// The ids of its own planted bugs, with one line about each.
+    /// Returns the id and description of each of the scenario's own planted bugs.
     fn mutants(&self) -> Vec<(&'static str, &str)> {
         self.erased().mutants().iter().map(|planted| (planted.id, planted.about)).collect()
     }
 
-    /// Whether this build can run one of the scenario's own planted bugs, or only list it.
+    /// Returns whether this build can run a planted bug, and not just list it.
     fn is_built(&self, mutant: &str) -> bool {
         self.erased().mutant(mutant).is_some_and(|planted| planted.is_built)
     }
 
-    /// What a campaign must show, with this planted bug or without one.
+    /// Returns the verdict that a campaign should reach, with or without a planted bug.
     fn expected(&self, mutant: Option<&Mutant>) -> Expected {
         self.erased().expected(mutant)
     }
@@ -65,9 +67,9 @@ pub trait AnyScenario: Send + Sync {
     /// Runs one seed, and shrinks and describes its failure. `None` if it does not fail.
     fn exhibit(&self, seed: Seed, narrow: &Narrow, shrinking: bool) -> Option<Exhibit> {
         let runner = Runner::new(self.erased(), narrow.engine.as_ref());
-        exhibit_on(
+        exhibit_case(
             runner,
-            of_seed(self.erased(), seed, narrow),
+            from_seed(self.erased(), seed, narrow),
             shrinking.then(Effort::default).as_ref(),
         )
     }
@@ -83,34 +85,34 @@ pub trait AnyScenario: Send + Sync {
         exhibit::exhibit_finding(self.erased(), finding, narrow, effort)
     }
 
-    /// Runs a saved case again, on the heap engine.
+    /// Replays a saved case on the heap engine. `path` is used only in messages.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
     fn replay(&self, path: &Path, text: &str) -> Result<Replay, ReproError> {
         self.replay_on(None, path, text)
     }
 
-    /// As [`AnyScenario::replay`], on another engine.
+    /// Like [`AnyScenario::replay`], on the given engine.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
     fn replay_on(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
         replay(Runner::new(self.erased(), engine), path, text)
     }
 
-    /// As [`AnyScenario::replay`]; a run that takes more steps than that is given up as a livelock.
+    /// Like [`AnyScenario::replay`], but ends the run as a livelock after `steps` steps.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
     fn replay_within(&self, path: &Path, text: &str, steps: u64) -> Result<Replay, ReproError> {
-        replay(Runner::new(self.erased(), None).within(steps), path, text)
+        replay(Runner::new(self.erased(), None).with_step_limit(steps), path, text)
     }
 
-    /// Makes a saved case smaller. `None` if it does not fail.
+    /// Shrinks a saved case. Returns `None` if it does not fail.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
     fn shrink(
         &self,
         engine: On<'_>,
@@ -123,7 +125,7 @@ pub trait AnyScenario: Send + Sync {
     /// Like [`AnyScenario::shrink`], within the limits of `effort`.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
     fn shrink_with(
         &self,
         engine: On<'_>,
@@ -132,74 +134,77 @@ pub trait AnyScenario: Send + Sync {
         effort: &Effort,
     ) -> Result<Option<Exhibit>, ReproError> {
         let case = repro::parse_any(self.erased(), path, text)?.case;
-        Ok(exhibit_on(Runner::new(self.erased(), engine), case, Some(effort)))
+        Ok(exhibit_case(Runner::new(self.erased(), engine), case, Some(effort)))
     }
 
     /// Moves faults whose events no longer happen to nearby events, and returns the new repro text.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
     fn refit(&self, engine: On<'_>, path: &Path, text: &str) -> Result<String, ReproError> {
         refit(Runner::new(self.erased(), engine), path, text)
     }
 
-    /// Why a saved case fails; `None` if it does not. On the heap engine.
+    /// Explains why a saved case fails on the heap engine. Returns `None` if it does not fail.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
+    #[doc(alias = "explain")]
     fn why(&self, path: &Path, text: &str) -> Result<Option<Why>, ReproError> {
-        Ok(why::of(
+        Ok(why::explain(
             Runner::new(self.erased(), None),
             &repro::parse_any(self.erased(), path, text)?.case,
         ))
     }
 
-    /// What nodes believed and had written in a saved case, step by step. On the heap engine.
+    /// Returns the nodes' states and logs after each step of a saved case, on the heap engine.
     ///
     /// # Errors
-    /// If its text is not a repro of this scenario.
+    /// If `text` is not a repro of this scenario.
+    #[doc(alias = "inspect")]
     fn look(&self, path: &Path, text: &str) -> Result<Vec<Seen>, ReproError> {
         let seen = Mutex::new(Vec::new());
         let case = repro::parse_any(self.erased(), path, text)?.case;
-        Runner::new(self.erased(), None).looking(&seen).record(&case);
+        Runner::new(self.erased(), None).collecting(&seen).record(&case);
         Ok(seen.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Decodes a case from a fuzzer's bytes, and runs it.
     fn fuzz(&self, bytes: &[u8], narrow: &Narrow) -> Outcome {
-        Runner::new(self.erased(), None).judge(&of_bytes(self.erased(), bytes, narrow))
+        Runner::new(self.erased(), None).judge(&from_bytes(self.erased(), bytes, narrow))
     }
 
     /// Decodes a case from bytes, runs it, and shrinks and describes its failure. `None` if it does
     /// not fail. The repro stays valid when the generator changes; the bytes do not.
     fn exhibit_bytes(&self, bytes: &[u8], narrow: &Narrow) -> Option<Exhibit> {
-        exhibit_on(
+        exhibit_case(
             Runner::new(self.erased(), None),
-            of_bytes(self.erased(), bytes, narrow),
+            from_bytes(self.erased(), bytes, narrow),
             Some(&Effort::default()),
         )
     }
 
-    /// The text of the case that these bytes decode to.
+    /// Returns the case that these bytes decode to, as TOML.
     ///
     /// # Errors
-    /// If the engine or the scenario does not accept the case: a bug of the generator, or of a
-    /// scenario whose cluster its own `valid` refuses.
+    /// If the engine or the scenario rejects the case. That is a bug in the generator, or in a
+    /// scenario whose `valid` rejects its own cluster.
     fn bytes_text(&self, bytes: &[u8], narrow: &Narrow) -> Result<String, String> {
-        let case = of_bytes(self.erased(), bytes, narrow);
+        let case = from_bytes(self.erased(), bytes, narrow);
         case.check()?;
         if !self.erased().valid(&case) {
             return Err("the scenario does not accept this case".into());
         }
-        text::of(&case)
+        text::to_toml(&case)
     }
 
-    /// The text of a seed's case.
+    /// Returns the case that a seed generates, as TOML.
     fn case_text(&self, seed: Seed, narrow: &Narrow) -> String {
-        text::of(&of_seed(self.erased(), seed, narrow)).unwrap_or_else(|error| format!("# {error}"))
+        text::to_toml(&from_seed(self.erased(), seed, narrow))
+            .unwrap_or_else(|error| format!("# {error}"))
     }
 
-    /// The same scenario, as the explorer itself sees it.
+    /// Returns the scenario's internal interface.
     #[doc(hidden)]
     fn erased(&self) -> &dyn Erased;
 }
@@ -220,7 +225,7 @@ impl AnyScenario for &dyn Erased {
 
 /// Shrinks and describes a failing case. `None` if it does not fail.
 pub fn exhibit<S: Scenario>(scenario: &S, case: CaseFor<S>, shrinking: bool) -> Option<Exhibit> {
-    exhibit_on(
+    exhibit_case(
         Runner::new(scenario, None),
         erase::<S::Node>(&case),
         shrinking.then(Effort::default).as_ref(),

@@ -1,5 +1,4 @@
-//! What is erased on the way is the same in a file: a case's text is that of its types, whatever
-//! they are.
+//! Type erasure does not change how a case is serialized.
 
 use checkers::Verdict;
 use explorer::{AnyScenario, ConfigOf, Narrow, Run, Scenario, Shape, case_of_seed, repro};
@@ -107,7 +106,7 @@ fn a_case_has_the_text_of_its_types() {
 }
 
 #[test]
-fn what_is_wrong_is_said_with_its_line() {
+fn errors_name_their_line() {
     let scenario = Echoes(7u8);
     let narrow = Narrow { max_calls: Some(1), ..Narrow::default() };
     let texts = (0..)
@@ -121,9 +120,9 @@ fn what_is_wrong_is_said_with_its_line() {
     }
 }
 
-/// What TOML has no word for is refused with what to write instead.
+/// A value that TOML cannot represent is rejected with advice.
 #[test]
-fn an_operation_that_no_file_can_hold_is_told_what_to_be() {
+fn an_unserializable_operation_gets_advice() {
     #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
     struct Take;
     let case = case_of_seed(&Echoes(7u8), Seed(0), &Narrow::default());
@@ -147,5 +146,5 @@ fn an_operation_that_no_file_can_hold_is_told_what_to_be() {
         faults,
     };
     let refused = repro::survives(&case).expect_err("a unit");
-    assert!(refused.contains("take a variant of an enum"), "{refused}");
+    assert!(refused.contains("use an enum variant"), "{refused}");
 }

@@ -66,6 +66,41 @@ pub struct Place {
 ///
 /// Only [`command`](Self::command), [`connect`](Self::connect) and [`call`](Self::call) have to be
 /// said.
+///
+/// # Examples
+///
+/// A server that answers each request line with one line of JSON. Pass it to [`main`](crate::main)
+/// to test it.
+///
+/// ```
+/// use observe::{Failure, Place, Register, Service, Value, serde_json};
+/// use std::net::SocketAddr;
+/// use std::process::Command;
+/// use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+/// use tokio::net::TcpStream;
+///
+/// struct MyServer;
+///
+/// impl Service for MyServer {
+///     type Op = Register;
+///     type Client = BufReader<TcpStream>;
+///
+///     fn command(&self, place: &Place) -> std::io::Result<Command> {
+///         let mut command = Command::new("my-server");
+///         command.arg(place.port.to_string()).arg(&place.folder);
+///         Ok(command)
+///     }
+///     async fn connect(&self, server: SocketAddr) -> Result<Self::Client, Failure> {
+///         Ok(BufReader::new(TcpStream::connect(server).await?))
+///     }
+///     async fn call(&self, client: &mut Self::Client, op: &Register) -> Result<Value, Failure> {
+///         client.write_all(format!("{}\n", serde_json::to_string(op)?).as_bytes()).await?;
+///         let mut line = String::new();
+///         client.read_line(&mut line).await?;
+///         Ok(serde_json::from_str(&line)?)
+///     }
+/// }
+/// ```
 pub trait Service {
     /// What clients ask, and with it what the history is held against.
     type Op: Operation;

@@ -4,6 +4,27 @@ use node::Dice;
 use serde::Serialize;
 
 /// What clients ask of a server.
+///
+/// # Examples
+///
+/// A read-heavy register workload:
+///
+/// ```
+/// #[derive(serde::Serialize)]
+/// #[serde(rename_all = "snake_case")]
+/// enum ReadMostly {
+///     Read,
+///     Write(i64),
+/// }
+///
+/// impl observe::Operation for ReadMostly {
+///     const JUDGE: &'static str = "--model cas-register --initial nil";
+///
+///     fn draw(dice: &mut node::Dice, fresh: i64) -> Self {
+///         if dice.per_mille(100) { Self::Write(fresh) } else { Self::Read }
+///     }
+/// }
+/// ```
 pub trait Operation: Serialize {
     /// What the history is held against, as flags of `tribunal check`.
     const JUDGE: &'static str;

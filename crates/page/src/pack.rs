@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Where an event has texts of its own: what it goes back to, what it says, and its line of source.
+/// The positions of an event's strings: its origin, its text and its source line.
 const TEXTS: [usize; 3] = [6, 7, 8];
 
-/// The data with `texts`, and numbers of these in the place of each that comes again.
+/// Moves each repeated string into a `texts` array, and replaces it by its index.
 pub(crate) fn pack(data: &Value) -> Value {
     let mut packed = data.clone();
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
@@ -15,7 +15,7 @@ pub(crate) fn pack(data: &Value) -> Value {
             *seen.entry(text.clone()).or_default() += 1;
         }
     });
-    // A number has to be shorter than what it stands for.
+    // An index saves nothing for a short string.
     seen.retain(|text, times| *times > 1 && text.len() > 4);
     if seen.is_empty() {
         return packed;
@@ -32,7 +32,7 @@ pub(crate) fn pack(data: &Value) -> Value {
     packed
 }
 
-/// Every text of the events of a run, and of the run that passes beside it.
+/// Visits every string in the events of the run, and of the nearest passing run.
 fn each(data: &mut Value, what: &mut impl FnMut(&mut Value)) {
     for place in ["/events", "/why/nearest/events"] {
         let events = data.pointer_mut(place).and_then(Value::as_array_mut);
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_again_stands_once() {
+    fn repeated_strings_are_stored_once() {
         let event = |text: &str| json!([1, 0, 1, "send", 1, 0, "call 1", text, ""]);
         let data = json!({
             "events": [event("Append"), event("Append"), event("once")],

@@ -67,6 +67,37 @@ pub fn point(hash: Hash, node: &str, number: u32) -> u64 {
 }
 
 /// Says which node has which key. It starts without nodes.
+///
+/// # Examples
+///
+/// Rendezvous hashing without weights or replicas:
+///
+/// ```
+/// use placement::{Claims, Name, Placement, xxh3};
+/// use std::collections::BTreeSet;
+///
+/// #[derive(Default)]
+/// struct HighestScore(BTreeSet<Name>);
+///
+/// impl Placement for HighestScore {
+///     fn join(&mut self, node: &str, _weight: u32) {
+///         self.0.insert(node.into());
+///     }
+///     fn leave(&mut self, node: &str) {
+///         self.0.remove(node);
+///     }
+///     fn owner(&self, key: &[u8]) -> Option<Name> {
+///         self.0.iter().max_by_key(|node| xxh3(key, xxh3(node.as_bytes(), 0))).cloned()
+///     }
+///     fn claims(&self) -> Claims {
+///         Claims { replicas: false, weights: false, ..Claims::default() }
+///     }
+/// }
+///
+/// let mut nodes = HighestScore::default();
+/// nodes.join("a", 1);
+/// assert_eq!(nodes.owner(b"key").as_deref(), Some("a"));
+/// ```
 pub trait Placement {
     /// A node comes, with its weight; one that is here already takes the weight.
     fn join(&mut self, node: &str, weight: u32);

@@ -10,45 +10,45 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use world::Seed;
 
-/// How long a failure that was expected may be made smaller.
-const KNOWN: Duration = Duration::from_secs(10);
+/// The time limit for shrinking an expected failure.
+const EXPECTED_SHRINK_TIME: Duration = Duration::from_secs(10);
 
 /// A finished campaign, with its first failure shrunk.
 pub struct Explored {
     /// The campaign's results.
     pub report: Report,
-    /// Its first failure.
+    /// The first failure, shrunk.
     pub exhibit: Option<Exhibit>,
     /// Saved cases that contradict their status, each with its story.
     pub contradicted: Vec<String>,
     repros: PathBuf,
-    /// How its failure is seen again.
+    /// How the user can replay the failure.
     again: Again,
-    /// What its page shows beside the events.
+    /// The page's details beyond the trace.
     inside: page::Inside,
 }
 
 /// How a failure is shown.
 pub(crate) struct Show {
-    /// It is made small.
+    /// Whether to shrink the failure.
     pub(crate) shrinking: bool,
     pub(crate) again: Again,
-    /// Only this case runs, once.
+    /// If set, only this seed runs, once.
     pub(crate) alone: Option<Seed>,
 }
 
 impl Show {
-    /// That of a test which calls [`explore`].
+    /// Returns the settings for a test that calls [`explore`].
     fn called() -> Self {
         Self { shrinking: true, again: Again::Call, alone: alone() }
     }
 }
 
-/// How a failure is seen again.
+/// How the user can replay a failure.
 pub(crate) enum Again {
-    /// By a call, in a test of one's own.
+    /// By calling [`replay`] in a test.
     Call,
-    /// By the test that found it, under that name.
+    /// By rerunning the test with this name.
     #[cfg(feature = "services")]
     Test(String),
 }
@@ -56,10 +56,10 @@ pub(crate) enum Again {
 /// Replays the scenario's saved cases from the package's `tests/repros`, then searches for new
 /// failures. Call [`Explored::assert_holds`] on the result.
 pub fn explore<S: Scenario>(scenario: &S, budget: Budget) -> Explored {
-    trial(scenario, &budget, &kept(), root(), Show::called())
+    trial(scenario, &budget, &repro_dir(), root(), Show::called())
 }
 
-/// As [`explore`], with repros in another folder than `tests/repros`.
+/// Like [`explore`], with repros in a directory other than `tests/repros`.
 pub fn explore_with<S: Scenario>(scenario: &S, budget: Budget, repros: &Path) -> Explored {
     trial(scenario, &budget, repros, repros.to_owned(), Show::called())
 }
@@ -67,32 +67,33 @@ pub fn explore_with<S: Scenario>(scenario: &S, budget: Budget, repros: &Path) ->
 pub(crate) fn trial<S: Scenario>(
     scenario: &S,
     budget: &Budget,
-    kept: &Path,
+    repro_dir: &Path,
     repros: PathBuf,
     show: Show,
 ) -> Explored {
-    let budget = &Budget { only: show.alone.or(budget.only), ..asked(budget.clone()) };
+    let budget = &Budget { only: show.alone.or(budget.only), ..with_env_overrides(budget.clone()) };
     let engine = budget.narrow.engine.as_ref();
-    // A planted bug changes what saved cases come to.
+    // A planted bug would change the verdicts of the saved cases.
     let contradicted = match budget.narrow.mutant {
         None if show.alone.is_none() => {
-            let paths = saved(scenario, kept);
-            paths.iter().filter_map(|path| hold(scenario, engine, path).err()).collect()
+            let paths = saved(scenario, repro_dir);
+            paths.iter().filter_map(|path| check_saved(scenario, engine, path).err()).collect()
         }
         _ => Vec::new(),
     };
     let drafts = Drafts::new(&repros, &Scenario::name(scenario), &budget.narrow);
-    // What is to be found is no news, and no test should take a minute to say so.
-    let is_news = budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
+    // An expected failure gets less time for shrinking.
+    let expects_pass =
+        budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
     let usual = Effort::default();
-    let time = if is_news { usual.time } else { usual.time.min(KNOWN) };
+    let time = if expects_pass { usual.time } else { usual.time.min(EXPECTED_SHRINK_TIME) };
     let effort = Effort { time, ..usual };
     let watch = Watch { scenario: Scenario::name(scenario), drafts: &drafts, effort: &effort };
     let progress = Progress::default();
-    let (report, exhibit) = watch.during(is_news.then_some(&progress), || {
+    let (report, exhibit) = watch.during(expects_pass.then_some(&progress), || {
         let report = explorer::explore(scenario, budget, &progress);
         let exhibit = report.findings.first().and_then(|finding| {
-            // On another engine a run without an end costs its deadline, and shrinking runs many.
+            // On other engines each livelocked run lasts until its deadline, too slow to shrink.
             let ends = engine.is_none() || finding.anomaly.class != "livelock";
             let effort = Some(&effort).filter(|_| show.shrinking && ends && show.alone.is_none());
             AnyScenario::exhibit_finding(scenario, finding, &budget.narrow, effort)
@@ -102,67 +103,67 @@ pub(crate) fn trial<S: Scenario>(
     drafts.clear();
     let inside = exhibit
         .as_ref()
-        .filter(|_| is_news)
+        .filter(|_| expects_pass)
         .map(|exhibit| page::Inside::of(scenario, Path::new("case"), &exhibit.repro));
     let inside = inside.unwrap_or_default();
     Explored { report, exhibit, contradicted, repros, again: show.again, inside }
 }
 
-/// A night tries fresh cases, and more of them: `TRIBUNAL_CAMPAIGN` names their stream, and
-/// `TRIBUNAL_SEEDS` says how many.
-fn asked(mut budget: Budget) -> Budget {
+/// Applies `TRIBUNAL_CAMPAIGN` and `TRIBUNAL_SEEDS`, with which a nightly job runs new and more
+/// cases.
+fn with_env_overrides(mut budget: Budget) -> Budget {
     if budget.only.is_none() {
-        budget.campaign = budget.campaign.or_else(|| number("TRIBUNAL_CAMPAIGN"));
-        budget.seeds = number("TRIBUNAL_SEEDS").unwrap_or(budget.seeds);
+        budget.campaign = budget.campaign.or_else(|| env_number("TRIBUNAL_CAMPAIGN"));
+        budget.seeds = env_number("TRIBUNAL_SEEDS").unwrap_or(budget.seeds);
     }
     budget
 }
 
-/// Who looks at one case wants to see it run and no other: `TRIBUNAL_SEED` names it.
+/// Reads `TRIBUNAL_SEED`, which selects a single case to run.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
 fn alone() -> Option<Seed> {
     let seed = std::env::var("TRIBUNAL_SEED").ok()?.parse();
     Some(seed.unwrap_or_else(|error| panic!("TRIBUNAL_SEED: {error}")))
 }
 
-/// A number of the environment's.
+/// Reads a number from the environment.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     let value = std::env::var(name).ok()?;
     match value.parse() {
-        Ok(number) => Some(number),
+        Ok(env_number) => Some(env_number),
         Err(_) => panic!("{name}={value:?}: expected a number"),
     }
 }
 
-/// The package under test.
+/// Returns the directory of the package under test.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
 fn package() -> PathBuf {
     std::env::var("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default()
 }
 
-/// Where its repros are kept.
-fn kept() -> PathBuf {
+/// Returns the directory of the package's repros.
+fn repro_dir() -> PathBuf {
     package().join("tests/repros")
 }
 
-/// Where new ones go. A CI machine never writes to the source tree: what a failure of it says
-/// stands below the folder that cargo builds in.
+/// Returns the directory for new repros. In CI it is below the target directory, to leave the
+/// source tree untouched.
 pub(crate) fn root() -> PathBuf {
     if !repro::in_ci() {
-        return kept();
+        return repro_dir();
     }
     target().join("tribunal/repros")
 }
 
-/// The folder that cargo builds in.
+/// Returns cargo's target directory.
 fn target() -> PathBuf {
     let test = std::env::current_exe().unwrap_or_default();
     let target = test.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
     target.map_or_else(|| package().join("target"), Path::to_owned)
 }
 
-/// The saved cases of a scenario, without those of bugs planted in it.
+/// Returns a scenario's saved cases, without those of its planted bugs.
 fn saved<S: Scenario>(scenario: &S, root: &Path) -> Vec<PathBuf> {
     let folder = repro::folder(root, &Scenario::name(scenario), None);
     let mut paths = repro::below(&folder);
@@ -170,13 +171,13 @@ fn saved<S: Scenario>(scenario: &S, root: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// A path as people read and paste it: tests run in the folder of their package.
+/// Formats a path relative to the package, which is where tests run.
 fn shown(path: &Path) -> String {
     path.strip_prefix(package()).unwrap_or(path).display().to_string()
 }
 
 impl Explored {
-    /// The verdict on the scenario.
+    /// Returns the verdict on the scenario.
     pub fn verdict(&self) -> Verdict {
         self.report.verdict()
     }
@@ -190,21 +191,21 @@ impl Explored {
         if let Some(broken) = &self.report.broken {
             panic!("{}: {broken}", self.report.scenario);
         }
-        // A saved case that fails again is told as that, and not as a new one.
-        let told = |exhibit: &&Exhibit| {
+        // Report a saved case that fails again only once, and not also as a new failure.
+        let is_reported = |exhibit: &&Exhibit| {
             let id = repro::id(&exhibit.repro);
             self.contradicted.iter().any(|why| why.contains(&id))
         };
-        let new = self.exhibit.as_ref().filter(|exhibit| !told(exhibit));
-        let mut wrong: Vec<String> =
+        let new = self.exhibit.as_ref().filter(|exhibit| !is_reported(exhibit));
+        let mut problems: Vec<String> =
             self.contradicted.iter().cloned().chain(new.map(|new| self.tell(new))).collect();
         let verdict = self.verdict();
-        // A failure is told by its case. That a search has shown nothing is news beside any case.
-        let is_told = verdict.holds() || verdict.is_violated() && !wrong.is_empty();
-        if !is_told {
-            wrong.push(format!("{}: {verdict}", self.report.scenario));
+        // A violation is already reported by its case, but an unknown verdict never is.
+        let explained = verdict.holds() || verdict.is_violated() && !problems.is_empty();
+        if !explained {
+            problems.push(format!("{}: {verdict}", self.report.scenario));
         }
-        assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+        assert!(problems.is_empty(), "{}", problems.join("\n\n"));
     }
 
     /// Asserts that a failure was found, as expected of an exhibit or a planted bug. Nothing is
@@ -232,14 +233,14 @@ impl Explored {
     /// Returns the path.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the file cannot be written.
     pub fn save(&self) -> Option<Result<PathBuf, ReproError>> {
         let exhibit = self.exhibit.as_ref()?;
         let folder = repro::folder(&self.repros, &exhibit.scenario, exhibit.mutant.as_deref());
         Some(repro::keep(&folder, &exhibit.repro))
     }
 
-    /// The verdict on the smallest case, and what happened in it.
+    /// Formats the verdict and the story of a shrunk case.
     pub(crate) fn show(exhibit: &Exhibit) -> Vec<String> {
         let Exhibit { scenario, anomaly, nodes, after, story, .. } = exhibit;
         let (seed, digest) = (exhibit.small_seed, repro::hex(exhibit.small_digest));
@@ -260,7 +261,7 @@ impl Explored {
         let mut again = String::new();
         match self.save() {
             Some(Ok(path)) => {
-                // Where a case of its signature was saved before, that one is kept.
+                // An earlier case with the same signature is kept instead.
                 let same = exhibit.is_saved_as(&path);
                 let path = shown(&path);
                 again = match &self.again {
@@ -285,12 +286,12 @@ impl Explored {
             }
             None => {}
         }
-        // A page that cannot be written is no second failure.
+        // Failing to write the page is not a second failure.
         if let Ok(path) = page::save(exhibit, &self.inside, &again, &target().join("tribunal/view"))
         {
             lines.push(format!("  view     {}", path.display()));
         }
-        // What a CI machine saves goes away with it.
+        // Files saved in CI are discarded, so print the repro too.
         if repro::in_ci() {
             lines.push(exhibit.repro.clone());
         }
@@ -306,12 +307,12 @@ impl Explored {
 /// nothing.
 #[track_caller]
 pub fn replay<S: Scenario>(scenario: &S, path: impl AsRef<Path>) {
-    if let Err(why) = hold(scenario, None, path.as_ref()) {
+    if let Err(why) = check_saved(scenario, None, path.as_ref()) {
         panic!("{why}");
     }
 }
 
-fn hold<S: Scenario>(scenario: &S, engine: On<'_>, path: &Path) -> Result<(), String> {
+fn check_saved<S: Scenario>(scenario: &S, engine: On<'_>, path: &Path) -> Result<(), String> {
     let replay = repro::read(path)
         .and_then(|text| AnyScenario::replay_on(scenario, engine, path, &text))
         .map_err(|error| error.to_string())?;
@@ -319,13 +320,14 @@ fn hold<S: Scenario>(scenario: &S, engine: On<'_>, path: &Path) -> Result<(), St
     replay.stands(path.as_ref()).map_err(|why| format!("{why}\n{}", replay.story.join("\n")))
 }
 
-/// Runs every saved case of a scenario in the package's `tests/repros`, and says how many.
+/// Replays every saved case of a scenario in the package's `tests/repros`, and returns their
+/// number.
 ///
 /// # Panics
-/// As [`replay`].
+/// See [`replay`].
 #[track_caller]
 pub fn replay_all<S: Scenario>(scenario: &S) -> usize {
-    let paths = saved(scenario, &kept());
+    let paths = saved(scenario, &repro_dir());
     for path in &paths {
         replay(scenario, path);
     }

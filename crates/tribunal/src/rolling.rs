@@ -1,22 +1,22 @@
 //! A rolling upgrade: two versions of a protocol in one cluster.
 //!
-//! [`Rolling`] runs the old version in the first life of a machine, the new one in its second, the
-//! old one again in its third, and so on. So each crash of a case upgrades one machine or rolls it
-//! back, on the log that the other version has left, while the other machines keep their versions.
-//! Messages and records pass between the versions as encoded bytes.
+//! [`Rolling`] runs the old version in a node's first incarnation, the new one in its second, the
+//! old one again in its third, and so on. So each crash upgrades or rolls back one node, on the log
+//! that the other version left, while the other nodes keep their versions. Messages and records
+//! pass between the versions as encoded bytes.
 //!
 //! ```text
 //! type Node = tribunal::rolling::Rolling<my_protocol_1::Server, my_protocol::Server>;
 //! ```
 //!
-//! If the starting version cannot read a record, its process ends, which is a finding. A message
-//! that it cannot read is dropped, as a server would do.
+//! If the starting version cannot decode a record, it panics, which is a violation. A message that
+//! it cannot decode is dropped, as a server would do.
 
 use explorer::serde::{self, Deserialize, Serialize, de::DeserializeOwned};
 use node::{Cx, Effect, Node, NodeId, RequestId};
 use std::fmt::{self, Debug};
 
-/// What one version wrote and the other may have to read.
+/// An encoded message, record or timer, which the other version may have to decode.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(crate = "serde")]
 pub struct Written {
@@ -45,29 +45,29 @@ impl Written {
 pub struct Rolling<Old: Node, New: Node> {
     me: NodeId,
     config: Old::Config,
-    runs: Runs<Old, New>,
+    version: Version<Old, New>,
 }
 
-enum Runs<Old, New> {
+enum Version<Old, New> {
     Nothing,
     Old(Old),
     New(New),
 }
 
 impl<Old: Node, New: Node> Rolling<Old, New> {
-    /// The old version, while it runs.
+    /// Returns the old version's state, while it is running.
     pub fn old(&self) -> Option<&Old> {
-        if let Runs::Old(old) = &self.runs { Some(old) } else { None }
+        if let Version::Old(old) = &self.version { Some(old) } else { None }
     }
 
-    /// The new version, while it runs.
+    /// Returns the new version's state, while it is running.
     pub fn upgraded(&self) -> Option<&New> {
-        if let Runs::New(new) = &self.runs { Some(new) } else { None }
+        if let Version::New(new) = &self.version { Some(new) } else { None }
     }
 }
 
-/// Has one version handle something, and puts down what it wants done.
-fn handled<V, R>(cx: &mut Cx<R>, handle: impl FnOnce(&mut Cx<V>))
+/// Runs a handler of one version, and encodes its effects.
+fn run_handler<V, R>(cx: &mut Cx<R>, handle: impl FnOnce(&mut Cx<V>))
 where
     V: Node,
     R: Node<Op = V::Op, Ret = V::Ret, Msg = Written, Record = Written, Timer = Written>,
@@ -76,20 +76,20 @@ where
     handle(&mut own);
     let effects = std::mem::take(own.buffer());
     cx.context = own.context;
-    cx.buffer().extend(effects.into_iter().map(|(effect, place)| (written(effect), place)));
+    cx.buffer().extend(effects.into_iter().map(|(effect, place)| (encode_effect(effect), place)));
 }
 
-/// Has one version handle what it can read of this; `false` if it cannot.
-fn understood<T, V, R>(it: &Written, cx: &mut Cx<R>, handle: impl FnOnce(T, &mut Cx<V>)) -> bool
+/// Decodes an input and runs a handler on it. Returns false if it cannot be decoded.
+fn try_handle<T, V, R>(it: &Written, cx: &mut Cx<R>, handle: impl FnOnce(T, &mut Cx<V>)) -> bool
 where
     T: DeserializeOwned,
     V: Node,
     R: Node<Op = V::Op, Ret = V::Ret, Msg = Written, Record = Written, Timer = Written>,
 {
-    it.read().map(|it| handled(cx, |cx| handle(it, cx))).is_ok()
+    it.read().map(|it| run_handler(cx, |cx| handle(it, cx))).is_ok()
 }
 
-fn written<V, R>(effect: Effect<V>) -> Effect<R>
+fn encode_effect<V, R>(effect: Effect<V>) -> Effect<R>
 where
     V: Node,
     R: Node<Op = V::Op, Ret = V::Ret, Msg = Written, Record = Written, Timer = Written>,
@@ -110,7 +110,7 @@ where
     }
 }
 
-/// The records, as the version reads them that starts with them.
+/// Decodes the log for the version that is starting.
 fn log<V: Node>(me: NodeId, log: &[Written]) -> Vec<V::Record> {
     let read = |record: &Written| match record.read() {
         Ok(record) => record,
@@ -132,50 +132,50 @@ where
     type Timer = Written;
 
     fn new(me: NodeId, config: &Old::Config) -> Self {
-        Self { me, config: config.clone(), runs: Runs::Nothing }
+        Self { me, config: config.clone(), version: Version::Nothing }
     }
 
     fn on_start(&mut self, records: &[Written], cx: &mut Cx<Self>) {
-        let life = cx.incarnation();
-        if life % 2 == 1 {
+        let incarnation = cx.incarnation();
+        if incarnation % 2 == 1 {
             let (mut old, log) = (Old::new(self.me, &self.config), log::<Old>(self.me, records));
-            handled(cx, |cx| old.on_start(&log, cx));
-            self.runs = Runs::Old(old);
+            run_handler(cx, |cx| old.on_start(&log, cx));
+            self.version = Version::Old(old);
         } else {
             let (mut new, log) = (New::new(self.me, &self.config), log::<New>(self.me, records));
-            handled(cx, |cx| new.on_start(&log, cx));
-            self.runs = Runs::New(new);
+            run_handler(cx, |cx| new.on_start(&log, cx));
+            self.version = Version::New(new);
         }
-        if life > 1 {
-            cx.mark(if life % 2 == 1 { "rolled back" } else { "upgraded" });
+        if incarnation > 1 {
+            cx.mark(if incarnation % 2 == 1 { "rolled back" } else { "upgraded" });
         }
     }
 
     fn on_request(&mut self, request: RequestId, op: Old::Op, cx: &mut Cx<Self>) {
-        match &mut self.runs {
-            Runs::Nothing => {}
-            Runs::Old(old) => handled(cx, |cx| old.on_request(request, op, cx)),
-            Runs::New(new) => handled(cx, |cx| new.on_request(request, op, cx)),
+        match &mut self.version {
+            Version::Nothing => {}
+            Version::Old(old) => run_handler(cx, |cx| old.on_request(request, op, cx)),
+            Version::New(new) => run_handler(cx, |cx| new.on_request(request, op, cx)),
         }
     }
 
     fn on_message(&mut self, from: NodeId, message: Written, cx: &mut Cx<Self>) {
-        let understood = match &mut self.runs {
-            Runs::Nothing => true,
-            Runs::Old(old) => understood(&message, cx, |it, cx| old.on_message(from, it, cx)),
-            Runs::New(new) => understood(&message, cx, |it, cx| new.on_message(from, it, cx)),
+        let decoded = match &mut self.version {
+            Version::Nothing => true,
+            Version::Old(old) => try_handle(&message, cx, |it, cx| old.on_message(from, it, cx)),
+            Version::New(new) => try_handle(&message, cx, |it, cx| new.on_message(from, it, cx)),
         };
-        if !understood {
+        if !decoded {
             cx.mark("a message of the other version was not understood");
         }
     }
 
     fn on_timer(&mut self, timer: Written, cx: &mut Cx<Self>) {
-        // It was set in this life, and so by this version.
-        let _understood = match &mut self.runs {
-            Runs::Nothing => true,
-            Runs::Old(old) => understood(&timer, cx, |it, cx| old.on_timer(it, cx)),
-            Runs::New(new) => understood(&timer, cx, |it, cx| new.on_timer(it, cx)),
+        // The running version set this timer, so it always decodes.
+        let _decoded = match &mut self.version {
+            Version::Nothing => true,
+            Version::Old(old) => try_handle(&timer, cx, |it, cx| old.on_timer(it, cx)),
+            Version::New(new) => try_handle(&timer, cx, |it, cx| new.on_timer(it, cx)),
         };
     }
 }

@@ -8,12 +8,12 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-/// How long a failure waits before it is told by itself: most trials are over before.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// The time before a failure is reported on its own. Most tests finish sooner.
+const FIRST_REPORT: Duration = Duration::from_secs(3);
 /// The time between two lines about shrinking.
-const PAUSE: Duration = Duration::from_secs(10);
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Who watches a trial.
+/// Reports the progress of a test's campaign.
 pub(crate) struct Watch<'a> {
     pub(crate) scenario: String,
     pub(crate) drafts: &'a Drafts,
@@ -21,21 +21,21 @@ pub(crate) struct Watch<'a> {
 }
 
 impl Watch<'_> {
-    /// Watches while something is done, if there is something to watch.
+    /// Runs `work`, and reports `progress` from another thread if it is given.
     pub(crate) fn during<T>(&self, progress: Option<&Progress>, work: impl FnOnce() -> T) -> T {
         let Some(progress) = progress else { return work() };
         std::thread::scope(|scope| {
             let (_working, done) = channel::<()>();
             scope.spawn(move || {
-                let mut told = 0;
-                let mut pause = PATIENCE;
-                // It is over when the other end is dropped, also by a panic.
+                let mut reported = 0;
+                let mut pause = FIRST_REPORT;
+                // The sender is dropped when `work` returns or panics.
                 while let Err(RecvTimeoutError::Timeout) = done.recv_timeout(pause) {
-                    let before = told;
-                    told = self.tell(progress, told);
-                    pause = if told > 0 { PAUSE } else { PATIENCE };
-                    if before > 0 && before == told {
-                        self.say(&format!("{}: {}", self.scenario, self.so_far()));
+                    let before = reported;
+                    reported = self.report_findings(progress, reported);
+                    pause = if reported > 0 { REPORT_INTERVAL } else { FIRST_REPORT };
+                    if before > 0 && before == reported {
+                        self.print(&format!("{}: {}", self.scenario, self.status()));
                     }
                 }
             });
@@ -45,20 +45,20 @@ impl Watch<'_> {
         })
     }
 
-    fn tell(&self, progress: &Progress, told: usize) -> usize {
+    fn report_findings(&self, progress: &Progress, reported: usize) -> usize {
         let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for finding in found.iter().skip(told) {
+        for finding in found.iter().skip(reported) {
             let (name, seed, anomaly) = (&self.scenario, finding.seed, &finding.anomaly);
             let saved = match self.drafts.save(finding) {
                 Ok(path) => format!("saved {}, not shrunk yet", path.display()),
                 Err(error) => error.to_string(),
             };
-            self.say(&format!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
+            self.print(&format!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
         }
         found.len()
     }
 
-    fn so_far(&self) -> String {
+    fn status(&self) -> String {
         let runs = self.effort.runs.load(Ordering::Relaxed);
         match runs {
             0 => "the search goes on".to_owned(),
@@ -66,8 +66,9 @@ impl Watch<'_> {
         }
     }
 
-    /// Says it now: what a test prints is held back until it is over.
-    fn say(&self, line: &str) {
+    /// Writes directly to standard error, because the test harness captures `eprintln!` until the
+    /// end.
+    fn print(&self, line: &str) {
         let _told = writeln!(std::io::stderr(), "{line}");
     }
 }

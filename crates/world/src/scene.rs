@@ -4,52 +4,53 @@ use crate::model::clock::Clock;
 use history::History;
 use node::{Node, NodeId};
 
-/// A cluster as invariants and checks see it, while it runs and when it has ended. The heap
-/// engine's [`World`] is one; other engines show what they have in the same shape, so that one
-/// scenario judges them all.
+/// A read-only view of a cluster, during or after a run.
+///
+/// Every engine implements it, so a scenario's checks work on all of them.
 pub trait Scene<N: Node> {
-    /// Nanoseconds since the start of the run, by the engine's own clock.
+    /// Returns the nanoseconds since the start of the run, by the engine's clock.
     fn now(&self) -> u64;
 
-    /// How many nodes there are, clients apart.
+    /// Returns the number of nodes, not counting clients.
     fn nodes(&self) -> usize;
 
-    /// Every node's id.
+    /// Iterates over the ids of all nodes.
     fn ids(&self) -> NodeIds {
         NodeIds(0..self.nodes() as u16)
     }
 
-    /// The node's state, or `None` if it is down. A paused node is not down.
+    /// Returns a node's state, or `None` if it is down. A paused node is not down.
     fn state(&self, id: NodeId) -> Option<&N>;
 
-    /// The records that no power loss can take.
+    /// Returns the records in a node's log that would survive a power loss.
+    #[doc(alias = "synced")]
     fn durable(&self, id: NodeId) -> &[N::Record];
 
-    /// How many snapshots have replaced the node's log. While the number stays, its durable log
-    /// only grows, and what has been looked at need not be looked at again.
+    /// Returns how many snapshots have replaced a node's log. While this stays the same, the
+    /// durable log only grows, so a check can skip the records that it has already seen.
     fn rewrites(&self, id: NodeId) -> u32;
 
-    /// The node whose durable log the last step has changed by a sync or a start, if any. What a
-    /// crash or a failed sync makes durable is named when the node starts again.
+    /// Returns the node whose durable log the last step changed, by a sync or a start. Records that
+    /// a crash or a failed sync made durable are reported when the node restarts.
     fn changed(&self) -> Option<NodeId>;
 
-    /// The node's configuration.
+    /// Returns a node's configuration.
     fn config(&self, id: NodeId) -> Option<&N::Config>;
 
-    /// The node's clocks, to map between its time and the run's.
+    /// Returns a node's clocks, to convert between its time and the run's.
     fn clock(&self, id: NodeId) -> Option<&Clock>;
 
-    /// Whether a node is lost for good.
+    /// Returns whether a node is permanently lost.
     fn is_retired(&self, id: NodeId) -> bool;
 
-    /// Whether all faults have ended.
+    /// Returns whether all faults have ended.
     fn is_healed(&self) -> bool;
 
-    /// What clients saw so far.
+    /// Returns the clients' history so far.
     fn history(&self) -> &History<N::Op, N::Ret>;
 }
 
-/// The ids of a cluster's nodes, in order.
+/// An iterator over the ids of a cluster's nodes.
 #[derive(Clone, Debug)]
 pub struct NodeIds(std::ops::Range<u16>);
 

@@ -2,15 +2,15 @@
 //!
 //! Four judges, each with its own evidence:
 //!
-//! - **The durable logs, at every step** ([`Audit`]): every write of the store adds one to what it
+//! - **The durable logs, at every step** (`Audit`): every write of the store adds one to what it
 //!   found (no lost update), every request is applied at most once, and what a client was told is
 //!   there, with the value it was told. As an answered increment is durable before its client asks
 //!   again, this is linearizability of a counter. A fence is granted once, and neither fences nor
 //!   registered tokens ever go back.
-//! - **The holders' steps, after the run** ([`holds`]): holds of one object form the history of a
+//! - **The holders' steps, after the run** (`holds`): holds of one object form the history of a
 //!   fenced mutex. A hold is what its holder believes by its own clock (rule 5.7), mapped to global
 //!   time; what a paused holder does after its bound is the fence's business, not the lock's.
-//! - **The line at the lock server, at every step** ([`Line`]): while one waits, nobody else is
+//! - **The line at the lock server, at every step** (`Line`): while one waits, nobody else is
 //!   granted the same lock twice.
 //! - **Progress**: with time enough in a lease to work, nothing is left undone at the end, no lock
 //!   is held or waited for, and who asks well after heal is served in time.

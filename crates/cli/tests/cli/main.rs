@@ -272,7 +272,7 @@ fn replay_has_three_outcomes() {
         table.insert("signature".into(), "another / thing".into());
     });
     let drifted = ran(&["replay", shown(&other)]).exits(2);
-    assert!(drifted.out.contains("drifted: another signature"), "{}", drifted.out);
+    assert!(drifted.out.contains("drifted: different signature"), "{}", drifted.out);
     let refit = format!("  refit    cargo run -- shrink --refit {}\n", shown(&other));
     assert!(drifted.out.contains(&refit), "{}", drifted.out);
 

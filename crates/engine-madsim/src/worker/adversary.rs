@@ -1,4 +1,5 @@
-//! This engine as the adversary sees it: madsim's processes, and our own links, disks and clocks.
+//! Lets the adversary inject faults into madsim's processes and the simulated links, disks and
+//! clocks.
 
 use super::port::Port;
 use super::sim::{Event, Sim};
@@ -40,7 +41,7 @@ impl<N: Node> Cluster for Sim<N> {
         self.start(node);
     }
 
-    /// Its tasks are killed, and what they held in memory is gone with them.
+    /// Kills the node's tasks, which drops its in-memory state.
     fn kill(&mut self, node: NodeId, origin: OriginId) {
         let machine = self.machine(node);
         let killed = machine.task.filter(|_| machine.up);
@@ -81,7 +82,8 @@ impl<N: Node> Cluster for Sim<N> {
         }
     }
 
-    /// Our links, disks and clocks are asked each time; what madsim has is told.
+    /// Forwards partitions and pauses to madsim. Disks and clocks read their fault state on each
+    /// use.
     fn changed(&mut self, change: Change) {
         match change {
             Change::Links => self.cut_streams(),

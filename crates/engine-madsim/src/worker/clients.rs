@@ -13,18 +13,18 @@ use std::time::Duration;
 use world::parts::nanos;
 use world::{Faults, Happening, Kind};
 
-/// What a client is to do next, when its time has come.
+/// A call that has just started, with its faults.
 struct StartedCall<Op> {
     index: u32,
     number: u32,
     to: NodeId,
     op: Op,
     resend: Vec<Duration>,
-    /// When the client ends in the middle of it, and the fault.
+    /// The time and fault index of a client crash during the call.
     crash: Option<(u64, usize)>,
 }
 
-/// Makes the calls of one client, one after the other.
+/// Runs one client's calls in order.
 pub(super) async fn client<N: Node>(sim: Shared<N>, client: u16) {
     let (me, servers, policy, seed) = {
         let sim = sim.borrow();
@@ -63,7 +63,7 @@ pub(super) async fn client<N: Node>(sim: Shared<N>, client: u16) {
     }
 }
 
-/// Answers when the client ends, which it does not after heal.
+/// Completes when the client crashes, which never happens after the heal.
 async fn client_crash<N: Node>(sim: &Shared<N>, me: NodeId, crash: Option<(u64, usize)>) {
     let Some((at, fault)) = crash else { return std::future::pending().await };
     sleep_until(sim, me, at).await;
@@ -91,7 +91,7 @@ impl<N: Node> Sim<N> {
         Some(begun)
     }
 
-    /// What goes wrong with a call is decided when it begins.
+    /// Applies the faults placed on a call that has just started.
     fn add_client_faults(&mut self, client: u16, id: u32, begun: &mut StartedCall<N::Op>) {
         if self.env.healed {
             return;
@@ -116,7 +116,7 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// A client sends its request: for which call, and what has had an effect when it is handled.
+    /// Returns the call that a client's frame belongs to, and the fault kinds to count on delivery.
     pub(super) fn attempt(&mut self, from: NodeId) -> Option<(u32, Faults)> {
         let client = from.0.checked_sub(self.servers())?;
         let now = self.env.now;

@@ -82,7 +82,7 @@ impl<N: Node> Sim<N> {
         Ok(Some(read))
     }
 
-    /// On a full disk a part of the bytes may still find room.
+    /// Appends to a file. On a full disk, only a prefix is written.
     fn write(&mut self, me: NodeId, name: &str, bytes: &[u8]) -> io::Result<()> {
         let Some(fault) = self.machine(me).host.full else {
             return self.machine(me).files.append(name, bytes);
@@ -94,7 +94,7 @@ impl<N: Node> Sim<N> {
         machine.files.append_part(name, &bytes[..fits])
     }
 
-    /// Says when a sync that begins now is done.
+    /// Returns the completion time of a sync that starts now.
     fn begin_sync(&mut self, me: NodeId) -> u64 {
         let slow = self.machine(me).host.slow;
         if slow > 0 {

@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use std::io;
 use world::SyncFailure;
 
-/// What a torn write damages as one, in bytes.
+/// The unit of damage in a torn write, in bytes.
 const SECTOR: usize = 16;
 
 #[derive(Clone, Default)]
 pub(super) struct Inode {
     pub(super) bytes: Vec<u8>,
-    /// So many bytes are safe.
+    /// The length of the synced prefix.
     synced: usize,
-    /// So many bytes were there when the file took a log's place: the log counts their records.
+    /// The length when the file became the log. The log's header vouches for these bytes.
     base: usize,
-    /// So many bytes had been synced when the last record was written, which says so.
+    /// The synced length recorded in the last record.
     proven: usize,
-    /// Nothing from here on will be safe, whatever later syncs say.
+    /// The offset from which data stays volatile, even after a successful sync.
     vanishing: Option<usize>,
 }
 
@@ -26,7 +26,7 @@ impl Inode {
         self.vanishing.map_or(self.synced, |from| from.min(self.synced))
     }
 
-    /// The last record may be gone, and what it says with it.
+    /// Forgets `proven`, because the record that stated it may be lost.
     fn forget_proof(&mut self) {
         self.proven = self.base;
     }
@@ -39,7 +39,7 @@ type Names = BTreeMap<String, u32>;
 pub(super) struct Files {
     inodes: BTreeMap<u32, Inode>,
     names: Names,
-    /// How the names were, oldest first, since they were last synced.
+    /// Earlier states of the directory since its last sync, oldest first.
     older: Vec<Names>,
     created: u32,
     /// A planted bug.
@@ -47,13 +47,13 @@ pub(super) struct Files {
     pub(super) bug: Option<DiskBug>,
 }
 
-/// What a disk does behind everybody's back.
+/// A deliberate bug in the disk, for tests.
 #[cfg(test)]
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DiskBug {
-    /// It says that it has synced, and has not.
+    /// Syncs succeed without syncing.
     Sync,
-    /// Other bytes are read than were written.
+    /// Reads return wrong bytes.
     Read,
 }
 
@@ -84,7 +84,7 @@ impl Files {
         Ok(())
     }
 
-    /// Only a part of a record finds room.
+    /// Appends a partial record, and fails because the disk is full.
     pub(super) fn append_part(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.append(name, bytes)?;
         self.inode(name)?.forget_proof();
@@ -101,7 +101,7 @@ impl Files {
         Ok(())
     }
 
-    /// A sync fails, and leaves this behind.
+    /// Simulates a failed sync.
     pub(super) fn fail_sync(&mut self, name: &str, leaves: SyncFailure) -> io::Result<()> {
         let inode = self.inode(name)?;
         match leaves {
@@ -135,8 +135,8 @@ impl Files {
         self.inodes.retain(|inode, _| names.values().any(|named| named == inode));
     }
 
-    /// Power is gone: what was not synced is there, in part, or not at all; torn, what is there may
-    /// be garbage. Says whether anything is gone or damaged.
+    /// Simulates a power loss, which keeps any prefix of the unsynced data. If `torn`, that prefix
+    /// may be garbled. Returns whether anything was lost or damaged.
     pub(super) fn lose_power(&mut self, torn: bool, dice: &mut Dice) -> bool {
         let mut harmed = false;
         let kept = dice.below(self.older.len() as u64 + 1) as usize;
@@ -148,7 +148,7 @@ impl Files {
         for inode in self.inodes.values_mut() {
             let safe = inode.safe();
             let unsynced = (inode.bytes.len() - safe) as u64;
-            // Losing everything is the likeliest and the most telling outcome.
+            // Favor losing everything: it is the most common outcome, and finds the most bugs.
             let lost = dice.below(unsynced + 1);
             let lost = if !torn && dice.below(2) == 0 { unsynced } else { lost };
             harmed |= lost > 0;
@@ -169,7 +169,7 @@ impl Files {
         harmed
     }
 
-    /// Flips a bit of what the log can prove to have been synced; false if there is nothing.
+    /// Flips one bit that the log can prove was synced, and returns its position.
     pub(super) fn rot(&mut self, name: &str, dice: &mut Dice) -> Option<usize> {
         let inode = self.inode(name).ok()?;
         let bit = dice.below(inode.proven as u64 * 8) as usize;

@@ -1,4 +1,4 @@
-//! What the engine sees of a running node, and where it steps in.
+//! Observes a running node, and injects faults between its effects.
 
 use super::port::FrameKind;
 use super::sim::{Shared, ShellNode, Sim};
@@ -13,24 +13,24 @@ use std::task::Poll;
 use world::parts::{self, OriginId};
 use world::{Edge, End, Happening};
 
-/// Watches one life.
+/// Observes one incarnation.
 pub(super) struct NodeObserver<N: Node> {
     pub(super) sim: Shared<N>,
     pub(super) me: NodeId,
     pub(super) token: u32,
 }
 
-/// What becomes of a life's remaining effects.
+/// Whether a node can apply its remaining effects.
 enum Flow {
     Running,
-    /// They wait for the end of a pause.
+    /// The node is paused.
     Blocked,
-    /// The process has ended, and they with it.
+    /// The process has ended.
     Dead,
 }
 
 impl<N: Node> NodeObserver<N> {
-    /// Waits while the process is paused; says whether it has ended.
+    /// Waits while the process is paused. Breaks if it has ended.
     async fn wait_while_paused(&self) -> ControlFlow<()> {
         loop {
             match self.sim.borrow_mut().flow(self.me, self.token) {
@@ -38,7 +38,7 @@ impl<N: Node> NodeObserver<N> {
                 Flow::Dead => return ControlFlow::Break(()),
                 Flow::Blocked => {}
             }
-            // A paused task that is ready to run is put aside until it may go on.
+            // Yield, so that madsim parks the paused task until it is resumed.
             let mut yielded = false;
             poll_fn(|cx| {
                 if std::mem::replace(&mut yielded, true) {
@@ -91,7 +91,7 @@ impl<N: Node> Observer<N> for NodeObserver<N> {
         }
     }
 
-    /// What is refused is distrusted as well, and that is where the engine learns of it.
+    /// The transport's `distrust` reports the same frame, and is handled there.
     fn refused(&mut self, _: NodeId, _: &Refused) {}
 }
 
@@ -109,8 +109,8 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// A life begins with these records. Whatever was durable must be among them, or the snapshot
-    /// that was about to take its place.
+    /// Checks the log that a starting node found. It must contain every durable record, or be the
+    /// pending snapshot.
     fn booted(&mut self, id: NodeId, incarnation: Incarnation, log: &[N::Record]) {
         let machine = self.machine(id);
         let grown = log.starts_with(&machine.log[..machine.synced]);
@@ -139,7 +139,7 @@ impl<N: Node> Sim<N> {
         self.env.note_boot(id, origin, incarnation, log.len());
     }
 
-    /// A node is told something: from now on all that it does goes back to what caused that.
+    /// Notes an input. Its origin becomes the origin of the effects that follow.
     fn note_input(&mut self, id: NodeId, event: &Event<N>) {
         self.tick();
         self.count_step();
@@ -189,7 +189,7 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// An effect is next: what is placed before it strikes.
+    /// Injects the faults that are placed before an effect.
     fn before_effect(&mut self, id: NodeId, effect: &Effect<N>) {
         self.machine(id).due.clear();
         if !self.env.plan.is_armed(id) || self.env.healed {
@@ -201,7 +201,7 @@ impl<N: Node> Sim<N> {
     }
 
     fn strike_due(&mut self, id: NodeId, side: Edge) {
-        // A strike may end the process, and what was due with it.
+        // Clone, because a fault may kill the process and clear the list.
         let due = self.machine(id).due.clone();
         for (edge, fault) in due {
             if edge == side {
@@ -210,7 +210,7 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// An effect happens, now or as soon as the shell has done it.
+    /// Records an effect that the shell is about to perform.
     fn perform(&mut self, id: NodeId, effect: &Effect<N>, place: &'static Location<'static>) {
         let machine = &mut self.machines[id.index()];
         let (origin, boot) = (machine.origin, machine.host.boot);
@@ -252,7 +252,7 @@ impl<N: Node> Sim<N> {
             Some((self.env.call_origin(call), FrameKind::Answer(call, reply)));
     }
 
-    /// An effect has come so far.
+    /// Handles an effect that has reached its `During` or `After` edge.
     fn done(&mut self, id: NodeId, edge: shell::Edge, effect: &Effect<N>) {
         let machine = &mut self.machines[id.index()];
         let synced = matches!(effect, Effect::Force(_) | Effect::Snapshot(_));
@@ -278,8 +278,8 @@ impl<N: Node> Sim<N> {
         self.strike_due(id, Edge::After);
     }
 
-    /// An effect in the digest and, when recording, in the trace. `Invoke` and `Complete` are there
-    /// where they reach the history.
+    /// Adds an effect to the digest and the trace. `Invoke` and `Complete` are added when they
+    /// enter the history.
     fn note_effect(
         &mut self,
         id: NodeId,
@@ -314,7 +314,7 @@ impl<N: Node> Sim<N> {
 }
 
 impl<N: Node> ShellNode<N> {
-    /// What was written is synced.
+    /// Marks all written records as synced.
     fn sync(&mut self) {
         if let Some(records) = self.beside.take() {
             self.log = records;

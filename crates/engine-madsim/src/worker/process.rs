@@ -1,4 +1,4 @@
-//! One life of a node: the shell's server on this engine's wire, disk and clock.
+//! One incarnation of a node: the shell's server on the simulated transport, disk and clock.
 
 use super::disk::SimDisk;
 use super::observer::NodeObserver;
@@ -22,14 +22,14 @@ use world::parts;
 type ProcessFuture = Pin<Box<dyn Future<Output = ()>>>;
 
 thread_local! {
-    /// What the next process to start will run. madsim starts a node by a function that anybody
-    /// could call from any thread, and a life is a value of this one: so it is put here, and taken
-    /// away again before the call that starts the process has ended.
+    /// The future that the next process runs. madsim's `init` closure must be `Send` and the future
+    /// is not, so it is passed through here. It is taken before the call that starts the process
+    /// returns.
     static NEXT: Cell<Option<ProcessFuture>> = const { Cell::new(None) };
 }
 
 impl<N: Node> Sim<N> {
-    /// A process starts.
+    /// Starts a node's process.
     pub(super) fn start(&mut self, id: NodeId) {
         let Some(sim) = self.me.upgrade() else { return };
         let machine = self.machine(id);
@@ -81,7 +81,7 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// A life has ended by itself: its disk has failed, or it did what no node may.
+    /// Handles a process that exited on its own, after a disk failure or an invalid effect.
     fn ended(&mut self, id: NodeId, token: u32, result: Result<End, Error>) {
         let machine = self.machine(id);
         if machine.host.token != token || !machine.up {
@@ -108,7 +108,7 @@ impl<N: Node> Sim<N> {
     }
 }
 
-/// Starts a process on a machine of madsim's, for the first time or again.
+/// Starts or restarts a madsim node with this future.
 pub(super) fn start(
     handle: &Handle,
     task: Option<Task>,
@@ -124,7 +124,7 @@ pub(super) fn start(
     handle.create_node().ip(ip).init(next).build().id()
 }
 
-/// Runs a life to its end. A panic in it is a finding.
+/// Runs a process to its end, and reports a panic as a violation.
 fn guarded<N: Node>(
     sim: Shared<N>,
     id: NodeId,

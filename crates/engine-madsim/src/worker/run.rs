@@ -1,9 +1,8 @@
 //! One run of one case, from the first event to the verdict.
 //!
-//! The supervisor takes the next event, does what it says, lets every task run that was woken by
-//! it, and asks the judges. So time is ours, and events come in the order of their times and then
-//! of their scheduling; madsim's own clock follows. What is left to madsim's dice is the order of
-//! tasks that are ready at once.
+//! The event loop pops an event, processes it, lets the tasks that it woke run, and checks the
+//! invariant. So the engine controls time, and madsim's clock follows. madsim's RNG decides only
+//! the order of tasks that are ready together.
 
 use super::clients;
 use super::process::start;
@@ -27,13 +26,13 @@ use std::time::Duration;
 use world::parts::{QUEUE_LIMIT, last_asked, nanos};
 use world::{CaseOf, End, Scene};
 
-/// The longest that madsim's clock takes for one task to run.
+/// The most that madsim's clock advances while one task runs.
 const TURN: Duration = Duration::from_nanos(100);
 
-/// No tasks but those of nodes and clients.
+/// No tasks besides the nodes and clients.
 const NO_TASKS: Vec<Ready<()>> = Vec::new();
 
-/// Runs a case and judges it. A panic in a node or in the scenario is a finding.
+/// Runs a case and checks it. A panic in a node or in the scenario is reported as a violation.
 pub(super) fn run<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
@@ -43,7 +42,7 @@ pub(super) fn run<S: Scenario>(
     run_after(scenario, case, streams, recording, |_| {})
 }
 
-/// As [`run`], with something done to the stage before anything happens.
+/// Like [`run`], but calls `prepare` on the initial state.
 pub(super) fn run_after<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
@@ -53,7 +52,8 @@ pub(super) fn run_after<S: Scenario>(
 ) -> (Outcome, Record) {
     let (first, record, owed) = run_once(scenario, case, streams, recording, &prepare);
     let Some(until) = owed else { return (first, record) };
-    // As `World::prolong` does. Tasks end with their run, so the same run is made again.
+    // Extend the run like `World::prolong`. Its tasks are gone by now, so it is repeated from the
+    // start.
     let prolong = |sim: &mut Sim<S::Node>| {
         prepare(sim);
         (sim.closes_at, sim.env.end_at) = (sim.env.end_at, until);
@@ -62,7 +62,7 @@ pub(super) fn run_after<S: Scenario>(
     (Outcome { digest: first.digest, ..outcome }, record)
 }
 
-/// One run. If it fails at its end, before its last operation has had its time: when that is over.
+/// Runs the case. Returns a later deadline if it failed with its last operation cut short.
 fn run_once<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
@@ -114,8 +114,8 @@ fn run_once<S: Scenario>(
     (outcome, record, owed.then_some(until))
 }
 
-/// Runs the nodes of a case by the shell and its calls by the shell's clients, judged by nobody.
-/// Says how many frames have arrived.
+/// Runs a case's nodes and clients on the shell without checks. Returns the number of frames
+/// delivered.
 pub fn serve<N: Node>(case: &CaseOf<N>) -> u64 {
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
     let sim = Sim::<N>::new(case, false, runtime.handle().clone());
@@ -123,8 +123,8 @@ pub fn serve<N: Node>(case: &CaseOf<N>) -> u64 {
     sim.borrow().env.deliveries
 }
 
-/// Runs these tasks in place of the nodes of a case, each on its machine's end of the network. Says
-/// how many frames have arrived.
+/// Runs `task` in place of each node, on that node's transport. Returns the number of frames
+/// delivered.
 pub fn carry<N: Node, F: Future<Output = ()> + 'static>(
     case: &CaseOf<N>,
     task: impl Fn(NodeId, Wire<N>) -> F,
@@ -132,14 +132,14 @@ pub fn carry<N: Node, F: Future<Output = ()> + 'static>(
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
     let sim = Sim::<N>::new(case, false, runtime.handle().clone());
     let machines = (0..case.nodes.len() as u16).map(NodeId);
-    // Their machines are up, so that no node starts there.
+    // Mark the machines as up, so that no node starts on them.
     sim.borrow_mut().machines.iter_mut().for_each(|machine| machine.up = true);
     let tasks = machines.map(|me| task(me, Wire { sim: sim.clone(), me, tcp: None })).collect();
     play(&runtime, &sim, tasks, |_| Verdict::Holds);
     sim.borrow().env.deliveries
 }
 
-/// Lets a run come to its end, with its clients and these tasks, and clears the stage.
+/// Runs to the end with the clients and these extra tasks, then kills all tasks.
 fn play<N: Node, F: Future<Output = ()> + 'static>(
     runtime: &Runtime,
     sim: &Shared<N>,
@@ -155,7 +155,7 @@ fn play<N: Node, F: Future<Output = ()> + 'static>(
             let mut sim = sim.borrow_mut();
             let handle = sim.handle.clone();
             match &mut sim.streams {
-                // Connections are made from a machine of its own.
+                // With TCP, each client needs its own madsim node.
                 Some(streams) => {
                     let started = start(&handle, None, ip(machine), client);
                     streams.tasks[machine.index()] = Some(started);
@@ -164,7 +164,7 @@ fn play<N: Node, F: Future<Output = ()> + 'static>(
             }
         }
         let verdict = drive(sim, tasks.len() as u32, judge).await;
-        // What is not killed and given the time to go is never freed.
+        // Tasks leak unless they are killed and given time to be dropped.
         tasks.iter().for_each(|task| task.abort());
         let mut nodes: Vec<_> = sim.borrow().machines.iter().filter_map(|m| m.task).collect();
         if let Some(streams) = &sim.borrow().streams {
@@ -177,7 +177,7 @@ fn play<N: Node, F: Future<Output = ()> + 'static>(
     })
 }
 
-/// Takes one event after the other until the run has ended or a judge has seen enough.
+/// Processes events until the run ends or a check fails.
 async fn drive<N: Node>(
     sim: &Shared<N>,
     tasks: u32,
@@ -207,8 +207,8 @@ async fn drive<N: Node>(
     }
 }
 
-/// What the engine has found by itself, and what the invariant says: once for every node whose
-/// durable log may have changed.
+/// Returns the engine's own violation if any. Otherwise runs the invariant, once for each node
+/// whose durable log may have changed.
 fn judge<N: Node>(
     sim: &Shared<N>,
     invariant: &mut impl FnMut(&dyn Scene<N>) -> Verdict,
@@ -236,7 +236,7 @@ impl<N: Node> Sim<N> {
         if self.end != End::Running {
             return None;
         }
-        // Connections go on by themselves: what they bring is not in the queue.
+        // TCP traffic is not in the queue, so an empty queue does not mean that the run is quiet.
         if self.streams.is_some() && self.queue.next_at().is_none_or(|at| at > self.env.end_at) {
             self.end = End::Time;
             return None;
@@ -257,7 +257,7 @@ impl<N: Node> Sim<N> {
     }
 }
 
-/// madsim's clock, which goes on while tasks run, and follows ours.
+/// Keeps madsim's clock in step with the engine's virtual time.
 struct MadsimClock {
     time: TimeHandle,
     start: Instant,
@@ -272,7 +272,7 @@ impl MadsimClock {
         Self { time, start, sleep }
     }
 
-    /// Waits until the next event is due by madsim's clock; false if tasks did something first.
+    /// Waits until the next event is due. Returns false if a task ran first.
     async fn reach_next<N: Node>(&mut self, sim: &Shared<N>) -> bool {
         let at = sim.borrow().queue.next_at();
         let at = at.unwrap_or(u64::MAX).min(sim.borrow().env.end_at.saturating_add(1));
@@ -285,7 +285,7 @@ impl MadsimClock {
         .await
     }
 
-    /// Lets so many tasks run that are ready, at a time of ours.
+    /// Lets `tasks` ready tasks run, and advances madsim's clock to at least `at`.
     async fn let_run(&mut self, at: u64, tasks: u32) {
         let done = self.time.now_instant() + TURN * (tasks + 2);
         let until = done.max(self.start + Duration::from_nanos(at));

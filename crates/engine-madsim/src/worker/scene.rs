@@ -1,4 +1,4 @@
-//! The stage as judges see it, between two steps.
+//! The view that checks get of a run between two steps.
 
 use super::sim::{ShellNode, Sim};
 use history::History;
@@ -7,8 +7,7 @@ use std::cell::OnceCell;
 use std::sync::{MutexGuard, PoisonError};
 use world::{Clock, Scene};
 
-/// A look at the stage. A node is locked once somebody has looked at it: its task does not run
-/// while judges do.
+/// A view of the run. Each node is locked on first access; its task never runs during a check.
 pub(super) struct View<'a, N: Node> {
     sim: &'a Sim<N>,
     changed: Option<NodeId>,

@@ -18,51 +18,51 @@ use world::parts::{
 };
 use world::{CaseOf, Clock, Edge, End, FaultKind, Mutant};
 
-/// The stage, as its tasks share it.
+/// A shared handle to the run's state.
 pub(super) type Shared<N> = Rc<RefCell<Sim<N>>>;
 
-/// What is still to happen.
+/// A scheduled event.
 pub(super) enum Event {
     Deliver(Frame),
     Act(Act),
-    /// Somebody waits for this time.
+    /// Wakes a machine's task that sleeps until `at`.
     Alarm {
         id: NodeId,
         at: u64,
     },
 }
 
-/// A machine of the cluster: what stays when its process ends, and what belongs to the process.
+/// A node's disk, fault state and current process.
 pub(super) struct ShellNode<N: Node> {
-    /// Its node in madsim's words, from its first start on.
+    /// Its madsim node, once it has started.
     pub(super) task: Option<Task>,
-    /// Its process runs.
+    /// Whether its process is running.
     pub(super) up: bool,
-    /// The node, when its start has read its log.
+    /// The protocol's state, once the log has been read.
     pub(super) node: Option<Arc<Mutex<N>>>,
     pub(super) incarnation: Incarnation,
     pub(super) files: Files,
     pub(super) host: Host,
-    /// The fault that this life has met on its disk, and how long the node is down then: for good
-    /// if none.
+    /// The disk fault that this incarnation has hit, and the downtime to follow (`None` is
+    /// permanent).
     pub(super) disk_fault: Option<(usize, Option<Duration>)>,
     /// The records that the shell has written, and how many of them it believes to be synced.
     pub(super) log: Vec<N::Record>,
     pub(super) synced: usize,
-    /// A snapshot that may take their place at any time.
+    /// A snapshot that may replace those records at any time.
     pub(super) beside: Option<Vec<N::Record>>,
     pub(super) rewrites: u32,
-    /// Who set the timers that wait.
+    /// The origin of each pending timer.
     pub(super) timers: FxHashMap<N::Timer, OriginId>,
-    /// Who caused what the node has told itself.
+    /// The origins of the messages that the node has sent to itself.
     pub(super) own: VecDeque<OriginId>,
-    /// Who caused the event at hand.
+    /// The origin of the current event.
     pub(super) origin: OriginId,
-    /// The faults that are placed on the effect at hand.
+    /// The faults placed on the current effect.
     pub(super) due: Vec<(Edge, usize)>,
-    /// What the next frame is about, and who caused it.
+    /// The origin and kind of the next frame to be sent.
     pub(super) sending: Option<(OriginId, FrameKind)>,
-    /// Something has waited for the end of the pause.
+    /// Whether the current pause has delayed an event.
     pub(super) held_up: bool,
 }
 
@@ -99,14 +99,14 @@ pub(super) struct ActiveCall {
     pub(super) repeats: Vec<(u64, FaultKind)>,
 }
 
-/// What the stage keeps where frames go over TCP.
+/// The state that is needed only when madsim's TCP carries the frames.
 pub(super) struct Streams {
     pub(super) time: TimeHandle,
     pub(super) start: Instant,
-    /// Tasks have done something since the supervisor looked.
+    /// Whether a task has run since the event loop last checked.
     pub(super) activity: bool,
     pub(super) supervisor: Option<Waker>,
-    /// Every machine in madsim's words, clients' included, from its first start on.
+    /// The madsim node of each node and client, once it has started.
     pub(super) tasks: Vec<Option<Task>>,
 }
 
@@ -179,7 +179,7 @@ impl<N: Node> Sim<N> {
         })
     }
 
-    /// Follows an event to its end, but for what the tasks do that it wakes.
+    /// Processes an event. The tasks that it wakes run afterwards.
     pub(super) fn step(&mut self, event: Event) {
         self.count_step();
         match event {
@@ -189,7 +189,7 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// Counts a step; too many of them are a livelock.
+    /// Counts a step, and ends the run as a livelock at the limit.
     pub(super) fn count_step(&mut self) {
         self.steps += 1;
         if self.steps >= STEP_LIMIT && self.end == End::Running {
@@ -205,17 +205,17 @@ impl<N: Node> Sim<N> {
         &mut self.machines[id.index()]
     }
 
-    /// A machine's clocks. Those of clients are right.
+    /// Returns a machine's clocks. Clients' clocks are exact.
     pub(super) fn clock(&self, id: NodeId) -> Clock {
         self.machines.get(id.index()).map(|machine| machine.host.clock.clone()).unwrap_or_default()
     }
 
-    /// The engine has found something wrong by itself: the first thing counts.
+    /// Reports a violation found by the engine itself. Only the first one is kept.
     pub(super) fn report(&mut self, verdict: checkers::Verdict) {
         self.violation.get_or_insert(verdict);
     }
 
-    /// A node did what no shell can do for it.
+    /// Ends the run because a node requested an invalid effect.
     pub(super) fn misuse(&mut self, id: NodeId, message: String) {
         self.end = End::Misuse(id);
         self.report(explorer::judge::no_such_way(message));

@@ -1,8 +1,8 @@
-//! madsim's own TCP in place of our network: what puts the shell's connections on trial.
+//! Uses madsim's own TCP instead of the simulated network, to test the shell's connections.
 //!
-//! Time is madsim's here, because the connections wait by its timers; ours follows it. Links are
-//! cut where a segment is sent, and a killed process is seen by its peers as the end of every
-//! connection: so it is in madsim.
+//! Connections use madsim's timers, so here madsim controls time and the engine follows. As usual
+//! in madsim, partitions apply when a segment is sent, and peers see a killed process as closed
+//! connections.
 
 use super::sim::{Shared, Sim, Streams};
 use super::wire::Wire;
@@ -22,7 +22,7 @@ use world::parts::nanos;
 /// Where every node listens.
 const PORT: u16 = 700;
 
-/// madsim's network with the case's delays. One of its millisecond is the least that it knows.
+/// Returns madsim's network settings for the case's latencies, which must be at least 1 ms.
 pub(super) fn config(network: &Network) -> madsim::Config {
     let mut config = madsim::Config::default();
     let fastest = network.fastest.max(Duration::from_millis(1));
@@ -37,7 +37,7 @@ pub(super) fn ip(id: NodeId) -> IpAddr {
 }
 
 impl<N: Node> Sim<N> {
-    /// From now on frames go over TCP.
+    /// Switches the run to TCP.
     pub(super) fn use_tcp(&mut self) {
         let time = TimeHandle::current();
         let start = time.now_instant();
@@ -46,7 +46,8 @@ impl<N: Node> Sim<N> {
         self.streams = Some(streams);
     }
 
-    /// Follows madsim's clock, where that leads: a task does something.
+    /// With TCP, advances to madsim's time and wakes the event loop. Tasks call this whenever they
+    /// act.
     pub(super) fn tick(&mut self) {
         if let Some(streams) = &mut self.streams {
             let passed = streams.time.now_instant().saturating_duration_since(streams.start);
@@ -58,7 +59,7 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// Tells madsim which links carry nothing.
+    /// Applies the current partitions to madsim's network.
     pub(super) fn cut_streams(&mut self) {
         let Some(streams) = &self.streams else { return };
         let net = NetSim::current();
@@ -74,8 +75,8 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// A frame is handed to a connection. Whether it arrives is not seen from here: a fault counts
-    /// that would keep it away now.
+    /// Counts a frame sent over TCP. Its arrival is not visible here, so a fault counts as
+    /// effective if it would drop the frame now.
     pub(super) fn sent_over_stream(&mut self, from: NodeId, to: NodeId) {
         self.tick();
         match self.machines.get_mut(from.index()) {
@@ -96,7 +97,7 @@ impl<N: Node> Sim<N> {
     }
 }
 
-/// Answers when tasks have done something since it was last asked.
+/// Completes once a task has acted since the last call.
 pub(super) async fn activity<N: Node>(sim: &Shared<N>) {
     poll_fn(|cx| {
         let mut sim = sim.borrow_mut();
@@ -110,7 +111,7 @@ pub(super) async fn activity<N: Node>(sim: &Shared<N>) {
     .await;
 }
 
-/// The connections of a machine, which calls every node but itself.
+/// Creates a machine's TCP transport, with connections to all other nodes.
 pub(super) async fn connect<N: Node>(sim: Shared<N>, identity: Identity) -> Wire<N> {
     let me = identity.node;
     let (servers, seed) = (sim.borrow().servers(), sim.borrow().env.seed);

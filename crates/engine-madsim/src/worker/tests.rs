@@ -1,4 +1,4 @@
-//! The engine's own findings: each has a planted bug that it finds, and none is found without.
+//! Tests the engine's own checks: each finds a planted bug, and passes without it.
 
 use super::files::DiskBug;
 use super::port::FrameKind;
@@ -17,7 +17,7 @@ fn case<S: Scenario>(scenario: &S, index: u64) -> CaseFor<S> {
     case_of_seed(scenario, seed_of(3, index), &Narrow::default())
 }
 
-/// The signatures of what is found when this is done to the stage of every case.
+/// Returns the signatures found when `prepare` is applied to every case.
 fn signatures<S: Scenario>(scenario: &S, prepare: impl Fn(&mut Sim<S::Node>)) -> BTreeSet<String> {
     let outcomes = (0..1_000)
         .map(|index| run_after(scenario, &case(scenario, index), false, false, &prepare).0);
@@ -54,7 +54,7 @@ fn a_frame_that_nobody_has_damaged_must_not_be_refused() {
 }
 
 #[test]
-fn a_case_runs_the_same_whatever_ran_before_and_whoever_looks_on() {
+fn a_case_runs_the_same_in_any_order_and_when_recorded() {
     let scenario = two_phase_commit();
     let digest = |index, recording| run(&scenario, &case(&scenario, index), false, recording).0;
     let first: Vec<_> = (0..30).map(|index| digest(index, false)).collect();
@@ -63,7 +63,7 @@ fn a_case_runs_the_same_whatever_ran_before_and_whoever_looks_on() {
     }
 }
 
-/// A node that does on request what no node should.
+/// A node that misbehaves on request.
 struct BadNode(Mistake);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
@@ -124,9 +124,9 @@ impl Scenario for BadScenario {
     }
 }
 
-/// What no run survives is a finding, and the next run is as if nothing had been.
+/// A fatal mistake is a violation, and leaves no state behind for the next run.
 #[test]
-fn misfits_are_findings_and_leave_nothing_behind() {
+fn fatal_mistakes_are_violations_and_leave_no_state() {
     for (mistake, expected) in [
         (Mistake::Panics, "panic / panic"),
         (Mistake::TalksToItself, "progress / livelock"),

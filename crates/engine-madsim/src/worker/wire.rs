@@ -23,7 +23,7 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// An alarm rings, unless an earlier one has taken its place.
+    /// Fires an alarm, unless an earlier one has replaced it.
     pub(super) fn fire_alarm(&mut self, id: NodeId, at: u64) {
         if self.ports[id.index()].alarm == Some(at) {
             self.ports[id.index()].alarm = None;
@@ -41,7 +41,7 @@ impl<N: Node> Sim<N> {
     }
 }
 
-/// Waits until a time of the run.
+/// Sleeps until a virtual time.
 pub(super) async fn sleep_until<N: Node>(sim: &Shared<N>, id: NodeId, at: u64) {
     poll_fn(|cx| {
         let mut sim = sim.borrow_mut();
@@ -59,7 +59,7 @@ pub(super) async fn sleep_until<N: Node>(sim: &Shared<N>, id: NodeId, at: u64) {
 pub struct Wire<N: Node> {
     pub(super) sim: Shared<N>,
     pub(super) me: NodeId,
-    /// In place of our network.
+    /// Set if madsim's TCP replaces the simulated network.
     pub(super) tcp: Option<Tcp>,
 }
 

@@ -12,33 +12,35 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use world::Seed;
 
-/// How many cases a campaign runs, and which.
+/// The settings of a campaign: how many cases to run, and which.
+#[doc(alias("config", "options"))]
 #[derive(Clone, Debug)]
 pub struct Budget {
     /// The maximum number of cases.
     pub seeds: u64,
     /// The time limit. Each thread then stops where it is, so the cases may have gaps.
     pub time: Option<Duration>,
-    /// Exactly this case and no other.
+    /// If set, only the case of this seed is run.
     pub only: Option<Seed>,
-    /// Names the stream of seeds; a hash of the scenario's name if absent.
+    /// The number from which all seeds derive. The default is a hash of the scenario's name.
     pub campaign: Option<u64>,
     /// Restrictions on the cases, and the planted bug.
     pub narrow: Narrow,
     /// The number of threads. By default the engine chooses: one per core on the heap engine. The
     /// report does not depend on it.
     pub jobs: Option<NonZero<usize>>,
-    /// End at the first violation.
+    /// Whether to stop at the first violation.
+    #[doc(alias = "fail_fast")]
     pub first: bool,
     /// How cases are proposed.
     pub strategy: Strategy,
     /// Signatures of known failures to ignore. Such a failure neither changes the verdict nor stops
-    /// the campaign. It is listed in [`Report::known`].
+    /// the campaign. It is listed in [`Report::known`](crate::Report::known).
     pub except: Vec<String>,
 }
 
 impl Budget {
-    /// This many random cases, the same ones each time, on all cores.
+    /// Creates a budget of `seeds` random cases, the same ones each time, run on all cores.
     pub fn seeds(seeds: u64) -> Self {
         Self {
             seeds,
@@ -66,7 +68,7 @@ impl Budget {
     }
 
     /// Returns whether a verdict is a known failure, listed in `except`.
-    pub(super) fn knows(&self, verdict: &Verdict) -> bool {
+    pub(super) fn is_known(&self, verdict: &Verdict) -> bool {
         verdict.anomaly().is_some_and(|found| self.except.contains(&found.signature()))
     }
 }
@@ -74,9 +76,9 @@ impl Budget {
 /// Lets another thread watch a running campaign, and stop it.
 #[derive(Debug, Default)]
 pub struct Progress {
-    /// Cases done.
+    /// The number of cases finished.
     pub cases: AtomicU64,
-    /// Engine steps done.
+    /// The number of engine steps so far.
     pub steps: AtomicU64,
     /// Violations so far, including repeats.
     pub violations: AtomicU64,
@@ -88,7 +90,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    pub(super) fn find(&self, finding: Option<&Finding>) {
+    pub(super) fn add_finding(&self, finding: Option<&Finding>) {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(finding) = finding else { return };
         let signature = finding.anomaly.signature();

@@ -4,10 +4,10 @@ use super::budget::{Budget, Progress};
 use super::report::{Broken, Report};
 use super::stats::{Merged, Stats};
 use crate::case::erased::{AnyCase, Erased};
-use crate::case::runner::{Runner, TWICE};
+use crate::case::runner::{RERUN_EVERY, Runner};
 use crate::case::text;
 use crate::generate::choices::seed_of;
-use crate::generate::of_seed;
+use crate::generate::from_seed;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::Scenario;
 use crate::search::{Search, Strategy, Sweep, Swept};
@@ -23,25 +23,25 @@ pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) 
 }
 
 pub(crate) fn run(scenario: &dyn Erased, budget: &Budget, progress: &Progress) -> Report {
-    let Tried { merged, elapsed, interrupted } = tried(scenario, budget, progress, None);
+    let Executed { merged, elapsed, interrupted } = execute(scenario, budget, progress, None);
     merged.total.report(scenario, budget, elapsed, interrupted)
 }
 
-/// What was tried of a campaign.
-pub(super) struct Tried {
+/// The merged results of the cases that were run.
+pub(super) struct Executed {
     pub(super) merged: Merged,
     pub(super) elapsed: Duration,
     pub(super) interrupted: bool,
 }
 
 /// Runs the cases. `shard` maps the number of all cases to the range that this machine runs.
-#[expect(clippy::disallowed_methods, reason = "a budget of real time, and how long it took")]
-pub(super) fn tried(
+#[expect(clippy::disallowed_methods, reason = "the time limit and the elapsed time")]
+pub(super) fn execute(
     scenario: &dyn Erased,
     budget: &Budget,
     progress: &Progress,
     shard: Option<&dyn Fn(u64) -> (u64, u64)>,
-) -> Tried {
+) -> Executed {
     let started = Instant::now();
     let seeds = if budget.only.is_some() { 1 } else { budget.seeds };
     let engine = budget.narrow.engine.as_ref();
@@ -49,18 +49,18 @@ pub(super) fn tried(
     let campaign = budget.campaign_for(scenario);
     let deadline = budget.time.and_then(|time| started.checked_add(time));
     let sweep = (budget.effective_strategy() == Strategy::Sweep).then(|| {
-        // Counting the pairs runs every single fault. Time must be left to judge those.
+        // Counting the pairs runs every single fault once. Leave half the time for checking them.
         let counted = budget.time.and_then(|time| started.checked_add(time / 2));
         Sweep::new(runner, &budget.narrow, campaign, seeds, &|| is_over(progress, counted))
     });
     let swept = sweep.as_ref().map(|sweep| sweep.swept);
     let seeds = swept.map_or(seeds, |swept| seeds.min(swept.cases()));
-    let random = budget.effective_strategy().begins_at_random();
+    let random = budget.effective_strategy().random_prefix();
     let blocks = Blocks { size: if engine.is_some() { 1 } else { BLOCK }, random };
     let (from, to) = shard.map_or((0, seeds), |range| range(seeds));
-    let (first, behind) = (blocks.from(from), blocks.from(to));
-    let (from, to) = (blocks.span(first).0.min(seeds), blocks.span(behind).0.min(seeds));
-    let shared = Shared {
+    let (first, end_block) = (blocks.starting_at(from), blocks.starting_at(to));
+    let (from, to) = (blocks.span(first).0.min(seeds), blocks.span(end_block).0.min(seeds));
+    let shared = Workers {
         blocks,
         runner,
         sweep,
@@ -75,7 +75,7 @@ pub(super) fn tried(
     };
     let jobs = budget.jobs.or_else(|| engine?.jobs());
     let jobs = jobs.or_else(|| std::thread::available_parallelism().ok());
-    let jobs = jobs.map_or(1, NonZero::get).min((behind - first).max(1) as usize);
+    let jobs = jobs.map_or(1, NonZero::get).min((end_block - first).max(1) as usize);
     if jobs == 1 {
         shared.work();
     } else {
@@ -88,72 +88,73 @@ pub(super) fn tried(
     let mut merged = shared.merged.into_inner().unwrap_or_else(PoisonError::into_inner);
     merged.total.swept = swept.map(|swept| Swept { gap: merged.gap, ..swept });
     let interrupted = merged.total.cases < to - from && progress.stop.load(Ordering::Relaxed);
-    Tried { merged, elapsed: started.elapsed(), interrupted }
+    Executed { merged, elapsed: started.elapsed(), interrupted }
 }
 
-#[expect(clippy::disallowed_methods, reason = "a budget of real time")]
+#[expect(clippy::disallowed_methods, reason = "the time limit")]
 fn is_over(progress: &Progress, deadline: Option<Instant>) -> bool {
     progress.stop.load(Ordering::Relaxed) || deadline.is_some_and(|end| Instant::now() >= end)
 }
 
-/// Seeds are handed out in blocks: few enough to share evenly, enough to meet rarely. Cases on
-/// another engine take so long that each is a block.
+/// The number of random cases that a thread takes at once: small enough to balance the load, and
+/// large enough to avoid contention. On other engines cases are so slow that each is its own block.
 pub(super) const BLOCK: u64 = 32;
 
-/// So many cases of a campaign are written and read back.
-const READ_BACK: u64 = 100;
+/// How many of a campaign's first cases are checked for a round trip through TOML.
+const ROUND_TRIP_CASES: u64 = 100;
 
-/// So many cases are one block where one teaches the next.
-const LESSON: u64 = 2048;
+/// The block size for strategies that learn from earlier cases.
+const SEARCH_BLOCK: u64 = 2048;
 
-/// How a campaign's cases are divided.
+/// The division of a campaign's cases into blocks.
 #[derive(Clone, Copy)]
 struct Blocks {
-    /// Cases of a block in which each is drawn by itself.
+    /// The size of a block of random cases.
     size: u64,
-    /// So many of the first are.
+    /// The number of random cases at the start of the campaign.
     random: u64,
 }
 
 impl Blocks {
-    /// The cases of a block: the first, and the one behind the last.
+    /// Returns the range of case indices in a block, with an exclusive end.
     fn span(self, block: u64) -> (u64, u64) {
         let small = self.random / self.size;
         if block < small {
             return (block * self.size, (block + 1) * self.size);
         }
-        let first = self.random + (block - small) * LESSON;
-        (first, first + LESSON)
+        let first = self.random + (block - small) * SEARCH_BLOCK;
+        (first, first + SEARCH_BLOCK)
     }
 
-    /// The first block that begins at this case or behind it.
-    fn from(self, case: u64) -> u64 {
+    /// Returns the first block that starts at or after this case.
+    fn starting_at(self, case: u64) -> u64 {
         match case.checked_sub(self.random) {
-            Some(learnt) => self.random / self.size + learnt.div_ceil(LESSON),
+            Some(searched) => self.random / self.size + searched.div_ceil(SEARCH_BLOCK),
             None => case.div_ceil(self.size),
         }
     }
 }
 
-struct Shared<'a> {
+struct Workers<'a> {
     blocks: Blocks,
     runner: Runner<'a>,
     sweep: Option<Sweep>,
     budget: &'a Budget,
     progress: &'a Progress,
     campaign: u64,
-    /// The case behind the last.
+    /// The exclusive end of the case indices.
     end: u64,
     next: AtomicU64,
-    /// Nothing behind this index counts.
+    /// The index at which the campaign stopped. Later cases do not count.
     last: AtomicU64,
     deadline: Option<Instant>,
     merged: Mutex<Merged>,
 }
 
-impl Shared<'_> {
+impl Workers<'_> {
     fn work(&self) {
-        // A block that is taken is also begun, or those behind it would never be merged.
+        // Check before taking a block: one that is taken but never added would keep later ones from
+        // being merged.
         while !self.is_over() {
             let block = self.next.fetch_add(1, Ordering::Relaxed);
             let (first, end) = self.blocks.span(block);
@@ -171,7 +172,7 @@ impl Shared<'_> {
     }
 
     fn block(&self, first: u64, end: u64) -> Stats {
-        let mut stats = Stats::from(first);
+        let mut stats = Stats::starting_at(first);
         let narrow = &self.budget.narrow;
         let learns = first >= self.blocks.random;
         let mut search = learns.then(|| {
@@ -181,7 +182,7 @@ impl Shared<'_> {
             let seed = self.budget.only.unwrap_or_else(|| seed_of(self.campaign, index));
             let (case, mut outcome) = match &mut search {
                 None => {
-                    let case = of_seed(self.runner.scenario(), seed, narrow);
+                    let case = from_seed(self.runner.scenario(), seed, narrow);
                     let outcome = self.runner.judge(&case);
                     (case, outcome)
                 }
@@ -190,18 +191,18 @@ impl Shared<'_> {
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
-            let known = self.budget.knows(&outcome.verdict);
+            let known = self.budget.is_known(&outcome.verdict);
             let violated = outcome.verdict.is_violated() && !known;
             if violated {
                 self.progress.violations.fetch_add(1, Ordering::Relaxed);
             }
             let is_new = stats.is_new(&outcome.verdict);
-            let text = self.written(index < READ_BACK || is_new, &case);
-            let text =
-                text.and_then(|text| self.repeats(index, &case, &mut outcome).map(|()| text));
+            let text = self.round_trip_if(index < ROUND_TRIP_CASES || is_new, &case);
+            let text = text
+                .and_then(|text| self.check_determinism(index, &case, &mut outcome).map(|()| text));
             stats.add(index, &case, outcome, text);
             if is_new && !known {
-                self.progress.find(stats.latest(index));
+                self.progress.add_finding(stats.latest(index));
             }
             let ended = learns && index > self.last.load(Ordering::Relaxed);
             if stats.broken.is_some() || violated && self.budget.first || ended {
@@ -209,7 +210,7 @@ impl Shared<'_> {
                 stats.last = true;
                 break;
             }
-            // Other threads are in later blocks, and what they have found there counts.
+            // Keep the partial block, so that the findings of later blocks are still merged.
             if learns && self.is_over() {
                 break;
             }
@@ -217,18 +218,25 @@ impl Shared<'_> {
         stats
     }
 
-    /// The text of a case that is wanted, if it survives its file.
-    fn written(&self, wanted: bool, case: &AnyCase) -> Result<String, Broken> {
+    /// Serializes a case and checks its round trip. Returns an empty text unless `wanted`.
+    fn round_trip_if(&self, wanted: bool, case: &AnyCase) -> Result<String, Broken> {
         if !wanted {
             return Ok(String::new());
         }
         let seed = case.seed;
-        text::survives(self.runner.scenario(), case).map_err(|reason| Broken::File { seed, reason })
+        text::round_trip(self.runner.scenario(), case)
+            .map_err(|reason| Broken::File { seed, reason })
     }
 
-    /// Whether a case runs the same again, for some of them. A monitor looks at the second run.
-    fn repeats(&self, index: u64, case: &AnyCase, outcome: &mut Outcome) -> Result<(), Broken> {
-        if !index.is_multiple_of(TWICE) || !self.runner.is_deterministic() {
+    /// Runs some cases a second time to check determinism. The second run also samples pending
+    /// work.
+    fn check_determinism(
+        &self,
+        index: u64,
+        case: &AnyCase,
+        outcome: &mut Outcome,
+    ) -> Result<(), Broken> {
+        if !index.is_multiple_of(RERUN_EVERY) || !self.runner.is_deterministic() {
             return Ok(());
         }
         let again = self.runner.monitor(case);
@@ -241,30 +249,30 @@ impl Shared<'_> {
     }
 }
 
-/// Runs a case again and again until two runs differ, and names the first event that does.
+/// Reruns a case until two runs differ, and describes the first differing event.
 fn first_difference(runner: &Runner<'_>, case: &AnyCase) -> String {
     let (_, first) = runner.record(case);
     for _ in 0..100 {
         let (_, again) = runner.record(case);
-        if let Some(event) = differs(&first, &again) {
+        if let Some(event) = find_difference(&first, &again) {
             return event;
         }
     }
-    "the digests differ, but a hundred recorded runs were alike".into()
+    "the digests differ, but 100 recorded runs were identical".into()
 }
 
-fn differs(a: &Record, b: &Record) -> Option<String> {
+fn find_difference(a: &Record, b: &Record) -> Option<String> {
     let pairs = a.events.iter().zip(&b.events).enumerate();
-    let tell = |index: usize, event: &TraceEvent| {
+    let describe = |index: usize, event: &TraceEvent| {
         let TraceEvent { at, node, what, text, .. } = event;
         format!("event {index}, {:?} on {node}: {what} {text}", Duration::from_nanos(*at))
     };
     for (index, (x, y)) in pairs {
         if x != y {
-            return Some(format!("{} / {}", tell(index, x), tell(index, y)));
+            return Some(format!("{} / {}", describe(index, x), describe(index, y)));
         }
     }
     let shorter = a.events.len().min(b.events.len());
     let longer = if a.events.len() > shorter { &a.events } else { &b.events };
-    longer.get(shorter).map(|event| format!("{} / the end of the run", tell(shorter, event)))
+    longer.get(shorter).map(|event| format!("{} / the end of the run", describe(shorter, event)))
 }

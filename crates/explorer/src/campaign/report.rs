@@ -12,34 +12,35 @@ use std::fmt;
 use std::time::Duration;
 use world::Seed;
 
-/// How often a kind of fault was drawn, and how often it changed anything.
+/// How often a kind of fault was generated, and how often it had an effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Tally {
-    /// Cases that had it.
+    /// The number of cases that contained it.
     pub drawn: u64,
-    /// Cases in which it had an effect.
+    /// The number of cases in which it had an effect.
     pub effective: u64,
 }
 
-/// The first case that showed an anomaly, and how many more did.
+/// The first case that failed with one signature.
+#[doc(alias = "failure")]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Finding {
-    /// Its index in the campaign.
+    /// The case's index in the campaign.
     pub index: u64,
-    /// Its seed.
+    /// The case's seed.
     pub seed: Seed,
     /// The digest of its run.
     pub digest: u64,
-    /// What is wrong.
+    /// The violation.
     pub anomaly: Anomaly,
-    /// Cases with this signature.
+    /// The number of cases with this signature.
     pub count: u64,
-    /// The case, as text.
+    /// The case, as TOML.
     pub case: String,
 }
 
 impl Finding {
-    /// The text of a repro of it, with the case as large as it was found.
+    /// Returns the text of a repro for this finding, without shrinking it.
     ///
     /// # Errors
     /// If the case was not kept.
@@ -54,16 +55,16 @@ impl Finding {
 pub enum Broken {
     /// Two runs of one case differ.
     Nondeterminism {
-        /// The case.
+        /// The seed of the case.
         seed: Seed,
         /// The first event that differs.
         event: String,
     },
     /// A case cannot be saved and read back unchanged.
     File {
-        /// The case.
+        /// The seed of the case.
         seed: Seed,
-        /// What is lost.
+        /// What changed, or why it cannot be saved.
         reason: String,
     },
 }
@@ -86,57 +87,58 @@ impl fmt::Display for Broken {
 /// The result of a campaign.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// The scenario.
+    /// The scenario's name.
     pub scenario: String,
     /// The planted bug, if any.
     pub mutant: Option<String>,
-    /// The stream of seeds.
+    /// The number from which all seeds derive.
     pub campaign: u64,
     /// How its cases were proposed.
     pub strategy: Strategy,
-    /// Cases judged.
+    /// The number of cases run.
     pub cases: u64,
     /// A hash of all cases' digests, in seed order. With a single case, that case's digest.
     pub digest: u64,
-    /// Engine steps.
+    /// The total number of engine steps.
     pub steps: u64,
-    /// Messages that arrived.
+    /// The total number of messages delivered.
     pub deliveries: u64,
-    /// Operations begun, and those that took effect.
+    /// The number of operations started, and the number that succeeded.
     pub operations: (u64, u64),
-    /// Fault kinds, in the order of tables.
+    /// The counts for each kind of fault that was generated, by name.
     pub faults: BTreeMap<&'static str, Tally>,
-    /// Marks, with the cases that reached them. The scenario's own are there even if never reached.
+    /// The number of cases that reached each mark. The shape's marks are listed even if never
+    /// reached.
     pub marks: BTreeMap<String, u64>,
     /// Marks first reached in the last tenth of the cases, which suggests that more cases would
     /// reach more. Empty below 100 cases.
     pub late: Vec<String>,
-    /// What its sweep consists of, if it is one.
+    /// The size of the sweep, if that was the strategy.
     pub swept: Option<Swept>,
     /// The measurements, by name.
     pub metrics: BTreeMap<Cow<'static, str>, Metric>,
-    /// Cases whose verdict is unknown.
+    /// The number of cases whose verdict is unknown.
     pub unknown: u64,
     /// Why one of those cases is unknown.
     pub reason: Option<String>,
-    /// One of each signature, in the order of their first cases.
+    /// One finding for each signature, in the order of their first cases.
     pub findings: Vec<Finding>,
-    /// Those that [`Budget::except`] set aside.
+    /// The findings that [`Budget::except`](crate::Budget::except) ignored.
     pub known: Vec<Finding>,
-    /// Why the campaign proves nothing, where that is so.
+    /// The reasons why the campaign proves nothing, if any.
     pub vacuous: Vec<String>,
-    /// The campaign could not go on.
+    /// The defect that aborted the campaign, if any.
     pub broken: Option<Broken>,
-    /// It was ended early.
+    /// Whether the campaign was interrupted.
     pub interrupted: bool,
-    /// Real time. Nothing else in here depends on it.
+    /// The wall-clock time. No other field depends on it.
     pub elapsed: Duration,
     /// The expected verdict. A planted bug must be found, unless it is a harmless control.
     pub expected: Expected,
 }
 
 impl Report {
-    /// The verdict on the scenario.
+    /// Returns the verdict on the scenario.
     pub fn verdict(&self) -> Verdict {
         if let Some(finding) = self.findings.first() {
             return Verdict::Violated(finding.anomaly.clone());
@@ -154,7 +156,7 @@ impl Report {
         }
     }
 
-    /// Whether the verdict is the expected one.
+    /// Returns whether the verdict is the expected one.
     pub fn is_expected(&self) -> bool {
         match self.expected {
             Expected::Holds => self.verdict().holds(),
@@ -166,25 +168,27 @@ impl Report {
     /// a strategy chose do not count. `None` if a case failed or was undecided, or below 30 cases.
     pub fn bound(&self) -> Option<u64> {
         let green = self.verdict().holds() && self.known.is_empty();
-        // Of `n` cases none fails in one campaign of twenty, if one in `n / 3` does.
+        // The rule of three: at a failure rate of 3 in `n`, all `n` cases pass only 5 % of the
+        // time.
         let drawn = self.strategy.drawn_at_random(self.cases);
         (green && drawn >= 30).then_some(drawn / 3)
     }
 
-    /// Marks that fewer than 1 case in 1,000 reached. What follows them is barely tested.
+    /// Returns the marks that fewer than 1 case in 1,000 reached. The code behind them is barely
+    /// tested.
     pub fn rare(&self) -> Vec<String> {
         let rare =
             self.marks.iter().filter(|(_, cases)| (1..self.cases.div_ceil(1000)).contains(cases));
         rare.map(|(mark, _)| mark.clone()).collect()
     }
 
-    /// What a sweep has shown, in a sentence. `None` if a case failed or was not decided.
+    /// Summarizes a sweep in one sentence. Returns `None` if a case failed or was undecided.
     pub fn shown_by_sweep(&self) -> Option<String> {
         let green = self.verdict().holds() && self.known.is_empty();
         self.swept.filter(|_| green).map(|swept| swept.shown(self.cases))
     }
 
-    /// Cases per second of real time, or 0 if the time is unknown.
+    /// Returns the cases per second of wall-clock time, or 0 if the time is unknown.
     pub fn cases_per_second(&self) -> u64 {
         let cases = u128::from(self.cases) * 1_000_000;
         cases.checked_div(self.elapsed.as_micros()).unwrap_or_default() as u64

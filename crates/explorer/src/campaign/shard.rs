@@ -4,7 +4,7 @@
 //! The public signatures here take an [`AnyScenario`], which forces an import from a higher layer.
 
 use super::budget::{Budget, Progress};
-use super::execute::{BLOCK, Tried, tried};
+use super::execute::{BLOCK, Executed, execute};
 use super::report::Report;
 use super::stats::Stats;
 use crate::any::AnyScenario;
@@ -27,24 +27,23 @@ impl Shard {
     /// The whole campaign.
     const WHOLE: Self = Self { number: 1, of: 1 };
 
-    /// Shard `number` out of `of`, counted from 1. `None` if it is out of range.
+    /// Creates shard `number` out of `of`, counted from 1. Returns `None` if it is out of range.
     pub fn new(number: u16, of: u16) -> Option<Self> {
         (1..=of).contains(&number).then_some(Self { number, of })
     }
 
-    /// How many there are.
+    /// Returns the number of shards.
     pub fn of(self) -> u16 {
         self.of
     }
 
-    /// All shards of the campaign, including this one.
+    /// Iterates over all shards of the campaign, including this one.
     pub fn all(self) -> impl Iterator<Item = Self> {
         (1..=self.of).map(move |number| Self { number, ..self })
     }
 
-    /// Of so many cases the first that is this shard's, and the first that is the next one's,
-    /// before they are moved to where a block begins.
-    fn of_cases(self, cases: u64) -> (u64, u64) {
+    /// Returns this shard's range out of `cases` cases, before it is aligned to blocks.
+    fn case_range(self, cases: u64) -> (u64, u64) {
         let part = |number: u16| u128::from(cases) * u128::from(number) / u128::from(self.of);
         (part(self.number - 1) as u64, part(self.number) as u64)
     }
@@ -86,14 +85,14 @@ impl From<Shard> for String {
 /// A shard's result, which can be saved. It does not depend on the machine.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Share {
-    /// Which one it is.
+    /// The shard.
     pub shard: Shard,
-    /// It was ended early, and is of no use to [`merge`].
+    /// Whether the shard was interrupted, in which case [`merge`] rejects it.
     pub interrupted: bool,
     /// The digest of the campaign's first random cases, on the heap engine. Where it differs, two
     /// shards ran different code.
     pub fingerprint: Option<u64>,
-    /// Of each block of cases, in their order.
+    /// The digest of each block, in order.
     digests: Vec<u64>,
     stats: Stats,
 }
@@ -107,8 +106,8 @@ pub fn explore_shard(
     progress: &Progress,
 ) -> (Share, Report) {
     let scenario = scenario.erased();
-    let Tried { merged, elapsed, interrupted } =
-        tried(scenario, budget, progress, Some(&|cases| shard.of_cases(cases)));
+    let Executed { merged, elapsed, interrupted } =
+        execute(scenario, budget, progress, Some(&|cases| shard.case_range(cases)));
     let (stats, digests) = (merged.total, merged.digests.unwrap_or_default());
     let mut report = stats.clone().report(scenario, budget, elapsed, interrupted);
     report.vacuous.clear();
@@ -116,7 +115,7 @@ pub fn explore_shard(
     report.swept = None;
     let fingerprint = budget.narrow.engine.is_none().then(|| {
         let few = Budget { seeds: BLOCK, strategy: Strategy::Random, time: None, ..budget.clone() };
-        tried(scenario, &few, &Progress::default(), None).merged.total.digest
+        execute(scenario, &few, &Progress::default(), None).merged.total.digest
     });
     (Share { shard, interrupted, fingerprint, digests, stats }, report)
 }
@@ -125,7 +124,7 @@ pub fn explore_shard(
 /// [`Report::elapsed`] is zero.
 ///
 /// # Errors
-/// With the shards that are missing, or were interrupted.
+/// Returns the shards that are missing or were interrupted.
 pub fn merge(
     scenario: &dyn AnyScenario,
     budget: &Budget,
@@ -139,7 +138,7 @@ pub fn merge(
     }
     let (mut total, mut digest) = (Stats::default(), None);
     for share in of.all().filter_map(whole) {
-        // One that ended at its first violation has ended the campaign.
+        // A shard that stopped at its first violation ends the campaign.
         if total.last {
             break;
         }

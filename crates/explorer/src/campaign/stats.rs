@@ -15,24 +15,24 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use world::{Faults, Uses};
 
-/// In how many cases a mark was reached, and how many cases came before the first.
+/// How many cases reached a mark, and how many cases came before the first of them.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Reached {
     cases: u64,
     first: u64,
 }
 
-/// What a block of consecutive cases came to.
+/// The totals of a block of consecutive cases. The field names are keys in saved shard results.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Stats {
-    /// The index behind the last case.
+    /// The exclusive end of the case indices.
     pub(super) end: u64,
     pub(super) cases: u64,
     pub(super) digest: u64,
     steps: u64,
     deliveries: u64,
     operations: (u64, u64),
-    /// Why operations did not take effect, in cases in which none did.
+    /// The reasons why operations failed, in cases in which none succeeded.
     errors: Map<String, u64>,
     faults: Vec<Tally>,
     marks: Map<Cow<'static, str>, Reached>,
@@ -43,22 +43,22 @@ pub(super) struct Stats {
     uses: Uses,
     pub(super) swept: Option<Swept>,
     pub(super) broken: Option<Broken>,
-    /// The campaign ended in this block: what other workers did behind it does not count.
+    /// Whether the campaign stopped in this block, so that later blocks do not count.
     pub(super) last: bool,
 }
 
 impl Stats {
-    /// Of no case yet; the first will be that of this index.
-    pub(super) fn from(first: u64) -> Self {
+    /// Creates empty totals for a block that starts at this case index.
+    pub(super) fn starting_at(first: u64) -> Self {
         Self { end: first, ..Self::default() }
     }
 
-    /// Whether an anomaly is the first one of its signature here.
+    /// Returns whether a verdict has a signature that this block has not seen.
     pub(super) fn is_new(&self, verdict: &Verdict) -> bool {
         verdict.anomaly().is_some_and(|found| !self.findings.contains_key(&found.signature()))
     }
 
-    /// The finding of this case, if it is the first of its signature.
+    /// Returns the finding of this case, if it was the first with its signature.
     pub(super) fn latest(&self, index: u64) -> Option<&Finding> {
         self.findings.values().find(|finding| finding.index == index)
     }
@@ -122,7 +122,7 @@ impl Stats {
         self.cases += cases;
     }
 
-    /// Adds what came behind.
+    /// Adds the totals of the following block.
     pub(super) fn append(&mut self, later: Self) {
         let before = self.cases;
         self.end = later.end;
@@ -212,38 +212,38 @@ impl Stats {
         }
     }
 
-    /// The marks that were first reached in the last tenth, if there are cases enough to say so.
+    /// Returns the marks first reached in the last tenth of the cases, given at least 100 cases.
     fn late(&self) -> Vec<String> {
         let is_late = |of: &Reached| self.cases >= 100 && of.first >= self.cases - self.cases / 10;
         let late = self.marks.iter().filter(|(_, of)| is_late(of));
         late.map(|(mark, _)| mark.clone().into_owned()).collect()
     }
 
-    /// Why these cases prove nothing, where that is so.
+    /// Returns the reasons why these cases prove nothing, if any.
     fn vacuous(&self, shape: &Shape, budget: &Budget) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.cases > 0 && self.operations.1 == 0 {
             let cases = if self.cases == 1 { "one case" } else { &format!("{} cases", self.cases) };
-            // Of those that are as common the first.
+            // `rev` breaks ties in favor of the first reason.
             let commonest = self.errors.iter().rev().max_by_key(|(_, count)| **count);
             let why = commonest.map_or(String::new(), |(why, count)| {
-                format!(", most often ({count} of {}) for: {why}", self.operations.0)
+                format!("; the most common error ({count} of {}): {why}", self.operations.0)
             });
             reasons.push(format!("vacuous: no operation succeeded in {cases}{why}"));
         }
         if budget.only.is_some() {
             return reasons;
         }
-        let unused = self.nothing_to_act_on();
+        let unused = self.unused_kinds();
         for (kind, tally) in world::FaultKind::ALL.iter().zip(&self.faults) {
             if tally.drawn >= 100 && tally.effective == 0 && !unused.has(*kind) {
                 let drawn = tally.drawn;
                 reasons.push(format!("vacuous: {kind} was drawn in {drawn} cases without effect"));
             }
         }
-        // One strategy alone does not try all that random cases do.
+        // A single strategy may not cover everything that random cases do.
         let strategy = budget.effective_strategy();
-        let alone = (strategy.begins_at_random() == 0).then(|| strategy.name());
+        let alone = (strategy.random_prefix() == 0).then(|| strategy.name());
         let allowed = shape.kinds().only(budget.narrow.faults.unwrap_or(Faults::ALL));
         let calm = self.cases >= 100 && self.faults.iter().all(|tally| tally.drawn == 0);
         if let Some(strategy) = alone.filter(|_| allowed != Faults::NONE)
@@ -265,9 +265,9 @@ impl Stats {
         reasons
     }
 
-    /// Kinds that act on what no node has: a wall clock that nobody reads, a disk that nobody
-    /// writes to. They prove nothing, and there is nothing to prove.
-    fn nothing_to_act_on(&self) -> Faults {
+    /// Returns the fault kinds whose target no node uses, such as an unread wall clock. These need
+    /// not have an effect.
+    fn unused_kinds(&self) -> Faults {
         use world::FaultKind as K;
         let mut kinds = Faults::NONE;
         if !self.uses.wall {
@@ -284,23 +284,29 @@ impl Stats {
     }
 }
 
-/// Blocks in the order of their seeds, whichever worker was first. What is contiguous from the
-/// start is merged at once, so memory does not grow with the campaign.
+/// Merges blocks in seed order, whichever thread finishes first. The contiguous prefix is merged at
+/// once, so memory does not grow with the campaign.
 pub(super) struct Merged {
     pub(super) total: Stats,
-    /// Of each block, where others will be put beside them.
+    /// The digest of each block, kept only for shards.
     pub(super) digests: Option<Vec<u64>>,
-    /// The first case that a stopped campaign left out, if it ran later ones.
+    /// The first case that an interrupted campaign skipped, if it ran later ones.
     pub(super) gap: Option<u64>,
     blocks: u64,
     waiting: Map<u64, Stats>,
 }
 
 impl Merged {
-    /// Nothing yet; the first block will be this one, and begin with that case.
+    /// Creates an empty merge that starts at this block and case index.
     pub(super) fn starting(block: u64, case: u64, keeps_digests: bool) -> Self {
         let digests = keeps_digests.then(Vec::new);
-        Self { total: Stats::from(case), digests, gap: None, blocks: block, waiting: Map::new() }
+        Self {
+            total: Stats::starting_at(case),
+            digests,
+            gap: None,
+            blocks: block,
+            waiting: Map::new(),
+        }
     }
 
     pub(super) fn add(&mut self, block: u64, stats: Stats) {
@@ -322,7 +328,7 @@ impl Merged {
 mod tests {
     use super::*;
 
-    /// So many cases, and where among them each mark was reached.
+    /// Creates a block of `cases` cases, with the index at which each mark was reached.
     fn block(cases: u64, marks: &[(&'static str, u64)]) -> Stats {
         let reached = |&(mark, first)| (Cow::Borrowed(mark), Reached { cases: 1, first });
         Stats { cases, marks: marks.iter().map(reached).collect(), ..Stats::default() }

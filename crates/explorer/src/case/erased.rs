@@ -12,7 +12,7 @@
 use super::value;
 #[cfg(all(feature = "real", unix))]
 use crate::real::Deployable;
-use crate::run::judge::watched;
+use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{CaseFor, ConfigOf, OpOf, Scenario};
 use crate::run::shape::{Expected, Shape};
@@ -32,22 +32,22 @@ pub type AnyCase = Case<AnyOp, AnyConfig>;
 
 /// An operation of any type.
 #[derive(Clone)]
-pub struct AnyOp(Rc<dyn Plain>);
+pub struct AnyOp(Rc<dyn DynOp>);
 
-/// What an operation can do without its type.
-trait Plain {
+/// The object-safe interface of an operation.
+trait DynOp {
     fn any(&self) -> &dyn Any;
-    fn same(&self, other: &dyn Any) -> bool;
+    fn equals(&self, other: &dyn Any) -> bool;
     fn debug(&self) -> &dyn Debug;
-    fn data(&self) -> Result<Value, toml::ser::Error>;
+    fn to_value(&self) -> Result<Value, toml::ser::Error>;
 }
 
-impl<T: Data> Plain for T {
+impl<T: Data> DynOp for T {
     fn any(&self) -> &dyn Any {
         self
     }
 
-    fn same(&self, other: &dyn Any) -> bool {
+    fn equals(&self, other: &dyn Any) -> bool {
         other.downcast_ref::<T>() == Some(self)
     }
 
@@ -55,7 +55,7 @@ impl<T: Data> Plain for T {
         self
     }
 
-    fn data(&self) -> Result<Value, toml::ser::Error> {
+    fn to_value(&self) -> Result<Value, toml::ser::Error> {
         Value::try_from(self)
     }
 }
@@ -69,15 +69,15 @@ impl AnyOp {
         self.0.any().downcast_ref().expect("an operation of this scenario")
     }
 
-    /// As a file has it.
-    pub(crate) fn data(&self) -> Result<Value, toml::ser::Error> {
-        self.0.data()
+    /// Converts it to a TOML value.
+    pub(crate) fn to_value(&self) -> Result<Value, toml::ser::Error> {
+        self.0.to_value()
     }
 }
 
 impl PartialEq for AnyOp {
     fn eq(&self, other: &Self) -> bool {
-        self.0.same(other.0.any())
+        self.0.equals(other.0.any())
     }
 }
 
@@ -90,25 +90,25 @@ impl Debug for AnyOp {
 /// A node's configuration of any type: an index into the cluster's shared list.
 #[derive(Clone)]
 pub struct AnyConfig {
-    all: Rc<dyn Configs>,
+    all: Rc<dyn DynConfigs>,
     at: usize,
 }
 
-/// What a cluster's configurations can do without their type.
-trait Configs {
+/// The object-safe interface of a cluster's configurations.
+trait DynConfigs {
     fn any(&self) -> &dyn Any;
-    fn same(&self, at: usize, other: &AnyConfig) -> bool;
+    fn equals(&self, at: usize, other: &AnyConfig) -> bool;
     fn debug(&self, at: usize) -> &dyn Debug;
-    fn data(&self, at: usize) -> Result<Value, toml::ser::Error>;
-    fn is_plain(&self) -> bool;
+    fn to_value(&self, at: usize) -> Result<Value, toml::ser::Error>;
+    fn is_unit(&self) -> bool;
 }
 
-impl<C: Clone + PartialEq + Debug + serde::Serialize + 'static> Configs for Vec<C> {
+impl<C: Clone + PartialEq + Debug + serde::Serialize + 'static> DynConfigs for Vec<C> {
     fn any(&self) -> &dyn Any {
         self
     }
 
-    fn same(&self, at: usize, other: &AnyConfig) -> bool {
+    fn equals(&self, at: usize, other: &AnyConfig) -> bool {
         *other.get::<C>() == self[at]
     }
 
@@ -116,11 +116,11 @@ impl<C: Clone + PartialEq + Debug + serde::Serialize + 'static> Configs for Vec<
         &self[at]
     }
 
-    fn data(&self, at: usize) -> Result<Value, toml::ser::Error> {
+    fn to_value(&self, at: usize) -> Result<Value, toml::ser::Error> {
         Value::try_from(&self[at])
     }
 
-    fn is_plain(&self) -> bool {
+    fn is_unit(&self) -> bool {
         size_of::<C>() == 0
     }
 }
@@ -134,20 +134,20 @@ impl AnyConfig {
         self.all.any().downcast_ref().expect("a configuration of this scenario")
     }
 
-    /// As a file has it.
-    pub(crate) fn data(&self) -> Result<Value, toml::ser::Error> {
-        self.all.data(self.at)
+    /// Converts it to a TOML value.
+    pub(crate) fn to_value(&self) -> Result<Value, toml::ser::Error> {
+        self.all.to_value(self.at)
     }
 
-    /// Whether there is nothing to configure.
-    pub(crate) fn is_plain(&self) -> bool {
-        self.all.is_plain()
+    /// Returns whether the configuration type is empty.
+    pub(crate) fn is_unit(&self) -> bool {
+        self.all.is_unit()
     }
 }
 
 impl PartialEq for AnyConfig {
     fn eq(&self, other: &Self) -> bool {
-        self.all.same(self.at, other)
+        self.all.equals(self.at, other)
     }
 }
 
@@ -157,18 +157,18 @@ impl Debug for AnyConfig {
     }
 }
 
-/// A cluster without its type.
+/// Erases the type of a cluster's configurations.
 fn erase_nodes<C>(nodes: Vec<C>) -> Vec<AnyConfig>
 where
     C: Clone + PartialEq + Debug + serde::Serialize + 'static,
 {
     let count = nodes.len();
-    let all: Rc<dyn Configs> = Rc::new(nodes);
+    let all: Rc<dyn DynConfigs> = Rc::new(nodes);
     (0..count).map(|at| AnyConfig { all: Rc::clone(&all), at }).collect()
 }
 
-/// A cluster as what it is: borrowed where nobody has edited it.
-fn nodes_of<C: Clone + 'static>(nodes: &[AnyConfig]) -> Cow<'_, [C]> {
+/// Downcasts a cluster's configurations. They are borrowed unless the list was edited.
+fn downcast_nodes<C: Clone + 'static>(nodes: &[AnyConfig]) -> Cow<'_, [C]> {
     let Some(first) = nodes.first() else { return Cow::Owned(Vec::new()) };
     let all = first.cluster::<C>();
     let whole = all.len() == nodes.len()
@@ -179,8 +179,8 @@ fn nodes_of<C: Clone + 'static>(nodes: &[AnyConfig]) -> Cow<'_, [C]> {
     }
 }
 
-/// A case with other configurations and operations in the places of its own.
-pub(crate) fn with<Op, C, ToOp, ToC>(
+/// Copies a case, with other configurations and operations.
+pub(crate) fn with_values<Op, C, ToOp, ToC>(
     case: &Case<Op, C>,
     nodes: Vec<ToC>,
     ops: Vec<ToOp>,
@@ -203,19 +203,19 @@ pub(crate) fn with<Op, C, ToOp, ToC>(
     }
 }
 
-/// A case as what it is.
+/// Downcasts a case.
 pub(crate) fn typed<S: Scenario>(case: &AnyCase) -> CaseFor<S> {
     let ops = case.calls.iter().map(|call| call.op.get::<OpOf<S>>().clone());
-    with(case, nodes_of::<ConfigOf<S>>(&case.nodes).into_owned(), ops.collect())
+    with_values(case, downcast_nodes::<ConfigOf<S>>(&case.nodes).into_owned(), ops.collect())
 }
 
-/// A case without its types.
+/// Erases the types of a case.
 pub(crate) fn erase<N: node::Node>(case: &CaseOf<N>) -> AnyCase {
     let ops = case.calls.iter().map(|call| AnyOp::new(call.op.clone()));
-    with(case, erase_nodes(case.nodes.clone()), ops.collect())
+    with_values(case, erase_nodes(case.nodes.clone()), ops.collect())
 }
 
-/// Draws values of a strategy.
+/// A function that draws values from a proptest strategy.
 pub type Draw<'a, T> = Box<dyn Fn(&mut TestRunner) -> Result<T, Reason> + 'a>;
 
 /// A scenario without its types, for code that works on cases. Every [`Scenario`] implements it.
@@ -228,8 +228,8 @@ pub trait Erased: Send + Sync {
     fn shape(&self) -> Shape;
     /// [`Scenario::op`]
     fn op(&self) -> Draw<'_, AnyOp>;
-    /// An operation of [`Scenario::op`], and then simpler ones, at most so many.
-    fn simple_ops(&self, runner: &mut TestRunner, most: usize, tell: &mut dyn FnMut(AnyOp));
+    /// Passes one drawn operation to `visit`, then up to `most` successive simplifications of it.
+    fn simple_ops(&self, runner: &mut TestRunner, most: usize, visit: &mut dyn FnMut(AnyOp));
     /// [`Scenario::cluster`]
     fn cluster(&self, shape: &Shape, runner: &mut TestRunner) -> Result<Vec<AnyConfig>, Reason>;
     /// [`Scenario::fit`]
@@ -246,20 +246,20 @@ pub trait Erased: Send + Sync {
     fn valid(&self, case: &AnyCase) -> bool;
     /// [`Scenario::mutants`]
     fn mutants(&self) -> Vec<AnyPlanted<'_>>;
-    /// Runs a case on the heap engine and judges it.
+    /// Runs a case on the heap engine and checks it.
     fn run(&self, case: &AnyCase, watch: Watch<'_>) -> (Outcome, Record);
-    /// An operation out of a file.
+    /// Deserializes an operation.
     ///
     /// # Errors
     /// If it is not an operation of this scenario.
     fn read_op(&self, op: Value) -> Result<AnyOp, value::Error>;
-    /// A cluster out of a file.
+    /// Deserializes a cluster's configurations.
     ///
     /// # Errors
-    /// The index of a configuration that does not fit this scenario, and the reason.
+    /// The index of an invalid configuration, and the reason.
     fn read_nodes(&self, nodes: Vec<Value>) -> Result<Vec<AnyConfig>, (usize, value::Error)>;
-    /// A cluster of nodes without configuration. `None` if the nodes need one.
-    fn plain_nodes(&self, count: usize) -> Option<Vec<AnyConfig>>;
+    /// Creates a cluster of `count` nodes, if the configuration type is empty.
+    fn unit_nodes(&self, count: usize) -> Option<Vec<AnyConfig>>;
     /// Returns the scenario's interface for running as real processes.
     #[cfg(all(feature = "real", unix))]
     fn deployable(&self) -> &dyn Deployable;
@@ -301,7 +301,7 @@ pub(crate) fn test_runner(seed: u64) -> TestRunner {
     for (i, chunk) in bytes.chunks_exact_mut(8).enumerate() {
         chunk.copy_from_slice(&mix(seed, i as u64).to_le_bytes());
     }
-    // Every field that the environment could set is set here.
+    // Override the fields that proptest would otherwise read from the environment.
     let config = Config { failure_persistence: None, cases: 1, ..Config::with_cases(1) };
     TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &bytes))
 }
@@ -324,14 +324,14 @@ impl<S: Scenario> Erased for S {
         Box::new(move |runner| Ok(AnyOp::new(strategy.new_tree(runner)?.current())))
     }
 
-    fn simple_ops(&self, runner: &mut TestRunner, most: usize, tell: &mut dyn FnMut(AnyOp)) {
+    fn simple_ops(&self, runner: &mut TestRunner, most: usize, visit: &mut dyn FnMut(AnyOp)) {
         let Ok(mut tree) = Scenario::op(self).new_tree(runner) else { return };
-        tell(AnyOp::new(tree.current()));
+        visit(AnyOp::new(tree.current()));
         for _ in 0..most {
             if !tree.simplify() {
                 return;
             }
-            tell(AnyOp::new(tree.current()));
+            visit(AnyOp::new(tree.current()));
         }
     }
 
@@ -341,24 +341,24 @@ impl<S: Scenario> Erased for S {
 
     fn fit(&self, op: &mut AnyOp, nodes: &[AnyConfig]) {
         let mut fitted = op.get::<OpOf<S>>().clone();
-        Scenario::fit(self, &mut fitted, &nodes_of(nodes));
+        Scenario::fit(self, &mut fitted, &downcast_nodes(nodes));
         *op = AnyOp::new(fitted);
     }
 
     fn entries(&self, nodes: &[AnyConfig], client: u16) -> Vec<NodeId> {
-        Scenario::entries(self, &nodes_of(nodes), client)
+        Scenario::entries(self, &downcast_nodes(nodes), client)
     }
 
     fn losable(&self, nodes: &[AnyConfig]) -> Vec<NodeId> {
-        Scenario::losable(self, &nodes_of(nodes))
+        Scenario::losable(self, &downcast_nodes(nodes))
     }
 
     fn without_node(&self, nodes: &[AnyConfig], node: NodeId) -> Option<Vec<AnyConfig>> {
-        Scenario::without_node(self, &nodes_of(nodes), node).map(erase_nodes)
+        Scenario::without_node(self, &downcast_nodes(nodes), node).map(erase_nodes)
     }
 
     fn role(&self, nodes: &[AnyConfig], node: NodeId) -> String {
-        Scenario::role(self, &nodes_of(nodes), node)
+        Scenario::role(self, &downcast_nodes(nodes), node)
     }
 
     fn valid(&self, case: &AnyCase) -> bool {
@@ -376,7 +376,7 @@ impl<S: Scenario> Erased for S {
     }
 
     fn run(&self, case: &AnyCase, watch: Watch<'_>) -> (Outcome, Record) {
-        watched(self, &typed::<S>(case), watch)
+        judge_with(self, &typed::<S>(case), watch)
     }
 
     fn read_op(&self, op: Value) -> Result<AnyOp, value::Error> {
@@ -389,7 +389,7 @@ impl<S: Scenario> Erased for S {
         nodes.map(erase_nodes)
     }
 
-    fn plain_nodes(&self, count: usize) -> Option<Vec<AnyConfig>> {
+    fn unit_nodes(&self, count: usize) -> Option<Vec<AnyConfig>> {
         world::case::plain::<ConfigOf<S>>().map(|plain| erase_nodes(vec![plain; count]))
     }
 

@@ -1,25 +1,25 @@
-//! Saved cases of a scenario that has grown: its configuration or an operation has a new field.
-//! The field gets the smallest value that the scenario draws for it.
+//! Migrates saved cases after a configuration or operation type has gained a field. The field gets
+//! the smallest value that the scenario generates for it.
 
 use super::erased::{Erased, test_runner};
 use toml::{Table, Value};
 
-/// Clusters and operations that are drawn to learn what a field can be.
-const DRAWN: usize = 256;
+/// How many clusters and operations to sample for the field's values.
+const SAMPLES: usize = 256;
 
-/// Gives the nodes and operations of a case this field, where drawn ones have it. Returns its value
-/// if any lacked it.
+/// Adds `field` to the nodes and operations of a case, wherever generated ones have it. Returns the
+/// value, or `None` if nothing lacked the field.
 pub(super) fn fill(scenario: &dyn Erased, case: &mut Value, field: &str) -> Option<Value> {
     let (mut runner, shape, draw) = (test_runner(0), scenario.shape(), scenario.op());
-    let clusters = (0..DRAWN).flat_map(|_| scenario.cluster(&shape, &mut runner));
-    let nodes: Vec<Value> = clusters.flatten().flat_map(|node| node.data()).collect();
+    let clusters = (0..SAMPLES).flat_map(|_| scenario.cluster(&shape, &mut runner));
+    let nodes: Vec<Value> = clusters.flatten().flat_map(|node| node.to_value()).collect();
     let ops: Vec<Value> =
-        (0..DRAWN).flat_map(|_| draw(&mut runner)).flat_map(|op| op.data()).collect();
+        (0..SAMPLES).flat_map(|_| draw(&mut runner)).flat_map(|op| op.to_value()).collect();
     let calls = ops.into_iter().map(|op| Value::Table(Table::from_iter([("op".into(), op)])));
     let parts = [("nodes", nodes), ("calls", calls.collect())];
     let drawn = Table::from_iter(parts.map(|(name, all)| (name.into(), Value::Array(all))));
     let mut filled = None;
-    // A case without these is damaged, and not old.
+    // A case without these keys is damaged, not outdated.
     if !["nodes", "calls"].iter().all(|part| case.get(part).is_some())
         || case["calls"].as_array()?.iter().any(|call| call.get("op").is_none())
     {
@@ -29,7 +29,7 @@ pub(super) fn fill(scenario: &dyn Erased, case: &mut Value, field: &str) -> Opti
     filled
 }
 
-/// `drawn` is what drawn values have in the place of `value`.
+/// Adds `field` throughout `value`. `drawn` holds the generated values at the same path.
 fn fill_in(value: &mut Value, drawn: &[&Value], field: &str, filled: &mut Option<Value>) {
     let at = |key: &str| drawn.iter().filter_map(|one| one.get(key)).collect::<Vec<_>>();
     match value {
@@ -37,7 +37,7 @@ fn fill_in(value: &mut Value, drawn: &[&Value], field: &str, filled: &mut Option
             for (key, inner) in table.iter_mut() {
                 fill_in(inner, &at(key), field, filled);
             }
-            // What only some have is optional there, or the name of a variant.
+            // A key that only some samples have is optional, or is the name of a variant.
             let values = at(field);
             if !table.contains_key(field)
                 && values.len() == drawn.len()

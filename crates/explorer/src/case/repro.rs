@@ -1,5 +1,4 @@
-//! Repros: a saved case with its expected verdict, one TOML file each. The only file that this
-//! library writes.
+//! Repros: TOML files that each hold a case and its expected verdict.
 
 use super::erased::{AnyCase, Erased, typed};
 use super::{text, value};
@@ -18,55 +17,56 @@ use world::{Case, Digest, Mutant};
 /// The version of the repro format that this code writes, and the only one that it reads.
 pub const REPRO_VERSION: u32 = 1;
 
-/// The largest repro that is read, in bytes.
+/// The maximum size of a repro file, in bytes.
 pub const MAX_BYTES: u64 = 16 << 20;
 
-/// Whether the bug is still there.
+/// Whether a repro's bug has been fixed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
-    /// It must still fail, with the same signature.
+    /// The case must still fail, with the same signature.
     Open,
-    /// It must hold, and every placed fault must find its event.
+    /// The case must pass, and every placed fault must still be injected.
     Fixed,
 }
 
-/// A saved case.
+/// A saved case, with its expected verdict.
+#[doc(alias("regression", "reproducer"))]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Repro<C> {
     /// [`REPRO_VERSION`].
     pub version: u32,
-    /// Whether it must still fail.
+    /// Whether the case must fail or pass.
     pub status: Status,
-    /// `checker / class` of the anomaly, and its place where it has one.
+    /// The anomaly's signature: `checker / class`, and its location if it has one.
     pub signature: String,
-    /// What was wrong, for a person.
+    /// A description of the anomaly.
     pub message: String,
-    /// The digest of the trace, in hexadecimal: equal for equal code.
+    /// The digest of the run, in hexadecimal. It changes only if the code does.
     pub digest: String,
     /// The version of Tribunal that wrote it.
     pub tribunal: String,
-    /// Where it runs, if not on the heap engine.
+    /// The engine, unless it is the heap engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub engine: Option<String>,
     /// The case.
     pub case: C,
 }
 
-/// What is known of a repro before its scenario is.
+/// The fields of a repro that can be read without its scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 pub struct Header {
     /// [`REPRO_VERSION`].
     pub version: u32,
-    /// Where it runs, if not on the heap engine.
+    /// The engine, unless it is the heap engine.
     #[serde(default)]
     pub engine: Option<String>,
     /// The case's own header.
     pub case: CaseHeader,
 }
 
-/// What is known of a case before its scenario is.
+/// The fields of a case that can be read without its scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 pub struct CaseHeader {
     /// The version of the case format.
@@ -75,23 +75,23 @@ pub struct CaseHeader {
     pub scenario: String,
 }
 
-/// A file that cannot be read or written, or does not say what it must.
+/// An error reading or writing a repro.
 #[derive(Debug, Error)]
 pub enum ReproError {
-    /// The file or its folder.
+    /// An I/O error.
     #[error("{}: {source}", path.display())]
     File {
-        /// Which.
+        /// The path of the repro.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// Its text.
+    /// The content is invalid.
     #[error("{}: {reason}", path.display())]
     Text {
-        /// Which.
+        /// The path of the repro.
         path: PathBuf,
-        /// Where, and what was expected.
+        /// The location of the problem, and what was expected.
         reason: String,
     },
 }
@@ -101,19 +101,21 @@ const HEADER: &str = "\
 # `tribunal replay` tells its story. An open one must still fail, a fixed one must hold.
 ";
 
-/// Whether this is a CI machine, which never writes to the source tree.
-#[expect(clippy::disallowed_methods, reason = "where repros go hangs on it")]
+/// Returns whether the `CI` environment variable is set. In CI, nothing is written to the source
+/// tree.
+#[expect(clippy::disallowed_methods, reason = "it decides where repros are saved")]
 pub fn in_ci() -> bool {
     std::env::var("CI").is_ok_and(|value| !value.is_empty() && value != "false" && value != "0")
 }
 
-/// A digest in words and files.
+/// Formats a digest as 16 hexadecimal digits.
+#[doc(hidden)]
 pub fn hex(digest: u64) -> String {
     format!("{digest:016x}")
 }
 
 impl<C> Repro<C> {
-    /// The same of another case.
+    /// Converts the case, and keeps the other fields.
     pub(crate) fn map<D, E>(self, to: impl FnOnce(C) -> Result<D, E>) -> Result<Repro<D>, E> {
         let Self { version, status, signature, message, digest, tribunal, engine, case } = self;
         let case = to(case)?;
@@ -122,7 +124,7 @@ impl<C> Repro<C> {
 }
 
 impl<C: Serialize> Repro<C> {
-    /// A new one, of a bug that is there.
+    /// Creates a repro with the status [`Status::Open`].
     pub fn open(anomaly: &Anomaly, digest: u64, case: C) -> Self {
         Self {
             version: REPRO_VERSION,
@@ -136,23 +138,23 @@ impl<C: Serialize> Repro<C> {
         }
     }
 
-    /// The same, for this engine.
+    /// Sets the engine.
     #[must_use]
     pub fn on(self, engine: Option<&str>) -> Self {
         Self { engine: engine.map(str::to_owned), ..self }
     }
 
-    /// Its text.
+    /// Serializes the repro as TOML.
     ///
     /// # Errors
-    /// If the case cannot be written as TOML: says which type does not fit.
+    /// If TOML cannot represent the case. The message names the offending type.
     pub fn to_text(&self) -> Result<String, String> {
         let body = toml::to_string(self).map_err(|error| error.to_string())?;
         Ok(format!("{HEADER}{body}"))
     }
 }
 
-/// The name of a repro: a short hash of its text.
+/// Returns a repro's id: a short hash of its text, the same in every release and on every platform.
 pub fn id(text: &str) -> String {
     use std::hash::Hasher as _;
     let mut digest = Digest::default();
@@ -160,7 +162,8 @@ pub fn id(text: &str) -> String {
     format!("{:08x}", digest.value() >> 32)
 }
 
-/// Where the repros of a scenario, or of a planted bug in it, stand below `root`.
+/// Returns the directory below `root` for the repros of a scenario, or of one of its planted bugs.
+/// Special characters in the names are replaced, so the path cannot leave `root`.
 pub fn folder(root: &Path, scenario: &str, mutant: Option<&str>) -> PathBuf {
     let plain = |name: &str| -> String {
         name.chars().map(|c| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' }).collect()
@@ -175,16 +178,16 @@ pub fn folder(root: &Path, scenario: &str, mutant: Option<&str>) -> PathBuf {
     }
 }
 
-/// Writes a repro into a folder, under its id.
+/// Writes a repro into a directory, named after its id. Returns the path.
 ///
 /// # Errors
-/// If the folder or the file cannot be written.
+/// If the directory or the file cannot be written.
 pub fn save(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
     write(&folder.join(format!("{}.toml", id(text))), text)
 }
 
-/// A name beside a file, under which it is written before it takes its place. Each call has one of
-/// its own: two runs that write the same file at once must not write into each other's.
+/// Returns a new temporary name next to `path`, unique among processes and calls.
+#[doc(hidden)]
 pub fn beside(path: &Path) -> PathBuf {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     let (process, call) = (std::process::id(), CALLS.fetch_add(1, Ordering::Relaxed));
@@ -193,10 +196,10 @@ pub fn beside(path: &Path) -> PathBuf {
     beside
 }
 
-/// Writes a repro beside its place and then renames it, so that no half of one is ever seen.
+/// Writes a file atomically, and creates its parent directories. Returns the path.
 ///
 /// # Errors
-/// If the folder or the file cannot be written.
+/// If the directory or the file cannot be written.
 pub fn write(path: &Path, text: &str) -> Result<PathBuf, ReproError> {
     let write = || -> std::io::Result<()> {
         let folder = path.parent().unwrap_or(Path::new(""));
@@ -212,32 +215,32 @@ pub fn write(path: &Path, text: &str) -> Result<PathBuf, ReproError> {
     Ok(path.to_owned())
 }
 
-/// As [`save`], unless an open repro of this signature and this engine stands in the folder
-/// already: then that one is kept, and nothing is written. A fixed one does not count, for it
-/// holds, but the same case never takes its place: that it was mended is not to be forgotten.
+/// Like [`save`], but returns the existing file if the directory already has an open repro with
+/// this signature and engine. A fixed repro does not count as a duplicate, but is never
+/// overwritten.
 ///
 /// # Errors
-/// As [`save`].
+/// See [`save`].
 pub fn keep(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
     #[derive(PartialEq, Eq, Deserialize)]
-    struct Signed {
+    struct Identity {
         status: Status,
         signature: String,
         engine: Option<String>,
     }
-    let signed = |text: &str| text::read::<Signed>(text).ok();
-    let this = signed(text);
+    let identity = |text: &str| text::read::<Identity>(text).ok();
+    let this = identity(text);
     let known =
         below(folder).into_iter().filter(|path| path.parent() == Some(folder)).find(|path| {
-            let known = read(path).ok().and_then(|text| signed(&text));
+            let known = read(path).ok().and_then(|text| identity(&text));
             known.is_some() && known == this
         });
     let same = folder.join(format!("{}.toml", id(text)));
-    let is_repro = |path: &PathBuf| read(path).is_ok_and(|text| signed(&text).is_some());
+    let is_repro = |path: &PathBuf| read(path).is_ok_and(|text| identity(&text).is_some());
     known.or_else(|| Some(same).filter(is_repro)).map_or_else(|| save(folder, text), Ok)
 }
 
-/// Every repro file below a folder, in order of path. A folder that is not there has none.
+/// Returns every repro file below a directory, sorted by path. A missing directory has none.
 pub fn below(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];
@@ -255,43 +258,43 @@ pub fn below(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The text of a repro file.
+/// Reads the text of a repro file.
 ///
 /// # Errors
 /// If it cannot be read, is too large or is not text.
 pub fn read(path: &Path) -> Result<String, ReproError> {
     let file = |source| ReproError::File { path: path.to_owned(), source };
-    let refuse = |reason| ReproError::Text { path: path.to_owned(), reason };
+    let invalid = |reason| ReproError::Text { path: path.to_owned(), reason };
     let mut text = Vec::new();
-    // A device may have no end, and no length either.
+    // Bound the read itself: a device may be endless and report no length.
     let bounded = File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut text));
     if bounded.map_err(file)? as u64 > MAX_BYTES {
-        return Err(refuse(format!("expected at most {MAX_BYTES} bytes")));
+        return Err(invalid(format!("expected at most {MAX_BYTES} bytes")));
     }
-    String::from_utf8(text).map_err(|_| refuse("not text: expected TOML".into()))
+    String::from_utf8(text).map_err(|_| invalid("not text: expected TOML".into()))
 }
 
-/// What a repro's text says before its scenario is known.
+/// Parses the fields that do not depend on the scenario. `path` is used only in errors.
 ///
 /// # Errors
-/// Names the place and what was expected.
+/// If the text is not a repro of a supported version.
 pub fn header(path: &Path, text: &str) -> Result<Header, ReproError> {
-    let refuse = |reason: String| ReproError::Text { path: path.to_owned(), reason };
-    let header: Header = text::read(text).map_err(|wrong| {
-        let other = wrong.message == "missing field `version`";
-        let what = if other { "this is no saved case: " } else { "" };
-        refuse(format!("{what}{}", wrong.in_line(text)))
+    let invalid = |reason: String| ReproError::Text { path: path.to_owned(), reason };
+    let header: Header = text::read(text).map_err(|error| {
+        let other = error.message == "missing field `version`";
+        let what = if other { "not a saved case: " } else { "" };
+        invalid(format!("{what}{}", error.with_line(text)))
     })?;
     if header.version != REPRO_VERSION {
-        return Err(refuse(format!("version {}: expected {REPRO_VERSION}", header.version)));
+        return Err(invalid(format!("version {}: expected {REPRO_VERSION}", header.version)));
     }
     Ok(header)
 }
 
-/// A repro's text as a repro of a scenario.
+/// Parses a repro of this scenario. `path` is used only in errors.
 ///
 /// # Errors
-/// Names the place and what was expected.
+/// If the text is not a valid repro of the scenario. The message gives the location.
 pub fn parse<S: Scenario>(
     scenario: &S,
     path: &Path,
@@ -305,24 +308,24 @@ pub(crate) fn parse_any(
     path: &Path,
     text: &str,
 ) -> Result<Repro<AnyCase>, ReproError> {
-    parse_grown(scenario, path, text).map(|(repro, _)| repro)
+    parse_migrated(scenario, path, text).map(|(repro, _)| repro)
 }
 
-/// As [`parse_any`], with the fields that the file lacks and the values that they were given.
-pub(crate) fn parse_grown(
+/// Like [`parse_any`], but also returns the fields that the file lacked, with the values filled in.
+pub(crate) fn parse_migrated(
     scenario: &dyn Erased,
     path: &Path,
     text: &str,
 ) -> Result<(Repro<AnyCase>, Vec<String>), ReproError> {
     header(path, text)?;
-    let refuse = |reason: String| ReproError::Text { path: path.to_owned(), reason };
+    let invalid = |reason: String| ReproError::Text { path: path.to_owned(), reason };
     let mut new = Vec::new();
     let repro = text::read_with(text, |value| {
         let case = |case| text::parse_saved(scenario, case, &mut new).map_err(|e| e.within("case"));
         value::read::<Repro<toml::Value>>(value)?.map(case)
     });
-    let repro = repro.map_err(|error| refuse(error.in_line(text)))?;
-    validate(scenario, &repro.case).map_err(|reason| refuse(format!("case: {reason}")))?;
+    let repro = repro.map_err(|error| invalid(error.with_line(text)))?;
+    validate(scenario, &repro.case).map_err(|reason| invalid(format!("case: {reason}")))?;
     Ok((repro, new))
 }
 
@@ -340,19 +343,20 @@ fn validate(scenario: &dyn Erased, case: &AnyCase) -> Result<(), String> {
     Err("the scenario does not allow these nodes or calls (see its `Scenario::valid`)".into())
 }
 
-/// Whether a case is the same after its way through a file.
+/// Checks that a case is unchanged by a round trip through TOML.
 ///
 /// # Errors
-/// Names the field that is not.
+/// If it changes. The message names the field.
+#[doc(alias = "round_trip")]
 pub fn survives<Op, Config>(case: &Case<Op, Config>) -> Result<(), String>
 where
     Op: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug,
     Config: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug,
 {
-    let text = toml::to_string(case).map_err(text::cannot)?;
+    let text = toml::to_string(case).map_err(text::write_error)?;
     let back: Case<Op, Config> = toml::from_str(&text)
         .map_err(|error| format!("cannot be read back: {}", error.message()))?;
-    text::differs(case, &back)
+    text::compare(case, &back)
 }
 
 #[cfg(test)]

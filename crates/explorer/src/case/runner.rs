@@ -10,73 +10,72 @@ use std::sync::{Arc, Mutex, PoisonError};
 use world::{Faults, Mutant, Outline, Stage, Went};
 
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
-pub(crate) const TWICE: u64 = 20;
+pub(crate) const RERUN_EVERY: u64 = 20;
 
 /// Runs the cases of one scenario on one engine.
 #[derive(Clone, Copy)]
 pub(crate) struct Runner<'a> {
     scenario: &'a dyn Erased,
     engine: Option<&'a Arc<dyn Engine>>,
-    deaf_to: Option<&'a str>,
+    ignored_checker: Option<&'a str>,
     steps: Option<u64>,
     turn: Option<&'a Turn>,
     look: Option<&'a Mutex<Vec<Seen>>>,
 }
 
 impl<'a> Runner<'a> {
-    /// On the heap engine, unless another one is named.
+    /// Creates a runner for `engine`, or for the heap engine if that is `None`.
     pub(crate) fn new(scenario: &'a dyn Erased, engine: Option<&'a Arc<dyn Engine>>) -> Self {
-        Self { scenario, engine, deaf_to: None, steps: None, turn: None, look: None }
+        Self { scenario, engine, ignored_checker: None, steps: None, turn: None, look: None }
     }
 
     /// Ignores the violations of one checker. Heap engine only.
     pub(crate) fn ignoring(self, checker: Option<&'a str>) -> Self {
-        Self { deaf_to: checker, ..self }
+        Self { ignored_checker: checker, ..self }
     }
 
-    /// The same with another bound on the steps of a run, on the heap engine.
-    pub(crate) fn within(self, steps: u64) -> Self {
+    /// Limits the steps of each run. Heap engine only.
+    pub(crate) fn with_step_limit(self, steps: u64) -> Self {
         Self { steps: Some(steps), ..self }
     }
 
-    /// The same, where runs leave their cases; on the heap engine.
-    pub(crate) fn turning(self, turn: &'a Turn) -> Self {
+    /// Makes each run diverge from its case. Heap engine only.
+    pub(crate) fn branching(self, turn: &'a Turn) -> Self {
         Self { turn: Some(turn), ..self }
     }
 
-    /// The same, where recorded runs keep what nodes believed and had written; on the heap engine.
-    pub(crate) fn looking(self, seen: &'a Mutex<Vec<Seen>>) -> Self {
+    /// Collects the nodes' states and logs in recorded runs. Heap engine only.
+    pub(crate) fn collecting(self, seen: &'a Mutex<Vec<Seen>>) -> Self {
         Self { look: Some(seen), ..self }
     }
 
-    /// Whose cases they are.
     pub(crate) fn scenario(&self) -> &'a dyn Erased {
         self.scenario
     }
 
-    /// Runs a case and judges it.
+    /// Runs a case and checks it.
     pub(crate) fn judge(&self, case: &AnyCase) -> Outcome {
         match self.engine {
             None => self.scenario.run(case, self.watch(false)).0,
-            Some(engine) => self.elsewhere(&**engine, case, false).0,
+            Some(engine) => self.run_on_engine(&**engine, case, false).0,
         }
     }
 
-    /// As [`Runner::judge`], and keeps every event.
+    /// Like [`Runner::judge`], but also records every event.
     pub(crate) fn record(&self, case: &AnyCase) -> (Outcome, Record) {
         match self.engine {
             None => self.scenario.run(case, self.watch(true)),
-            Some(engine) => self.elsewhere(&**engine, case, true),
+            Some(engine) => self.run_on_engine(&**engine, case, true),
         }
     }
 
-    /// As [`Runner::judge`], and measures what an operator watches, on the heap engine.
+    /// Like [`Runner::judge`], but also samples pending work on the heap engine.
     pub(crate) fn monitor(&self, case: &AnyCase) -> Outcome {
         let watch = Watch { monitor: true, ..self.watch(false) };
         self.engine.map_or_else(|| self.scenario.run(case, watch).0, |_| self.judge(case))
     }
 
-    /// As [`Runner::judge`], and keeps the run in brief; on the heap engine.
+    /// Like [`Runner::judge`], but also returns the outline. Heap engine only.
     pub(crate) fn sketch(&self, case: &AnyCase) -> (Outcome, Outline) {
         let sketch = Mutex::default();
         let watch = Watch { sketch: Some(&sketch), ..self.watch(false) };
@@ -84,9 +83,9 @@ impl<'a> Runner<'a> {
         (outcome, sketch.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// As [`Runner::sketch`], where somebody acts in the run. The case becomes one that runs the
-    /// same by itself.
-    pub(crate) fn live(
+    /// Like [`Runner::sketch`], with `react` steering the run. Updates `case` so that it replays
+    /// identically on its own.
+    pub(crate) fn steer(
         &self,
         case: &mut AnyCase,
         react: impl FnMut(&mut dyn Stage) + Send + 'static,
@@ -99,38 +98,43 @@ impl<'a> Runner<'a> {
         (outcome, sketch.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The engine, if it is not the heap engine.
+    /// Returns the engine, unless it is the heap engine.
     pub(crate) fn engine(&self) -> Option<Arc<dyn Engine>> {
         self.engine.cloned()
     }
 
-    /// The engine's name, if it is not the heap engine.
+    /// Returns the engine's name, unless it is the heap engine.
     pub(crate) fn engine_name(&self) -> Option<&'static str> {
         self.engine.map(|engine| engine.name())
     }
 
-    /// The kinds of faults that it has.
+    /// Returns the kinds of faults that the engine supports.
     pub(crate) fn kinds(&self) -> Faults {
         self.engine.map_or(Faults::ALL, |engine| engine.kinds())
     }
 
-    /// Whether one case always runs the same.
+    /// Returns whether a case always runs the same way.
     pub(crate) fn is_deterministic(&self) -> bool {
         self.engine.is_none_or(|engine| engine.is_deterministic())
     }
 
     fn watch(&self, record: bool) -> Watch<'a> {
-        let Self { steps, deaf_to, turn, look, .. } = *self;
-        Watch { record, steps, deaf_to, turn, look, ..Watch::default() }
+        let Self { steps, ignored_checker, turn, look, .. } = *self;
+        Watch { record, steps, ignored_checker, turn, look, ..Watch::default() }
     }
 
-    fn elsewhere(&self, engine: &dyn Engine, case: &AnyCase, recording: bool) -> (Outcome, Record) {
-        // Another engine knows no copies: it would run the right protocol instead.
+    fn run_on_engine(
+        &self,
+        engine: &dyn Engine,
+        case: &AnyCase,
+        recording: bool,
+    ) -> (Outcome, Record) {
+        // Other engines lack the planted bugs, and would silently run the correct protocol.
         if let Some(Mutant::Own(id)) = &case.mutant {
             let reason = format!("{} has no mutant {id:?}: use the heap engine", engine.name());
             return (Outcome::unknown(reason), Record::default());
         }
-        match text::of(case) {
+        match text::to_toml(case) {
             Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),
             Err(error) => {
                 let message = format!("the case {error}");

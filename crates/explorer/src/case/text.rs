@@ -1,7 +1,7 @@
 //! Converts cases to and from TOML. Operations and configurations pass through `toml::Value`, so no
 //! scenario needs its own parser.
 
-use super::erased::{AnyCase, Erased, with};
+use super::erased::{AnyCase, Erased, with_values};
 use super::migrate;
 use super::value::{self, Error, Step};
 use serde::{Serialize, de::DeserializeOwned};
@@ -9,63 +9,67 @@ use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
 use world::{Call, Case};
 
-/// A case as a file has it: nodes that have nothing to configure are a number there.
+/// A case in its serialized form. Nodes with an empty configuration are written as a count.
 #[derive(Serialize)]
 #[serde(untagged)]
-pub(crate) enum Written {
+pub(crate) enum CaseFile {
     Configured(Case<Value, Value>),
-    Plain(Case<Value, ()>),
+    Unit(Case<Value, ()>),
 }
 
-impl Written {
+impl CaseFile {
+    /// Converts a case.
+    ///
     /// # Errors
-    /// Says what does not fit.
+    /// If TOML cannot represent an operation or a configuration.
     pub(crate) fn new(case: &AnyCase) -> Result<Self, String> {
-        let ops = case.calls.iter().map(|call| call.op.data());
-        let ops = ops.collect::<Result<Vec<_>, _>>().map_err(cannot)?;
-        if case.nodes.iter().all(|node| node.is_plain()) {
-            return Ok(Self::Plain(with(case, vec![(); case.nodes.len()], ops)));
+        let ops = case.calls.iter().map(|call| call.op.to_value());
+        let ops = ops.collect::<Result<Vec<_>, _>>().map_err(write_error)?;
+        if case.nodes.iter().all(|node| node.is_unit()) {
+            return Ok(Self::Unit(with_values(case, vec![(); case.nodes.len()], ops)));
         }
-        let nodes = case.nodes.iter().map(|node| node.data());
-        let nodes = nodes.collect::<Result<_, _>>().map_err(cannot)?;
-        Ok(Self::Configured(with(case, nodes, ops)))
+        let nodes = case.nodes.iter().map(|node| node.to_value());
+        let nodes = nodes.collect::<Result<_, _>>().map_err(write_error)?;
+        Ok(Self::Configured(with_values(case, nodes, ops)))
     }
 }
 
-/// The text of a case.
+/// Serializes a case as TOML.
+///
+/// Compares a case with the result of its round trip.
 ///
 /// # Errors
-/// Says what does not fit.
-pub(crate) fn of(case: &AnyCase) -> Result<String, String> {
-    toml::to_string(&Written::new(case)?).map_err(cannot)
+/// If TOML cannot represent an operation or a configuration.
+pub(crate) fn to_toml(case: &AnyCase) -> Result<String, String> {
+    toml::to_string(&CaseFile::new(case)?).map_err(write_error)
 }
 
-/// Why a value of the user's does not fit, and what to write instead.
-pub(crate) fn cannot(error: toml::ser::Error) -> String {
+/// Explains why a user's value cannot be serialized, and what to use instead.
+pub(crate) fn write_error(error: toml::ser::Error) -> String {
     let error = error.to_string();
     let instead = match error.starts_with("unsupported ") {
-        true => "; TOML knows no unit and no `None`: take a variant of an enum",
+        true => "; TOML cannot represent `()` or `None`: use an enum variant",
         false => "",
     };
     format!("cannot be written: {error}{instead}")
 }
 
-/// What is wrong with a text, and where it is known.
-pub(crate) struct Wrong {
+/// A parse error, with its byte offset if known.
+pub(crate) struct ParseError {
     pub(crate) message: String,
     at: Option<usize>,
 }
 
-impl From<toml::de::Error> for Wrong {
+impl From<toml::de::Error> for ParseError {
     fn from(error: toml::de::Error) -> Self {
         let at = error.span().map(|span| span.start);
         Self { message: error.message().replace('\n', "; "), at }
     }
 }
 
-impl Wrong {
-    /// In one line: where, and what was expected.
-    pub(crate) fn in_line(&self, text: &str) -> String {
+impl ParseError {
+    /// Formats the error with its line number in `text`.
+    pub(crate) fn with_line(&self, text: &str) -> String {
         let Some(before) = self.at.and_then(|at| text.get(..at)) else {
             return self.message.clone();
         };
@@ -73,23 +77,23 @@ impl Wrong {
     }
 }
 
-/// What a text says, if it says what is wanted.
-pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, Wrong> {
+/// Parses a TOML document.
+pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, ParseError> {
     read_with(text, value::read)
 }
 
 pub(super) fn read_with<T>(
     text: &str,
     read: impl FnOnce(Value) -> Result<T, Error>,
-) -> Result<T, Wrong> {
+) -> Result<T, ParseError> {
     let table: Table = text.parse()?;
     read(Value::Table(table)).map_err(|Error { message, place }| {
         let at = find(text, place.iter().rev());
-        Wrong { message: message.replace('\n', "; "), at }
+        ParseError { message: message.replace('\n', "; "), at }
     })
 }
 
-/// Where a place in a text's value begins, or what is around it.
+/// Returns the offset of the value at a path, or of its nearest existing parent.
 fn find<'a>(text: &str, place: impl Iterator<Item = &'a Step>) -> Option<usize> {
     let root = DeTable::parse(text).ok()?;
     let mut at = root.span().start;
@@ -107,9 +111,9 @@ fn find<'a>(text: &str, place: impl Iterator<Item = &'a Step>) -> Option<usize> 
     Some(at)
 }
 
-/// A text's case.
-pub(crate) fn case(scenario: &dyn Erased, text: &str) -> Result<AnyCase, Wrong> {
-    read_with(text, |value| case_of(scenario, value))
+/// Parses a case of this scenario.
+pub(crate) fn parse_case(scenario: &dyn Erased, text: &str) -> Result<AnyCase, ParseError> {
+    read_with(text, |value| from_value(scenario, value))
 }
 
 /// Parses a saved case, and fills in the fields that the scenario has gained since. `new` receives
@@ -119,15 +123,15 @@ pub(super) fn parse_saved(
     mut case: Value,
     new: &mut Vec<String>,
 ) -> Result<AnyCase, Error> {
-    // There was nothing to configure, and now there is.
-    if scenario.plain_nodes(0).is_none()
+    // The configuration type was empty when the case was saved, and has fields now.
+    if scenario.unit_nodes(0).is_none()
         && let Some(nodes) = case.get_mut("nodes")
         && let Ok(count) = value::read::<u8>(nodes.clone())
     {
         *nodes = Value::Array(vec![Value::Table(Table::new()); count.into()]);
     }
     loop {
-        let error = match case_of(scenario, case.clone()) {
+        let error = match from_value(scenario, case.clone()) {
             Ok(case) => return Ok(case),
             Err(error) => error,
         };
@@ -138,44 +142,45 @@ pub(super) fn parse_saved(
     }
 }
 
-fn case_of(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> {
-    // A file only says how many there are where there is nothing to configure.
-    if scenario.plain_nodes(0).is_some()
+fn from_value(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> {
+    // Nodes with an empty configuration are stored as a count.
+    if scenario.unit_nodes(0).is_some()
         && let Some(nodes) = case.get_mut("nodes")
     {
         let count = value::read::<u16>(nodes.clone()).map_err(|error| error.within("nodes"))?;
         *nodes = Value::Array(vec![Value::Boolean(true); count.into()]);
     }
     let case: Case<Value, Value> = value::read(case)?;
-    let nodes = scenario.plain_nodes(case.nodes.len()).map_or_else(
+    let nodes = scenario.unit_nodes(case.nodes.len()).map_or_else(
         || {
-            let wrong = |(at, error): (usize, Error)| error.within(Step::Item(at)).within("nodes");
-            scenario.read_nodes(case.nodes.clone()).map_err(wrong)
+            let error_at =
+                |(at, error): (usize, Error)| error.within(Step::Item(at)).within("nodes");
+            scenario.read_nodes(case.nodes.clone()).map_err(error_at)
         },
         Ok,
     )?;
     let op = |(at, call): (usize, &Call<Value>)| {
-        let wrong = |error: Error| error.within("op").within(Step::Item(at)).within("calls");
-        scenario.read_op(call.op.clone()).map_err(wrong)
+        let error_at = |error: Error| error.within("op").within(Step::Item(at)).within("calls");
+        scenario.read_op(call.op.clone()).map_err(error_at)
     };
     let ops = case.calls.iter().enumerate().map(op).collect::<Result<_, _>>()?;
-    Ok(with(&case, nodes, ops))
+    Ok(with_values(&case, nodes, ops))
 }
 
-/// The text of a case that is the same after its way through a file.
+/// Serializes a case, and checks that parsing the text gives the same case.
 ///
 /// # Errors
-/// Names the field that is not.
-pub(crate) fn survives(scenario: &dyn Erased, here: &AnyCase) -> Result<String, String> {
-    let text = of(here)?;
-    let there =
-        case(scenario, &text).map_err(|wrong| format!("cannot be read back: {}", wrong.message))?;
-    differs(here, &there).map(|()| text)
+/// If it does not. The message names the field that changed.
+pub(crate) fn round_trip(scenario: &dyn Erased, here: &AnyCase) -> Result<String, String> {
+    let text = to_toml(here)?;
+    let there = parse_case(scenario, &text)
+        .map_err(|error| format!("cannot be read back: {}", error.message))?;
+    compare(here, &there).map(|()| text)
 }
 
 /// # Errors
-/// Names the first field in which two cases differ.
-pub(super) fn differs<Op, Config>(
+/// If they differ. The message names the first differing field.
+pub(super) fn compare<Op, Config>(
     case: &Case<Op, Config>,
     back: &Case<Op, Config>,
 ) -> Result<(), String>
@@ -186,18 +191,18 @@ where
     for (here, there) in case.calls.iter().zip(&back.calls) {
         if here != there {
             let (id, was, is) = (here.id, &here.op, &there.op);
-            return Err(format!("calls: id {id}: op {was:?} comes back as {is:?}"));
+            return Err(format!("calls: id {id}: op {was:?} is read back as {is:?}"));
         }
     }
     for (node, (here, there)) in case.nodes.iter().zip(&back.nodes).enumerate() {
         if here != there {
-            return Err(format!("nodes: number {node}: {here:?} comes back as {there:?}"));
+            return Err(format!("nodes: number {node}: {here:?} is read back as {there:?}"));
         }
     }
     for (here, there) in case.faults.iter().zip(&back.faults) {
         if here != there {
-            return Err(format!("faults: id {}: {here:?} comes back as {there:?}", here.id));
+            return Err(format!("faults: id {}: {here:?} is read back as {there:?}", here.id));
         }
     }
-    if case == back { Ok(()) } else { Err("the case comes back different".into()) }
+    if case == back { Ok(()) } else { Err("the case is read back differently".into()) }
 }

@@ -1,7 +1,7 @@
-//! Cases, operations and configurations out of TOML values.
+//! Deserializes cases, operations and configurations from TOML values.
 //!
-//! A type is only offered what it asks for. `toml` itself offers every kind of value to every type,
-//! and that code would be compiled for each type of each protocol.
+//! This deserializer calls only the visitor method that a type asks for. The one in `toml` may call
+//! any of them, and all that code would be compiled for each type of each protocol.
 
 use serde::de::{
     DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, Error as _, Expected, MapAccess,
@@ -10,7 +10,7 @@ use serde::de::{
 use std::fmt::Display;
 use toml::{Table, Value};
 
-/// What does not fit, and where.
+/// A deserialization error, with the path to the offending value.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
@@ -20,12 +20,12 @@ pub struct Error {
     pub place: Vec<Step>,
 }
 
-/// A step into a value.
+/// One component of a path into a value.
 #[derive(Debug)]
 pub enum Step {
-    /// Of a table.
+    /// A key of a table.
     Key(String),
-    /// Of an array.
+    /// An index into an array.
     Item(usize),
 }
 
@@ -36,7 +36,7 @@ impl From<&str> for Step {
 }
 
 impl Error {
-    /// The same of the value around it.
+    /// Adds the parent key or index to the error's path.
     pub(crate) fn within(mut self, step: impl Into<Step>) -> Self {
         self.place.push(step.into());
         self
@@ -49,17 +49,17 @@ impl serde::de::Error for Error {
     }
 }
 
-/// What a value says.
+/// Deserializes a value.
 ///
 /// # Errors
-/// Names what was expected.
+/// If the value does not match `T`.
 pub(crate) fn read<T: DeserializeOwned>(value: Value) -> Result<T, Error> {
-    T::deserialize(Plain(value))
+    T::deserialize(ValueDeserializer(value))
 }
 
-struct Plain(Value);
+struct ValueDeserializer(Value);
 
-fn unfit(value: &Value, expected: &dyn Expected) -> Error {
+fn invalid_type(value: &Value, expected: &dyn Expected) -> Error {
     let found = match value {
         Value::Boolean(is) => Unexpected::Bool(*is),
         Value::Integer(number) => Unexpected::Signed(*number),
@@ -72,19 +72,19 @@ fn unfit(value: &Value, expected: &dyn Expected) -> Error {
     Error::invalid_type(found, expected)
 }
 
-/// For types that are read from one kind of value.
+/// Defines the methods for types that accept only one kind of value.
 macro_rules! of_one_kind {
     ($($Kind:ident, $visit:ident: $($method:ident)*;)*) => {$($(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
             match self.0 {
                 Value::$Kind(value) => visitor.$visit(value),
-                other => Err(unfit(&other, &visitor)),
+                other => Err(invalid_type(&other, &visitor)),
             }
         }
     )*)*};
 }
 
-impl<'de> Deserializer<'de> for Plain {
+impl<'de> Deserializer<'de> for ValueDeserializer {
     type Error = Error;
 
     of_one_kind! {
@@ -122,12 +122,12 @@ impl<'de> Deserializer<'de> for Plain {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let values = match self.0 {
             Value::Array(values) => values,
-            other => return Err(unfit(&other, &visitor)),
+            other => return Err(invalid_type(&other, &visitor)),
         };
         let length = values.len();
-        let mut left = values.into_iter();
-        let read = visitor.visit_seq(Items { left: &mut left, length })?;
-        match left.len() {
+        let mut rest = values.into_iter();
+        let read = visitor.visit_seq(Items { rest: &mut rest, length })?;
+        match rest.len() {
             0 => Ok(read),
             _ => Err(Error::invalid_length(length, &"fewer elements in array")),
         }
@@ -149,9 +149,9 @@ impl<'de> Deserializer<'de> for Plain {
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.0 {
             Value::Table(table) => {
-                visitor.visit_map(Entries { left: table.into_iter(), entry: None })
+                visitor.visit_map(Entries { rest: table.into_iter(), entry: None })
             }
-            other => Err(unfit(&other, &visitor)),
+            other => Err(invalid_type(&other, &visitor)),
         }
     }
 
@@ -181,7 +181,7 @@ impl<'de> Deserializer<'de> for Plain {
 }
 
 struct Items<'a> {
-    left: &'a mut std::vec::IntoIter<Value>,
+    rest: &'a mut std::vec::IntoIter<Value>,
     length: usize,
 }
 
@@ -192,19 +192,21 @@ impl<'de> SeqAccess<'de> for Items<'_> {
         &mut self,
         seed: T,
     ) -> Result<Option<T::Value>, Error> {
-        let Some(value) = self.left.next() else { return Ok(None) };
-        let nth = self.length - self.left.len() - 1;
-        seed.deserialize(Plain(value)).map(Some).map_err(|error| error.within(Step::Item(nth)))
+        let Some(value) = self.rest.next() else { return Ok(None) };
+        let nth = self.length - self.rest.len() - 1;
+        seed.deserialize(ValueDeserializer(value))
+            .map(Some)
+            .map_err(|error| error.within(Step::Item(nth)))
     }
 
     fn size_hint(&self) -> Option<usize> {
-        Some(self.left.len())
+        Some(self.rest.len())
     }
 }
 
 struct Entries {
-    left: <Table as IntoIterator>::IntoIter,
-    /// The one whose key was read.
+    rest: <Table as IntoIterator>::IntoIter,
+    /// The entry whose key was just read.
     entry: Option<(String, Value)>,
 }
 
@@ -215,8 +217,8 @@ impl<'de> MapAccess<'de> for Entries {
         &mut self,
         seed: K,
     ) -> Result<Option<K::Value>, Error> {
-        let Some((key, value)) = self.left.next() else { return Ok(None) };
-        let read = seed.deserialize(Plain(Value::String(key.clone())));
+        let Some((key, value)) = self.rest.next() else { return Ok(None) };
+        let read = seed.deserialize(ValueDeserializer(Value::String(key.clone())));
         match read {
             Ok(read) => {
                 self.entry = Some((key, value));
@@ -229,11 +231,11 @@ impl<'de> MapAccess<'de> for Entries {
     fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, Error> {
         let entry = self.entry.take();
         let (key, value) = entry.ok_or_else(|| Error::custom("a value without a key"))?;
-        seed.deserialize(Plain(value)).map_err(|error| error.within(Step::Key(key)))
+        seed.deserialize(ValueDeserializer(value)).map_err(|error| error.within(Step::Key(key)))
     }
 }
 
-/// A variant of an enum: its name alone, or a table with it as the only key.
+/// An enum variant, written as its name or as a table with that single key.
 struct Variant {
     name: String,
     content: Option<Value>,
@@ -251,30 +253,33 @@ fn variant(value: Value) -> Result<Variant, Error> {
             let found = table.len();
             Err(Error::custom(format!("wanted exactly 1 element, found {found} elements")))
         }
-        other => Err(unfit(&other, &"a variant")),
+        other => Err(invalid_type(&other, &"a variant")),
     }
 }
 
 impl<'de> EnumAccess<'de> for Variant {
     type Error = Error;
-    type Variant = Content;
+    type Variant = VariantContent;
 
-    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Content), Error> {
-        let name = seed.deserialize(Plain(Value::String(self.name)))?;
-        Ok((name, Content(self.content)))
+    fn variant_seed<V: DeserializeSeed<'de>>(
+        self,
+        seed: V,
+    ) -> Result<(V::Value, VariantContent), Error> {
+        let name = seed.deserialize(ValueDeserializer(Value::String(self.name)))?;
+        Ok((name, VariantContent(self.content)))
     }
 }
 
-struct Content(Option<Value>);
+struct VariantContent(Option<Value>);
 
-impl Content {
-    fn expect(self, what: &'static str) -> Result<Plain, Error> {
+impl VariantContent {
+    fn expect(self, what: &'static str) -> Result<ValueDeserializer, Error> {
         let missing = || Error::invalid_type(Unexpected::UnitVariant, &what);
-        self.0.map(Plain).ok_or_else(missing)
+        self.0.map(ValueDeserializer).ok_or_else(missing)
     }
 }
 
-impl<'de> VariantAccess<'de> for Content {
+impl<'de> VariantAccess<'de> for VariantContent {
     type Error = Error;
 
     fn unit_variant(self) -> Result<(), Error> {
@@ -282,7 +287,7 @@ impl<'de> VariantAccess<'de> for Content {
             None => Ok(()),
             Some(Value::Table(table)) if table.is_empty() => Ok(()),
             Some(Value::Array(values)) if values.is_empty() => Ok(()),
-            Some(other) => Err(unfit(&other, &"nothing but the variant's name")),
+            Some(other) => Err(invalid_type(&other, &"nothing but the variant's name")),
         }
     }
 

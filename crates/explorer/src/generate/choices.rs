@@ -6,41 +6,42 @@ use proptest::test_runner::TestRunner;
 use std::time::Duration;
 use world::Seed;
 
-/// The stream of seeds that a name stands for.
+/// Returns the default campaign number for a scenario's name.
 pub fn campaign_of(name: &str) -> u64 {
     name.bytes().fold(0x7472_6962_756e_616c, |hash, byte| mix(hash, byte.into()))
 }
 
-/// The seed of a campaign's case.
+/// Returns the seed of the case with this index in a campaign.
 pub fn seed_of(campaign: u64, index: u64) -> Seed {
     Seed(mix(campaign, index))
 }
 
-/// Where choices come from.
+/// A source of choices.
 pub(crate) trait Choices {
-    /// A number below `bound`, which is at least 1.
+    /// Returns a number below `bound`, which must be at least 1.
     fn below(&mut self, bound: u64) -> u64;
 
-    /// The runner that generates the next operation or configuration.
+    /// Returns the runner that generates the next operation or configuration.
     fn runner(&mut self) -> &mut TestRunner;
 
-    fn of<T: Copy>(&mut self, all: &[T]) -> T {
+    fn pick<T: Copy>(&mut self, all: &[T]) -> T {
         all[self.below(all.len() as u64) as usize]
     }
 
-    /// Rarely true, and never where a fuzzer's bytes have ended.
+    /// Returns true with a probability of `chance` in 1,000. Always false once a fuzzer's bytes run
+    /// out.
     fn per_mille(&mut self, chance: u64) -> bool {
         self.below(1000) >= 1000 - chance
     }
 
-    /// A span of time up to `most`, short ones as likely as long ones.
+    /// Returns a duration up to `most`, roughly log-uniform.
     fn span(&mut self, most: Duration) -> Duration {
         let shift = self.below(10) as u32;
         Duration::from_micros(1 + self.below((most.as_micros() as u64 >> shift).max(1)))
     }
 
-    /// A span of time up to `most`, and seldom too short for a few messages to meet it.
-    fn while_(&mut self, most: Duration) -> Duration {
+    /// Returns a duration up to `most`, usually long enough to affect several messages.
+    fn long_span(&mut self, most: Duration) -> Duration {
         let shift = self.below(4) as u32;
         Duration::from_micros(1 + self.below((most.as_micros() as u64 >> shift).max(1)))
     }
@@ -53,11 +54,11 @@ pub(crate) trait Choices {
         NodeId(self.below(nodes as u64) as u16)
     }
 
-    /// Sender and receiver, one of them a node: clients do not talk to each other. The first of all
-    /// machines are the nodes.
+    /// Returns a sender and a receiver, at least one of them a node. Machine ids below `nodes` are
+    /// nodes, and the rest are clients.
     fn link(&mut self, nodes: usize, machines: usize) -> (NodeId, NodeId) {
         let node = self.node(nodes);
-        let among = self.of(&[nodes, machines]);
+        let among = self.pick(&[nodes, machines]);
         let other = match self.node(among) {
             same if same == node => NodeId((same.0 + 1) % machines as u16),
             other => other,
@@ -66,19 +67,19 @@ pub(crate) trait Choices {
     }
 }
 
-pub(crate) struct Stream {
+pub(crate) struct SeededChoices {
     key: u64,
     drawn: u64,
     runner: TestRunner,
 }
 
-impl Stream {
+impl SeededChoices {
     pub(crate) fn new(key: u64) -> Self {
         Self { key, drawn: 0, runner: test_runner(key) }
     }
 }
 
-impl Choices for Stream {
+impl Choices for SeededChoices {
     fn below(&mut self, bound: u64) -> u64 {
         self.drawn += 1;
         ((u128::from(mix(self.key, self.drawn)) * u128::from(bound)) >> 64) as u64
@@ -89,14 +90,14 @@ impl Choices for Stream {
     }
 }
 
-/// A fuzzer's bytes. Where they end, every choice is the first one.
-pub(super) struct Bytes<'a> {
+/// Choices read from a fuzzer's bytes. Once they run out, every choice is zero.
+pub(super) struct ByteChoices<'a> {
     rest: &'a [u8],
     picked: u64,
     runner: TestRunner,
 }
 
-impl<'a> Bytes<'a> {
+impl<'a> ByteChoices<'a> {
     pub(super) fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes, picked: 0, runner: test_runner(0) }
     }
@@ -108,7 +109,7 @@ impl<'a> Bytes<'a> {
     }
 }
 
-impl Choices for Bytes<'_> {
+impl Choices for ByteChoices<'_> {
     fn below(&mut self, bound: u64) -> u64 {
         let mut value = 0;
         let mut reach = 1u64;
@@ -119,8 +120,8 @@ impl Choices for Bytes<'_> {
         value % bound
     }
 
-    /// Two bytes choose; equal ones choose differently each time, or values that must be unique
-    /// would not be.
+    /// Seeds a new runner from two bytes and a counter. Without the counter, repeated bytes would
+    /// repeat values that must be unique.
     fn runner(&mut self) -> &mut TestRunner {
         let small = self.take() << 8 | self.take();
         self.picked += 1;

@@ -1,4 +1,4 @@
-//! Fault plans: what goes wrong in a generated case, where and for how long.
+//! Generates the placed faults of a case.
 
 use super::choices::Choices;
 use crate::case::erased::AnyCase;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use world::fault::{Direction, EffectPattern};
 use world::{Address, Edge, Fault, FaultKind, Faults, Kind, Origin, Place, SyncFailure};
 
-/// Kinds whose faults strike at a time or at an effect.
+/// The kinds that are placed at a time or at an effect.
 const PLACED: Faults = Faults::of(&[
     FaultKind::Cut,
     FaultKind::SlowLink,
@@ -26,7 +26,7 @@ const PLACED: Faults = Faults::of(&[
     FaultKind::WallJump,
     FaultKind::Reboot,
 ]);
-/// Kinds whose faults strike at a write.
+/// The kinds that are usually placed at a write.
 const DISKS: Faults = Faults::of(&[
     FaultKind::TornWrite,
     FaultKind::BitRot,
@@ -45,26 +45,27 @@ const FATES: Faults = Faults::of(&[
 const CLIENTS: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::ClientCrash]);
 
-/// A fault plan in the making.
-pub(super) struct Drafted<'a> {
+/// Builds the list of a case's placed faults.
+pub(super) struct PlanBuilder<'a> {
     pub(super) shape: &'a Shape,
     pub(super) kinds: Faults,
     pub(super) busy: Duration,
-    /// Faults strike at times alone.
+    /// Whether the engine supports only faults placed at times.
     pub(super) timed: bool,
     pub(super) losable: Vec<NodeId>,
     pub(super) lost: u16,
     pub(super) plan: Vec<Fault>,
 }
 
-impl Drafted<'_> {
+impl PlanBuilder<'_> {
     fn add(&mut self, place: Place, kind: Kind) {
         self.plan.push(Fault { id: self.plan.len() as u32, place, kind });
     }
 
-    /// A plan beside random fates: placed faults, wrong clocks, and clients' troubles.
-    pub(super) fn plan_for(&mut self, case: &AnyCase, c: &mut impl Choices) {
-        // Now and then only a core heals: whoever may be lost is, at the very end of the faults.
+    /// Adds a full plan: timed and effect faults, clock errors and client faults.
+    pub(super) fn add_plan(&mut self, case: &AnyCase, c: &mut impl Choices) {
+        // Sometimes lose every node that may be lost, at the heal, so that the minimum must recover
+        // alone.
         if self.kinds.has(FaultKind::Retire) && c.per_mille(250) {
             while let Some(node) = self.lose(c) {
                 self.add(Place::At(case.heal_at), Kind::Retire { node });
@@ -81,8 +82,8 @@ impl Drafted<'_> {
         let placed: Vec<FaultKind> = self.kinds.only(PLACED).iter().collect();
         if !placed.is_empty() {
             for _ in 0..=c.below(u64::from(self.shape.plan.max(1))) {
-                let kind = c.of(&placed);
-                self.strike(case, kind, c);
+                let kind = c.pick(&placed);
+                self.add_placed(case, kind, c);
             }
         }
         for call in &case.calls {
@@ -92,21 +93,21 @@ impl Drafted<'_> {
                 (FaultKind::ClientCrash, 30),
             ] {
                 if self.kinds.has(kind) && c.per_mille(chance) {
-                    self.trouble(case, kind, call.id, c);
+                    self.add_client_fault(case, kind, call.id, c);
                 }
             }
         }
     }
 
-    /// A few faults of any kind, and nothing else.
-    pub(super) fn few_for(&mut self, case: &AnyCase, most: u16, c: &mut impl Choices) {
+    /// Adds up to `most` faults of any kind.
+    pub(super) fn add_few(&mut self, case: &AnyCase, most: u16, c: &mut impl Choices) {
         let fates = if self.timed { FATES } else { Faults::NONE };
         let kinds: Vec<FaultKind> = self.kinds.without(fates).iter().collect();
         if kinds.is_empty() || most == 0 {
             return;
         }
         for _ in 0..=c.below(u64::from(most)) {
-            let kind = c.of(&kinds);
+            let kind = c.pick(&kinds);
             let call = c.below(case.calls.len() as u64) as usize;
             if CLOCKS.has(kind) {
                 let node = c.node(case.nodes.len());
@@ -124,9 +125,9 @@ impl Drafted<'_> {
                 let kind = fate(kind, case.network.tail, c);
                 self.add(Place::Message(address), kind);
             } else if CLIENTS.has(kind) {
-                self.trouble(case, kind, case.calls[call].id, c);
+                self.add_client_fault(case, kind, case.calls[call].id, c);
             } else {
-                self.strike(case, kind, c);
+                self.add_placed(case, kind, c);
             }
         }
     }
@@ -143,7 +144,13 @@ impl Drafted<'_> {
         }
     }
 
-    fn trouble(&mut self, case: &AnyCase, kind: FaultKind, call: u32, c: &mut impl Choices) {
+    fn add_client_fault(
+        &mut self,
+        case: &AnyCase,
+        kind: FaultKind,
+        call: u32,
+        c: &mut impl Choices,
+    ) {
         let after = c.span(case.clients.give_up);
         let kind = match kind {
             FaultKind::Retry => Kind::Retry { after },
@@ -155,8 +162,8 @@ impl Drafted<'_> {
         self.add(Place::Call(call), kind);
     }
 
-    /// A fault at a time, or at an effect of the node it strikes.
-    fn strike(&mut self, case: &AnyCase, kind: FaultKind, c: &mut impl Choices) {
+    /// Adds a fault at a time, or at an effect of the affected node.
+    fn add_placed(&mut self, case: &AnyCase, kind: FaultKind, c: &mut impl Choices) {
         let nodes = case.nodes.len();
         let node = c.node(nodes);
         let (disk, torn) = (DISKS.has(kind), kind == FaultKind::TornWrite);
@@ -165,16 +172,16 @@ impl Drafted<'_> {
             Place::At(c.moment(self.busy))
         } else {
             let anywhere = ["any", "Send", "Send", "Reply", "Persist", "Force", "Force"];
-            let pattern = if disk { "Force" } else { c.of(&anywhere) };
-            // Half count what one call causes, whatever others do; half count everything.
+            let pattern = if disk { "Force" } else { c.pick(&anywhere) };
+            // Half of the places count only the effects of one call, and half count all effects.
             let call = c.below(case.calls.len() as u64) as usize;
             let one = c.below(2) == 0;
             let all = if disk { [2, 4, 16] } else { [4, 16, 64] };
-            let reach = c.of(if one { &[1, 2, 4] } else { &all });
+            let reach = c.pick(if one { &[1, 2, 4] } else { &all });
             let nth = 1 + c.below(reach) as u32;
             let edges = [Edge::During, Edge::Before, Edge::After];
             Place::Effect {
-                edge: c.of(if torn { &edges[..1] } else { &edges }),
+                edge: c.pick(if torn { &edges[..1] } else { &edges }),
                 node: kind.clone().nodes_mut().first().map_or(node, |node| **node),
                 effect: EffectPattern::try_from(pattern.to_owned()).unwrap_or_default(),
                 origin: one.then(|| Origin::Call(case.calls[call].id)),
@@ -196,17 +203,18 @@ impl Drafted<'_> {
         let slows = matches!(kind, FaultKind::Cut | FaultKind::SlowLink | FaultKind::SlowSync)
             || self.timed && kind == FaultKind::Pause;
         let trouble = self.shape.trouble;
-        let lasts = if slows { c.while_(trouble) } else { c.span(trouble) };
+        let lasts = if slows { c.long_span(trouble) } else { c.span(trouble) };
         Some(match kind {
             FaultKind::Cut => {
                 let side = c.below(1 << nodes.min(16)) | 1 << node.0.min(15);
-                // A side without clients is asked by nobody, one with some may serve them stale.
+                // Sometimes include clients: an isolated leader can serve stale data only if a
+                // client reaches it.
                 let (all, some) = (nodes as u16..machines as u16, c.below(2) == 1);
                 let clients = all.filter(|_| some && c.below(2) == 1);
                 let nodes = (0..nodes as u16).filter(|n| side >> n & 1 == 1);
                 Kind::Cut {
                     nodes: nodes.chain(clients).map(NodeId).collect(),
-                    direction: c.of(&[
+                    direction: c.pick(&[
                         Direction::Both,
                         Direction::Both,
                         Direction::Into,
@@ -254,7 +262,7 @@ impl Drafted<'_> {
             },
             FaultKind::FailedSync => Kind::FailedSync {
                 node,
-                leaves: c.of(&[SyncFailure::Lost, SyncFailure::Kept, SyncFailure::Vanishing]),
+                leaves: c.pick(&[SyncFailure::Lost, SyncFailure::Kept, SyncFailure::Vanishing]),
                 down: lasts,
             },
             FaultKind::FullDisk => Kind::FullDisk { node },
@@ -263,7 +271,7 @@ impl Drafted<'_> {
         })
     }
 
-    /// One more node to lose for good, if the scenario survives that.
+    /// Picks another node to lose permanently, if the scenario allows one.
     fn lose(&mut self, c: &mut impl Choices) -> Option<NodeId> {
         if self.lost >= self.shape.may_lose || self.losable.is_empty() {
             return None;

@@ -6,14 +6,14 @@ mod faults;
 
 #[doc(hidden)]
 pub use crate::run::shape::time_to_end;
-pub(crate) use choices::{Choices, Stream};
+pub(crate) use choices::{Choices, SeededChoices};
 
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp, Erased, typed};
 use crate::run::engine::Engine;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::shape::{Shape, after_heal};
-use choices::Bytes;
-use faults::Drafted;
+use choices::ByteChoices;
+use faults::PlanBuilder;
 use node::NodeId;
 use proptest::test_runner::Reason;
 use std::sync::Arc;
@@ -21,14 +21,15 @@ use std::time::Duration;
 use world::case::{CASE_VERSION, Clients, Profile};
 use world::{Call, Case, Fault, FaultKind, Faults, Mutant, Network, Seed};
 
-/// How a campaign narrows its cases down.
+/// Restrictions on a campaign's cases, and the planted bug and engine to run them with.
+#[doc(alias = "filter")]
 #[derive(Clone, Debug, Default)]
 pub struct Narrow {
-    /// Only these kinds.
+    /// If set, only these kinds of faults are generated.
     pub faults: Option<Faults>,
-    /// The most faults per case. Setting it also turns off random message faults.
+    /// The maximum number of faults per case. Setting it also turns off random message faults.
     pub max_faults: Option<u16>,
-    /// The most calls per case.
+    /// The maximum number of calls per case.
     pub max_calls: Option<u16>,
     /// The planted bug.
     pub mutant: Option<Mutant>,
@@ -38,34 +39,34 @@ pub struct Narrow {
     pub engine: Option<Arc<dyn Engine>>,
 }
 
-/// No fault makes a message later than this. Protocols that forget wait for longer.
-pub(crate) const LATEST: Duration = Duration::from_secs(1);
+/// The maximum delay that a fault adds to a message. Protocols that expire state must keep it for
+/// longer.
+pub(crate) const MAX_DELAY: Duration = Duration::from_secs(1);
 
-/// The case of a seed.
+/// Generates the case of a seed.
 pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &Narrow) -> CaseFor<S> {
-    typed::<S>(&of_seed(scenario, seed, narrow))
+    typed::<S>(&from_seed(scenario, seed, narrow))
 }
 
 /// Decodes a case from bytes. Every input gives a valid case.
 pub fn case_of_bytes<S: Scenario>(scenario: &S, bytes: &[u8], narrow: &Narrow) -> CaseFor<S> {
-    typed::<S>(&of_bytes(scenario, bytes, narrow))
+    typed::<S>(&from_bytes(scenario, bytes, narrow))
 }
 
-pub(crate) fn of_seed(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> AnyCase {
-    generate(scenario, seed, narrow, &mut Stream::new(seed.0))
+pub(crate) fn from_seed(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> AnyCase {
+    generate(scenario, seed, narrow, &mut SeededChoices::new(seed.0))
 }
 
-pub(crate) fn of_bytes(scenario: &dyn Erased, bytes: &[u8], narrow: &Narrow) -> AnyCase {
-    let mut choices = Bytes::new(bytes);
+pub(crate) fn from_bytes(scenario: &dyn Erased, bytes: &[u8], narrow: &Narrow) -> AnyCase {
+    let mut choices = ByteChoices::new(bytes);
     let seed = Seed(choices.below(1 << 16));
     generate(scenario, seed, narrow, &mut choices)
 }
 
-/// What a strategy generated.
-fn made<T>(generated: Result<T, Reason>) -> T {
-    // A strategy that rejects everything is a bug of the scenario's author.
-    generated
-        .unwrap_or_else(|reason| panic!("a strategy of the scenario generates nothing: {reason}"))
+/// Unwraps a value that a proptest strategy generated.
+fn expect_value<T>(generated: Result<T, Reason>) -> T {
+    // A strategy that rejects every value is a bug in the scenario.
+    generated.unwrap_or_else(|reason| panic!("the scenario's strategy produced no value: {reason}"))
 }
 
 fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Choices) -> AnyCase {
@@ -76,7 +77,7 @@ fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Cho
     };
     let timed = narrow.engine.as_ref().is_some_and(|engine| !engine.sees_effects());
     shape.calls = shape.calls.min(narrow.max_calls.unwrap_or(u16::MAX));
-    let nodes = made(scenario.cluster(&shape, c.runner()));
+    let nodes = expect_value(scenario.cluster(&shape, c.runner()));
     let engine = narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
     let kinds = narrow.faults.unwrap_or(Faults::ALL).only(engine);
     let allowed = shape.kinds().only(kinds);
@@ -86,9 +87,9 @@ fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Cho
         kinds.add(FaultKind::Reboot);
     }
     let heal_at = shape.trouble / 4 + c.moment(shape.trouble * 3 / 4);
-    // Calls come in bursts or far apart, and faults where calls are; where faults strike at times,
-    // in which a process may have to start, bursts are longer.
-    let busy = heal_at / c.of(if timed { &[1, 1, 2, 4] } else { &[1, 1, 10, 100] });
+    // Calls come in bursts or far apart, and faults are placed among them. With only timed faults,
+    // bursts are longer, to leave time for a process to restart.
+    let busy = heal_at / c.pick(if timed { &[1, 1, 2, 4] } else { &[1, 1, 10, 100] });
     let calls = calls(scenario, &shape, &nodes, (busy, heal_at), c);
     let mut case = Case {
         version: CASE_VERSION,
@@ -97,7 +98,7 @@ fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Cho
         seed,
         heal_at,
         end_at: heal_at + shape.deadline,
-        sync: Duration::from_micros(c.of(&[0, 0, 200, 1000, 5000])),
+        sync: Duration::from_micros(c.pick(&[0, 0, 200, 1000, 5000])),
         clients: Clients {
             count: shape.clients,
             give_up: shape.give_up,
@@ -110,39 +111,43 @@ fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Cho
     };
     let losable = scenario.losable(&case.nodes);
     let plan = Vec::new();
-    let mut faults = Drafted { shape: &shape, kinds, busy, timed, losable, lost: 0, plan };
+    let mut faults = PlanBuilder { shape: &shape, kinds, busy, timed, losable, lost: 0, plan };
     match narrow.max_faults {
-        None => faults.plan_for(&case, c),
-        Some(most) => faults.few_for(&case, most, c),
+        None => faults.add_plan(&case, c),
+        Some(most) => faults.add_few(&case, most, c),
     }
     case.faults = faults.plan;
-    leave_out_what_is_too_much(scenario, &mut case);
+    trim_until_valid(scenario, &mut case);
     case
 }
 
-/// Links and faults that this case could have had as well, for a run that leaves it midway.
-pub(crate) fn other_trouble(scenario: &dyn Erased, case: &AnyCase, seed: u64) -> Trouble {
-    let c = &mut Stream::new(seed);
+/// Generates other network settings and faults for a case, for a run that diverges from it.
+pub(crate) fn alternative_faults(
+    scenario: &dyn Erased,
+    case: &AnyCase,
+    seed: u64,
+) -> FaultSchedule {
+    let c = &mut SeededChoices::new(seed);
     let shape = scenario.shape();
     let kinds = swarm(shape.kinds(), c);
-    let busy = case.heal_at / c.of(&[1, 1, 10, 100]);
+    let busy = case.heal_at / c.pick(&[1, 1, 10, 100]);
     let links = Network { profile: case.network.profile, ..network(&shape, kinds, false, c) };
     let (lost, losable) = (case.lost().count() as u16, scenario.losable(&case.nodes));
     let plan = Vec::new();
-    let mut drafted = Drafted { shape: &shape, kinds, busy, timed: false, losable, lost, plan };
-    drafted.plan_for(case, c);
+    let mut builder = PlanBuilder { shape: &shape, kinds, busy, timed: false, losable, lost, plan };
+    builder.add_plan(case, c);
     let free = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
     let mut whole = AnyCase { network: links, ..case.clone() };
-    for fault in drafted.plan {
+    for fault in builder.plan {
         whole.faults.push(Fault { id: free + fault.id, ..fault });
         if !scenario.valid(&whole) {
             whole.faults.pop();
         }
     }
-    Trouble { links: whole.network, faults: whole.faults.split_off(case.faults.len()) }
+    FaultSchedule { links: whole.network, faults: whole.faults.split_off(case.faults.len()) }
 }
 
-/// One fault of these kinds that this case could have had as well.
+/// Generates one more fault of these kinds for a case.
 pub(crate) fn one_fault(
     scenario: &dyn Erased,
     case: &AnyCase,
@@ -153,40 +158,40 @@ pub(crate) fn one_fault(
     let (busy, lost, losable) =
         (case.heal_at, case.lost().count() as u16, scenario.losable(&case.nodes));
     let plan = Vec::new();
-    let mut drafted = Drafted { shape: &shape, kinds, busy, timed: false, losable, lost, plan };
-    drafted.few_for(case, 1, c);
-    drafted.plan.pop()
+    let mut builder = PlanBuilder { shape: &shape, kinds, busy, timed: false, losable, lost, plan };
+    builder.add_few(case, 1, c);
+    builder.plan.pop()
 }
 
-/// One operation of a client.
+/// Generates one operation.
 pub(crate) fn one_op(scenario: &dyn Erased, nodes: &[AnyConfig], c: &mut impl Choices) -> AnyOp {
-    let mut op = made(scenario.op()(c.runner()));
+    let mut op = expect_value(scenario.op()(c.runner()));
     scenario.fit(&mut op, nodes);
     op
 }
 
-/// So many operations.
+/// Generates `count` operations.
 pub(crate) fn some_ops(
     scenario: &dyn Erased,
     nodes: &[AnyConfig],
     count: usize,
-    c: &mut Stream,
+    c: &mut SeededChoices,
 ) -> Vec<AnyOp> {
     let draw = scenario.op();
-    let mut ops: Vec<AnyOp> = (0..count).map(|_| made(draw(c.runner()))).collect();
+    let mut ops: Vec<AnyOp> = (0..count).map(|_| expect_value(draw(c.runner()))).collect();
     ops.iter_mut().for_each(|op| scenario.fit(op, nodes));
     ops
 }
 
-/// What can go wrong in a run.
-pub(crate) struct Trouble {
+/// The network settings and placed faults of a run.
+pub(crate) struct FaultSchedule {
     pub(crate) links: Network,
     pub(crate) faults: Vec<Fault>,
 }
 
-/// The generator knows the shape; a scenario may ask for more than a shape can say. Whatever makes
-/// a case one that the scenario does not speak of is left out: the last calls, then single faults.
-fn leave_out_what_is_too_much(scenario: &dyn Erased, case: &mut AnyCase) {
+/// Removes the last calls, and then individual faults, until the scenario accepts the case.
+/// `Scenario::valid` can demand more than the shape expresses.
+fn trim_until_valid(scenario: &dyn Erased, case: &mut AnyCase) {
     if scenario.valid(case) {
         return;
     }
@@ -200,17 +205,18 @@ fn leave_out_what_is_too_much(scenario: &dyn Erased, case: &mut AnyCase) {
     }
 }
 
-/// So many kinds are drawn at random unless something is said: a seed's case stays what it was.
-const AT_RANDOM: usize = FaultKind::Reboot as usize;
+/// The number of leading fault kinds that are generated by default. Later kinds are opt-in, so that
+/// adding one does not change the case of every seed.
+const SWARM_KINDS: usize = FaultKind::Reboot as usize;
 
-/// Each seed switches whole kinds off, and now and then all of them.
+/// Picks a random subset of the fault kinds (swarm testing), and occasionally none.
 fn swarm(allowed: Faults, c: &mut impl Choices) -> Faults {
     if c.below(32) == 0 {
         return Faults::NONE;
     }
-    let bits = c.below(1 << AT_RANDOM);
+    let bits = c.below(1 << SWARM_KINDS);
     let mut kinds = Faults::NONE;
-    for (i, kind) in FaultKind::ALL[..AT_RANDOM].iter().enumerate() {
+    for (i, kind) in FaultKind::ALL[..SWARM_KINDS].iter().enumerate() {
         if allowed.has(*kind) && bits >> i & 1 == 1 {
             kinds.add(*kind);
         }
@@ -221,11 +227,11 @@ fn swarm(allowed: Faults, c: &mut impl Choices) -> Faults {
 fn network(shape: &Shape, kinds: Faults, calm: bool, c: &mut impl Choices) -> Network {
     let stream = shape.ordered || shape.streams && c.below(4) == 0;
     let profile = if stream { Profile::Stream } else { Profile::Datagram };
-    let fastest = Duration::from_micros(c.of(&[100, 1000, 1000, 5000]));
-    let slowest = fastest + Duration::from_micros(c.of(&[0, 1000, 4000, 20_000]));
-    let tail = c.of(&[Duration::from_millis(50), Duration::from_millis(200), LATEST]);
+    let fastest = Duration::from_micros(c.pick(&[100, 1000, 1000, 5000]));
+    let slowest = fastest + Duration::from_micros(c.pick(&[0, 1000, 4000, 20_000]));
+    let tail = c.pick(&[Duration::from_millis(50), Duration::from_millis(200), MAX_DELAY]);
     let mut chance = |kind, rates: &[u16]| {
-        let rate = c.of(rates);
+        let rate = c.pick(rates);
         if kinds.has(kind) && !calm { rate } else { 0 }
     };
     Network {
@@ -241,8 +247,8 @@ fn network(shape: &Shape, kinds: Faults, calm: bool, c: &mut impl Choices) -> Ne
     }
 }
 
-/// A time for a call, and no later than random cases have any.
-pub(crate) fn in_time(case: &AnyCase, nanos: u64) -> Duration {
+/// Clamps a call's start to the latest time that a random case could have.
+pub(crate) fn clamp_call_time(case: &AnyCase, nanos: u64) -> Duration {
     Duration::from_nanos(nanos).min(case.end_at.saturating_sub(time_to_end(case)))
 }
 
@@ -258,7 +264,7 @@ fn calls(
     let count = if c.below(4) == 0 { 1 + c.below(most) } else { most };
     let entries: Vec<Vec<NodeId>> =
         (0..shape.clients).map(|client| scenario.entries(nodes, client)).collect();
-    // Most calls meet the faults; some find out whether the cluster still works afterwards.
+    // Most calls overlap the faults. Some check that the cluster still works afterwards.
     let mut times: Vec<Duration> = (0..count)
         .map(|_| {
             let late = c.per_mille(125);
@@ -270,9 +276,9 @@ fn calls(
     let mut calls = Vec::with_capacity(times.len());
     for (id, at) in times.into_iter().enumerate() {
         let client = c.below(u64::from(shape.clients.max(1))) as u16;
-        let mut op = made(draw(c.runner()));
+        let mut op = expect_value(draw(c.runner()));
         scenario.fit(&mut op, nodes);
-        let to = c.of(&entries[usize::from(client)]);
+        let to = c.pick(&entries[usize::from(client)]);
         calls.push(Call { id: id as u32, at, client, to, op });
     }
     calls

@@ -16,25 +16,25 @@ use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use world::{Happening, TraceEvent};
 
-/// A run to be shown.
+/// A run to show as a page.
 pub struct Run<'a> {
-    /// The scenario, with its planted bug.
+    /// The name of the scenario, and of its planted bug if any.
     pub title: String,
-    /// How it ended.
+    /// The verdict.
     pub verdict: &'a Verdict,
-    /// The command that shows it again.
+    /// The command that replays the run.
     pub command: String,
-    /// What else is worth knowing: names and values.
+    /// Additional facts, as names and values.
     pub facts: Vec<(&'static str, String)>,
     /// The machines' names.
     pub names: &'a [String],
-    /// All that happened.
+    /// Every event.
     pub events: &'a [TraceEvent],
     /// The explanation of the failure, and the nodes' states and logs.
     pub inside: &'a Inside,
 }
 
-/// What the events of a run do not tell: why it fails, and what nodes believed and had written.
+/// Details beyond the trace: the explanation of the failure, and the nodes' states and logs.
 #[derive(Clone, Debug, Default)]
 pub struct Inside {
     why: Option<Why>,
@@ -56,7 +56,7 @@ impl Inside {
 }
 
 impl Run<'_> {
-    /// The page's data, in the format that `crates/page` reads.
+    /// Returns the page's data, in the format that the `page` crate reads.
     pub fn data(&self) -> Value {
         let (verdict, message) = match self.verdict {
             Verdict::Holds => ("holds", "every property holds".to_owned()),
@@ -67,7 +67,9 @@ impl Run<'_> {
         let mut facts = self.facts.clone();
         match cut.left_out(self.events.len()) {
             0 => {}
-            left_out => facts.push(("left out", format!("{left_out} events in its middle"))),
+            left_out => {
+                facts.push(("left out", format!("{left_out} events in the middle of the run")))
+            }
         }
         json!({
             "kind": "run",
@@ -85,7 +87,7 @@ impl Run<'_> {
         })
     }
 
-    /// The events that explain the run.
+    /// Returns the indices of the events that explain the run.
     fn places(&self) -> Vec<usize> {
         let why = self.inside.why.as_ref();
         let turning = why.and_then(|why| why.turning.as_ref()).map(|turning| turning.after.events);
@@ -95,13 +97,13 @@ impl Run<'_> {
         [turning, nearest, fault].into_iter().flatten().collect()
     }
 
-    /// The page.
+    /// Renders the page.
     pub fn html(&self) -> String {
         ::page::html(&self.data())
     }
 }
 
-/// The source that asked for an effect: file and line.
+/// Returns the file and line that requested an effect.
 fn source(event: &TraceEvent) -> Option<String> {
     event.source.map(|at| format!("{}:{}", at.file(), at.line()))
 }
@@ -125,12 +127,13 @@ fn seen(seen: &Seen, cut: &Cut) -> Value {
     json!([cut.place(events.start), cut.place(events.end), node.0, is_up, state, kept, added])
 }
 
-/// Why the run of these events fails.
+/// Converts the explanation of the run whose events are `failed`.
 fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
     let needed = why.parts.iter().filter(|part| part.without == Without::Passes);
     let needs: Vec<&String> = needed.map(|part| &part.what).collect();
     let nearest = why.nearest.as_ref().map(|nearest| {
-        let events = beside(nearest.events.get(nearest.first..).unwrap_or_default(), failed);
+        let events =
+            truncate_passing(nearest.events.get(nearest.first..).unwrap_or_default(), failed);
         json!({
             "change": nearest.change,
             "first": cut.place(nearest.first),
@@ -148,21 +151,21 @@ fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
     })
 }
 
-/// So much is told of what passes at least, however soon the other run fails, and at most.
-const LEAST: usize = 50;
-const MOST: usize = 600;
+/// The minimum and maximum number of events to show of the passing run.
+const MIN_PASSING: usize = 50;
+const MAX_PASSING: usize = 600;
 
-/// What passes, for as long as the other run took to fail: a run that holds goes on to its end.
-fn beside<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a [TraceEvent] {
+/// Truncates the passing run at the time when the other one failed.
+fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a [TraceEvent] {
     let end = failed.last().map_or(u64::MAX, |event| event.at);
     let by_then = passes.partition_point(|event| event.at <= end);
-    &passes[..by_then.clamp(LEAST, MOST).min(passes.len())]
+    &passes[..by_then.clamp(MIN_PASSING, MAX_PASSING).min(passes.len())]
 }
 
 /// Writes a failure's page into a folder, and returns its path. `command` replays the failure.
 ///
 /// # Errors
-/// If it cannot be written.
+/// If the page cannot be written.
 pub fn save(
     exhibit: &Exhibit,
     inside: &Inside,
@@ -189,7 +192,7 @@ pub fn save(
 
 #[cfg(test)]
 mod tests {
-    use super::{LEAST, beside};
+    use super::{MIN_PASSING, truncate_passing};
     use node::NodeId;
     use world::{Happening, TraceEvent};
 
@@ -210,11 +213,11 @@ mod tests {
     }
 
     #[test]
-    fn what_passes_is_told_until_the_other_run_has_failed() {
+    fn the_passing_run_is_cut_at_the_failure() {
         let failed = events(0..=200);
-        let told = |moments| beside(&events(moments), &failed).len();
-        assert_eq!(told(100..5_000), 101);
-        assert_eq!(told(100..120), 20, "there is no more");
-        assert_eq!(told(199..5_000), LEAST);
+        let shown = |moments| truncate_passing(&events(moments), &failed).len();
+        assert_eq!(shown(100..5_000), 101);
+        assert_eq!(shown(100..120), 20, "there is no more");
+        assert_eq!(shown(199..5_000), MIN_PASSING);
     }
 }

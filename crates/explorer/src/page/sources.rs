@@ -1,12 +1,13 @@
-//! The lines of source that asked for effects, where their files are at hand.
+//! Reads the source lines that requested effects, if their files are available.
 
 use node::Map;
 use std::panic::Location;
 use std::path::Path;
 use world::TraceEvent;
 
-/// The text of each line that an event names. Compilers name files from the workspace's folder, and
-/// people work somewhere in it.
+/// Returns the text of each source line that an event refers to, by `file:line`. The compiler's
+/// paths are relative to the workspace root, which is assumed to be the current directory or an
+/// ancestor.
 pub(super) fn lines(events: &[TraceEvent]) -> Map<String, String> {
     let mut files: Map<&str, Option<String>> = Map::new();
     let mut lines = Map::new();
@@ -24,8 +25,8 @@ fn read(file: &str) -> Option<String> {
     found.filter(|path| path.is_file()).find_map(|path| std::fs::read_to_string(path).ok())
 }
 
-/// The line at a place. A file that has changed since it was compiled, or another one of that name,
-/// mostly has no word there.
+/// Returns the line at a location, if an identifier is at its column. This usually rejects a file
+/// that has changed since it was compiled.
 fn line(text: &str, at: &Location<'_>) -> Option<String> {
     let line = text.lines().nth(at.line() as usize - 1)?;
     let word = line.chars().nth(at.column() as usize - 1)?;

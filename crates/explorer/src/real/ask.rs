@@ -6,14 +6,14 @@ use node::{Node, NodeId};
 use shell::tcp::{Limits, Tcp};
 use shell::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};
 
-/// What a cluster has answered.
+/// A cluster's answer to an operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Answered {
     /// The operation took effect, with this result.
     Ok(String),
-    /// It never takes effect, for this reason.
+    /// The operation never takes effect, for this reason.
     Fail(String),
-    /// Nobody has answered in time: it may take effect, or never.
+    /// No answer arrived in time. The operation may or may not take effect.
     Unknown,
 }
 
@@ -26,14 +26,14 @@ pub enum AskError {
     /// The operation is not valid.
     #[error("{reason}: expected an operation such as {example}")]
     Operation {
-        /// What is wrong with it.
+        /// The problem.
         reason: String,
-        /// One that the cluster understands.
+        /// An example of a valid operation.
         example: String,
     },
 }
 
-/// Asks for one operation, first at that node.
+/// Sends one operation, starting at the node `first`.
 pub(crate) fn ask<N: Node>(
     deployment: &DeploymentOf<N>,
     first: NodeId,
@@ -46,7 +46,8 @@ pub(crate) fn ask<N: Node>(
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|source| Error::System { doing: "start a runtime", source })?;
-    // A request is known by its client and its number: no two of a cluster may have both alike.
+    // A request is identified by its client and number, so derive a unique pair from the process id
+    // and time.
     let number = SystemClock.wall().as_millis() as u32;
     let me = NodeId(servers + (std::process::id() % u32::from(u16::MAX - servers)) as u16);
     let resend = Policy::default().resend;

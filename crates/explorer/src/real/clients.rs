@@ -13,22 +13,23 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use world::{Call, CaseOf, Kind, Place};
 
-/// What happened so far, each at its time.
+/// The engine's own events so far, with their times.
 pub(crate) type Moments<N> = RefCell<Vec<(u64, Moment<N>)>>;
 
-/// How much sooner calls begin that come after heal: nothing is timed against anything any more.
-const SOONER: u32 = 8;
+/// Calls after the heal wait only this fraction of their delay, since their timing no longer
+/// matters.
+const HEALED_SPEEDUP: u32 = 8;
 
-/// One client and what it stands on.
+/// One client of a run.
 pub(crate) struct Caller<'a, N: Node> {
     pub(crate) case: &'a CaseOf<N>,
     pub(crate) number: u16,
     pub(crate) identity: Identity,
-    /// Where its proxies to the nodes listen.
-    pub(crate) ways: Vec<SocketAddr>,
+    /// The address of its proxy to each node.
+    pub(crate) proxies: Vec<SocketAddr>,
     pub(crate) links: &'a Links,
     pub(crate) moments: &'a Moments<N>,
-    /// When the case began.
+    /// The start of the case, on the run's clock.
     pub(crate) zero: Duration,
 }
 
@@ -38,8 +39,8 @@ impl<N: Node> Caller<'_, N> {
         let mut client = self.connect();
         for call in self.case.calls.iter().filter(|call| call.client == self.number) {
             self.links.clock.sleep_until(self.zero + self.due(call)).await;
-            let began = self.tell(call, What::Invoke(call.op.clone()));
-            let (resends, crash) = self.troubles(call);
+            let began = self.note(call, What::Invoke(call.op.clone()));
+            let (resends, crash) = self.faults_on(call);
             client.policy.resend = Resend::At(resends);
             let crashed = async {
                 match crash {
@@ -55,12 +56,12 @@ impl<N: Node> Caller<'_, N> {
             let copied = || self.links.was_copied(self.identity.node, began);
             let what = match outcome {
                 Some(Outcome::Ok(ret)) => What::Ok(ret),
-                // Another copy, which the network has made, may still do something.
+                // A duplicate made by the network may still take effect.
                 Some(Outcome::Fail(_)) if !self.case.clients.deduplicated && copied() => What::Info,
                 Some(Outcome::Fail(reason)) => What::Fail(reason),
                 Some(Outcome::Info) => What::Info,
                 None => {
-                    // It comes back as another process, with connections of its own.
+                    // A crashed client returns as a new process, with new connections.
                     client = self.connect();
                     if let Some((_, fault)) = crash {
                         self.links.effective(fault);
@@ -68,14 +69,14 @@ impl<N: Node> Caller<'_, N> {
                     What::Info
                 }
             };
-            self.tell(call, what);
+            self.note(call, what);
         }
     }
 
     fn connect(&self) -> Client<N, Tcp, RunClock> {
         let (me, seed) = (self.identity.node, self.case.seed.0);
         let mut tcp = Tcp::client(self.identity.clone(), Limits::default(), seed);
-        for (node, way) in (0..).map(NodeId).zip(&self.ways) {
+        for (node, way) in (0..).map(NodeId).zip(&self.proxies) {
             tcp.call(node, way.to_string());
         }
         let clients = &self.case.clients;
@@ -87,17 +88,17 @@ impl<N: Node> Caller<'_, N> {
         Client::new(me, self.case.nodes.len() as u16, policy, tcp, self.links.clock, seed)
     }
 
-    /// When a call begins, after the begin of the case.
+    /// Returns a call's start, relative to the start of the case.
     fn due(&self, call: &Call<N::Op>) -> Duration {
         match call.at.checked_sub(self.case.heal_at) {
-            Some(after) => self.case.heal_at + after / SOONER,
+            Some(after) => self.case.heal_at + after / HEALED_SPEEDUP,
             None => call.at,
         }
     }
 
-    /// What goes wrong with a call is decided when it begins: when its request is sent again, and
-    /// when the client crashes, by which fault.
-    fn troubles(&self, call: &Call<N::Op>) -> (Vec<Duration>, Option<(Duration, usize)>) {
+    /// Returns the faults on a call: the delays after which its request is resent, and the delay
+    /// and fault index of a client crash.
+    fn faults_on(&self, call: &Call<N::Op>) -> (Vec<Duration>, Option<(Duration, usize)>) {
         let (mut resends, mut crash) = (Vec::new(), None);
         if self.links.clock.now() >= self.zero + self.case.heal_at {
             return (resends, crash);
@@ -113,7 +114,7 @@ impl<N: Node> Caller<'_, N> {
         (resends, crash)
     }
 
-    fn tell(&self, call: &Call<N::Op>, what: What<N::Op, N::Ret>) -> u64 {
+    fn note(&self, call: &Call<N::Op>, what: What<N::Op, N::Ret>) -> u64 {
         let at = nanos(self.links.clock.now());
         let moment = Moment::Client { client: self.number, call: call.id, what };
         self.moments.borrow_mut().push((at, moment));

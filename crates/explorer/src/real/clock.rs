@@ -1,26 +1,26 @@
-//! The machine's clocks, counted from the start of a run: every process of a run shows the same.
+//! The machine's clocks, measured from the start of a run. All processes of a run share them.
 
 use shell::{Clock, SystemClock};
 use std::time::Duration;
 
-/// The machine's monotonic clock less a start, and its wall clock.
+/// The machine's monotonic clock minus a start time, and its wall clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunClock {
     start: Duration,
 }
 
 impl RunClock {
-    /// That which begins now.
+    /// Creates a clock that starts now.
     pub(crate) fn begin() -> Self {
         Self { start: SystemClock.now() }
     }
 
-    /// That which began at a moment of the monotonic clock, in nanoseconds.
+    /// Creates a clock that started at this monotonic time, in nanoseconds.
     pub(crate) fn since(start: u64) -> Self {
         Self { start: Duration::from_nanos(start) }
     }
 
-    /// Its start on the machine's monotonic clock.
+    /// Returns its start on the machine's monotonic clock.
     pub(crate) fn start(&self) -> Duration {
         self.start
     }

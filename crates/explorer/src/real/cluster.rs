@@ -1,8 +1,8 @@
-//! The processes of a run, and what the faults of its case do to them.
+//! Manages the processes of a run, and injects the case's faults.
 
 use super::clients::Moments;
 use super::deployment::DeploymentOf;
-use super::error::Trouble;
+use super::error::RunError;
 use super::journal::nanos;
 use super::links::Links;
 use super::process::{Process, StartError};
@@ -17,38 +17,38 @@ use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
 use world::{CaseOf, Happening, Kind, Place};
 
-/// How often somebody looks whether a process has ended by itself.
-const LOOK: Duration = Duration::from_millis(50);
+/// How often to check whether a process has exited on its own.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How long a process may take to stop in good order.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a process may take to stop gracefully.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What is still to be done.
+/// A scheduled action.
 #[derive(Clone, Copy, Debug)]
 enum Act {
     Strike(usize),
     Lift(usize),
-    /// Unless the node has gone down again since.
+    /// Starts a node, unless it has gone down again since this count.
     Boot(NodeId, u32),
-    /// Unless a longer pause is under way.
+    /// Resumes a node, unless a longer pause is active.
     Resume(NodeId, Duration),
     CrashAgain(usize, u32),
 }
 
 #[derive(Default)]
-struct Machine {
+struct NodeProcess {
     process: Option<Process>,
-    /// A process was started and cannot be called yet.
+    /// Whether a process has been spawned but is not listening yet.
     starting: bool,
-    /// How often it was started.
+    /// The number of starts.
     starts: u32,
-    /// How often it has gone down.
+    /// The number of kills.
     downs: u32,
     stopped_until: Option<Duration>,
     retired: bool,
 }
 
-/// A process that can be called, and where.
+/// A process that is listening, and its address.
 type Started = Result<(NodeId, Process, SocketAddr), StartError>;
 
 /// A cluster of processes.
@@ -58,35 +58,35 @@ pub(crate) struct Cluster<'a, N: Node> {
     folder: &'a Path,
     links: &'a Links,
     moments: &'a Moments<N>,
-    machines: Vec<Machine>,
+    machines: Vec<NodeProcess>,
     acts: BTreeMap<(Duration, u32), Act>,
     planned: u32,
-    /// Those that start, while faults go on.
+    /// The processes that are starting. Faults continue meanwhile.
     starting: JoinSet<Started>,
-    /// Faults that have found their place.
-    pub(crate) struck: BTreeSet<usize>,
+    /// The indices of the injected faults.
+    pub(crate) injected: BTreeSet<usize>,
 }
 
 impl<'a, N: Node> Cluster<'a, N> {
-    /// Writes each node's deployment down and starts every process.
+    /// Writes each node's cluster file, and starts all processes.
     pub(crate) async fn start(
         case: &'a CaseOf<N>,
         deployments: &[DeploymentOf<N>],
         (program, folder): (&'a Path, &'a Path),
         links: &'a Links,
         moments: &'a Moments<N>,
-    ) -> Result<Self, Trouble> {
+    ) -> Result<Self, RunError> {
         let mut cluster = Self {
             case,
             program,
             folder,
             links,
             moments,
-            machines: case.nodes.iter().map(|_| Machine::default()).collect(),
+            machines: case.nodes.iter().map(|_| NodeProcess::default()).collect(),
             acts: BTreeMap::new(),
             planned: 0,
             starting: JoinSet::new(),
-            struck: BTreeSet::new(),
+            injected: BTreeSet::new(),
         };
         for (node, deployment) in cluster.nodes().zip(deployments) {
             deployment.write(&cluster.file(node, "toml"))?;
@@ -106,7 +106,7 @@ impl<'a, N: Node> Cluster<'a, N> {
         self.folder.join(format!("{node}.{ending}"))
     }
 
-    /// The journals of a node's lives, in their order.
+    /// Returns the journal of each of a node's incarnations, in order.
     pub(crate) fn journals(&self, node: NodeId) -> impl Iterator<Item = PathBuf> {
         let starts = 1..=self.machines[node.index()].starts;
         starts.map(move |start| self.file(node, &format!("journal.{start}")))
@@ -128,8 +128,8 @@ impl<'a, N: Node> Cluster<'a, N> {
         Process::start(self.program, arguments, self.file(node, "errors"))
     }
 
-    /// Does to the cluster what the case says, from `zero` to its heal, and heals it.
-    pub(crate) async fn suffer(&mut self, zero: Duration) -> Result<(), Trouble> {
+    /// Injects the case's faults, counting time from `zero`, and then heals the cluster.
+    pub(crate) async fn inject_faults(&mut self, zero: Duration) -> Result<(), RunError> {
         for (index, fault) in self.case.faults.iter().enumerate() {
             if let Place::At(at) = fault.place
                 && at < self.case.heal_at
@@ -141,11 +141,11 @@ impl<'a, N: Node> Cluster<'a, N> {
         loop {
             let next = self.acts.first_key_value().map_or(end, |((at, _), _)| *at).min(end);
             while self.links.clock.now() < next {
-                self.look()?;
-                let soon = next.min(self.links.clock.now() + LOOK);
+                self.check_alive()?;
+                let soon = next.min(self.links.clock.now() + POLL_INTERVAL);
                 tokio::select! {
                     () = self.links.clock.sleep_until(soon) => {}
-                    Some(started) = self.starting.join_next() => self.welcome(started)?,
+                    Some(started) = self.starting.join_next() => self.register_started(started)?,
                 }
             }
             if next == end {
@@ -166,12 +166,12 @@ impl<'a, N: Node> Cluster<'a, N> {
         self.plan(self.links.clock.now().saturating_add(after), act);
     }
 
-    fn act(&mut self, act: Act) -> Result<(), Trouble> {
+    fn act(&mut self, act: Act) -> Result<(), RunError> {
         match act {
             Act::Strike(fault) => self.strike(fault),
             Act::Lift(fault) => {
                 self.links.lift(fault);
-                self.tell_fault(Happening::Lifted, fault);
+                self.note_fault(Happening::Lifted, fault);
             }
             Act::Boot(node, downs) => {
                 if self.machines[node.index()].downs == downs {
@@ -189,8 +189,8 @@ impl<'a, N: Node> Cluster<'a, N> {
     }
 
     fn strike(&mut self, fault: usize) {
-        self.struck.insert(fault);
-        self.tell_fault(Happening::Fault, fault);
+        self.injected.insert(fault);
+        self.note_fault(Happening::Fault, fault);
         match self.case.faults[fault].kind.clone() {
             Kind::Cut { nodes, direction, lasts } => {
                 self.links.cut(fault, nodes, direction);
@@ -205,7 +205,7 @@ impl<'a, N: Node> Cluster<'a, N> {
             Kind::CrashLoop { times, .. } => self.crash_again(fault, times),
             Kind::Pause { node, lasts } => self.stop(node, fault, lasts),
             Kind::Retire { node } => self.retire(node, fault),
-            // Kinds that this engine does not have.
+            // This engine does not support the other kinds.
             _ => {}
         }
     }
@@ -219,7 +219,7 @@ impl<'a, N: Node> Cluster<'a, N> {
         }
     }
 
-    /// A process ends and starts again later. One that does not run cannot end.
+    /// Kills a running process, and schedules its restart.
     fn crash(&mut self, node: NodeId, fault: usize, down: Duration) {
         if self.kill(node, fault) {
             let downs = self.machines[node.index()].downs;
@@ -227,7 +227,7 @@ impl<'a, N: Node> Cluster<'a, N> {
         }
     }
 
-    /// SIGKILL; says whether there was a process.
+    /// Sends SIGKILL. Returns whether the node was running.
     fn kill(&mut self, node: NodeId, fault: usize) -> bool {
         let machine = &mut self.machines[node.index()];
         let Some(mut process) = machine.process.take() else { return false };
@@ -236,19 +236,19 @@ impl<'a, N: Node> Cluster<'a, N> {
         machine.stopped_until = None;
         self.links.place(node, None);
         self.links.stopped(node, None);
-        self.tell(Moment::Ended(node, Some(fault)));
+        self.note(Moment::Ended(node, Some(fault)));
         true
     }
 
-    /// A process ends, and none follows it.
+    /// Kills a process permanently.
     fn retire(&mut self, node: NodeId, fault: usize) {
         if self.kill(node, fault) {
             self.machines[node.index()].retired = true;
-            self.tell(Moment::Retired(node));
+            self.note(Moment::Retired(node));
         }
     }
 
-    fn boot(&mut self, node: NodeId) -> Result<(), Trouble> {
+    fn boot(&mut self, node: NodeId) -> Result<(), RunError> {
         let machine = &self.machines[node.index()];
         if machine.process.is_some() || machine.starting || machine.retired {
             return Ok(());
@@ -260,9 +260,9 @@ impl<'a, N: Node> Cluster<'a, N> {
         Ok(())
     }
 
-    /// A process can be called from now on.
-    fn welcome(&mut self, started: Result<Started, JoinError>) -> Result<(), Trouble> {
-        let started = started.map_err(|error| Trouble::Broken(error.to_string()))?;
+    /// Registers a process that has started listening.
+    fn register_started(&mut self, started: Result<Started, JoinError>) -> Result<(), RunError> {
+        let started = started.map_err(|error| RunError::Broken(error.to_string()))?;
         let (node, process, address) = started?;
         self.links.place(node, Some(address));
         let machine = &mut self.machines[node.index()];
@@ -271,14 +271,14 @@ impl<'a, N: Node> Cluster<'a, N> {
         Ok(())
     }
 
-    async fn all_started(&mut self) -> Result<(), Trouble> {
+    async fn all_started(&mut self) -> Result<(), RunError> {
         while let Some(started) = self.starting.join_next().await {
-            self.welcome(started)?;
+            self.register_started(started)?;
         }
         Ok(())
     }
 
-    /// SIGSTOP, unless a longer pause is under way.
+    /// Sends SIGSTOP, unless a longer pause is active.
     fn stop(&mut self, node: NodeId, fault: usize, lasts: Duration) {
         let until = self.links.clock.now().saturating_add(lasts);
         let machine = &mut self.machines[node.index()];
@@ -291,7 +291,7 @@ impl<'a, N: Node> Cluster<'a, N> {
         self.plan(until, Act::Resume(node, until));
     }
 
-    /// SIGCONT.
+    /// Sends SIGCONT.
     fn resume(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
         machine.stopped_until = None;
@@ -301,11 +301,11 @@ impl<'a, N: Node> Cluster<'a, N> {
         self.links.stopped(node, None);
     }
 
-    /// The end of all faults: links work, processes that are down start, stopped ones go on.
-    async fn heal(&mut self) -> Result<(), Trouble> {
+    /// Ends all faults: repairs links, starts crashed processes and resumes paused ones.
+    async fn heal(&mut self) -> Result<(), RunError> {
         self.acts.clear();
         self.links.heal();
-        self.tell(Moment::Heal);
+        self.note(Moment::Heal);
         for node in self.nodes() {
             if self.machines[node.index()].stopped_until.is_some() {
                 self.resume(node);
@@ -315,41 +315,45 @@ impl<'a, N: Node> Cluster<'a, N> {
         self.all_started().await
     }
 
-    /// Whether every process that should run does.
-    pub(crate) fn look(&mut self) -> Result<(), Trouble> {
+    /// Fails if a process has exited on its own.
+    pub(crate) fn check_alive(&mut self) -> Result<(), RunError> {
         for (node, machine) in (0..).map(NodeId).zip(&mut self.machines) {
             let Some(process) = &mut machine.process else { continue };
             if let Some(status) = process.ended() {
                 let said = process.last_words();
-                return Err(Trouble::Died(format!("{node} ended by itself ({status}): {said}")));
+                return Err(RunError::Violation(format!(
+                    "{node} exited unexpectedly ({status}): {said}"
+                )));
             }
         }
         Ok(())
     }
 
     /// Asks every process to stop, and waits until all have.
-    pub(crate) async fn stop_all(&mut self) -> Result<(), Trouble> {
-        self.look()?;
+    pub(crate) async fn stop_all(&mut self) -> Result<(), RunError> {
+        self.check_alive()?;
         for machine in &mut self.machines {
             if let Some(process) = &mut machine.process {
                 process.terminate();
             }
         }
-        let end = self.links.clock.now() + PATIENCE;
+        let end = self.links.clock.now() + STOP_TIMEOUT;
         for (node, machine) in (0..).map(NodeId).zip(&mut self.machines) {
             let Some(process) = &mut machine.process else { continue };
             let status = loop {
                 match process.ended() {
                     Some(status) => break status,
                     None if self.links.clock.now() >= end => {
-                        return Err(Trouble::Died(format!("{node} does not stop on SIGTERM")));
+                        return Err(RunError::Violation(format!(
+                            "{node} does not stop on SIGTERM"
+                        )));
                     }
                     None => tokio::time::sleep(Duration::from_millis(5)).await,
                 }
             };
             if !status.success() {
                 let said = process.last_words();
-                return Err(Trouble::Died(format!(
+                return Err(RunError::Violation(format!(
                     "{node} did not stop cleanly ({status}): {said}"
                 )));
             }
@@ -357,14 +361,14 @@ impl<'a, N: Node> Cluster<'a, N> {
         Ok(())
     }
 
-    fn tell_fault(&self, what: Happening, fault: usize) {
+    fn note_fault(&self, what: Happening, fault: usize) {
         let fault = &self.case.faults[fault];
         let node = fault.kind.clone().nodes_mut().first().map_or(NodeId(0), |node| **node);
         let text = world::describe(&fault.kind);
-        self.tell(Moment::Fault(what, node, fault.id, text));
+        self.note(Moment::Fault(what, node, fault.id, text));
     }
 
-    fn tell(&self, moment: Moment<N>) {
+    fn note(&self, moment: Moment<N>) {
         self.moments.borrow_mut().push((nanos(self.links.clock.now()), moment));
     }
 }

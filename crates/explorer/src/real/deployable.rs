@@ -49,11 +49,11 @@ impl<S: Scenario> Deployable for S {
     }
 
     fn deploy(&self, file: &Path, seed: Seed) -> Result<Vec<String>, Error> {
-        deployment::whole(file)?;
-        if !deployment::is_written(file) {
-            deployment::invent(self, seed)?.write(file)?;
+        deployment::check_complete(file)?;
+        if !deployment::exists(file) {
+            deployment::generate(self, seed)?.write(file)?;
         }
-        let nodes = deployment::of(self, file)?.nodes;
+        let nodes = deployment::load(self, file)?.nodes;
         let roles = (0..nodes.len() as u16).map(|node| Scenario::role(self, &nodes, NodeId(node)));
         Ok(roles.collect())
     }
@@ -65,7 +65,7 @@ impl<S: Scenario> Deployable for S {
         terms: Terms<'_>,
         ready: &mut dyn FnMut(SocketAddr, &Path) -> io::Result<()>,
     ) -> Result<(), Error> {
-        serve::serve::<S::Node>(&deployment::of(self, file)?, node, terms, ready)
+        serve::serve::<S::Node>(&deployment::load(self, file)?, node, terms, ready)
     }
 
     fn ask(
@@ -74,7 +74,7 @@ impl<S: Scenario> Deployable for S {
         first: Option<NodeId>,
         operation: Value,
     ) -> Result<Answered, AskError> {
-        let deployment = deployment::of(self, file)?;
+        let deployment = deployment::load(self, file)?;
         let op = match value::read::<OpOf<S>>(operation) {
             Ok(op) => op,
             Err(error) => {
@@ -89,7 +89,7 @@ impl<S: Scenario> Deployable for S {
     }
 
     fn example(&self, file: &Path) -> Result<String, Error> {
-        let nodes = deployment::of(self, file)?.nodes;
+        let nodes = deployment::load(self, file)?.nodes;
         let (mut runner, strategy) = (test_runner(0), self.op());
         let examples = (0..32).filter_map(|_| {
             let mut op = strategy.new_tree(&mut runner).ok()?.current();

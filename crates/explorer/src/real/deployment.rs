@@ -12,31 +12,31 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use world::{Faults, Seed};
 
-/// A cluster as one of its nodes sees it. In a file it is TOML.
+/// A cluster as one of its nodes sees it. It is stored as TOML.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     bound(serialize = "Config: Serialize", deserialize = "Config: Deserialize<'de>")
 )]
 pub(crate) struct Deployment<Config> {
-    /// The scenario whose nodes these are.
+    /// The scenario's name.
     pub(crate) scenario: String,
-    /// The cluster: two of one scenario on one machine must not mix.
+    /// An id that keeps two clusters of one scenario apart.
     pub(crate) cluster: Seed,
-    /// What the protocol's dice are keyed by.
+    /// The seed of the protocol's RNG.
     pub(crate) seed: Seed,
     /// A planted bug.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mutant: Option<Mutation>,
-    /// The moment on the machine's monotonic clock, in nanoseconds, that nodes call 0.
+    /// The monotonic time, in nanoseconds, that nodes treat as zero.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) start: u64,
-    /// The folder in which each node has one of its own: `n0`, `n1` and so on. In the file it is
-    /// seen from there, so that a copy of the file's folder is a cluster of its own.
+    /// The parent of the nodes' directories `n0`, `n1` and so on. It is stored relative to the
+    /// file, so a copy of the file's directory is an independent cluster.
     pub(crate) data: PathBuf,
-    /// Where each node is called; at its own place, where it listens. Port 0 is any free one.
+    /// The address of each node. A node listens on its own entry, where port 0 means any free port.
     pub(crate) addresses: Vec<SocketAddr>,
-    /// One configuration a node.
+    /// One configuration per node.
     #[serde(with = "world::case::nodes")]
     pub(crate) nodes: Vec<Config>,
 }
@@ -45,20 +45,20 @@ fn is_zero(n: &u64) -> bool {
     *n == 0
 }
 
-/// A deployment of a scenario with these nodes.
+/// The deployment type of node `N`.
 pub(crate) type DeploymentOf<N> = Deployment<<N as Node>::Config>;
 
 impl<Config: Serialize + for<'de> Deserialize<'de>> Deployment<Config> {
     /// Reads a file.
     ///
     /// # Errors
-    /// When it cannot be read, or says something else.
+    /// If the file cannot be read, or is invalid.
     pub(crate) fn read(path: &Path) -> Result<Self, FileError> {
         let io = |source| FileError::Io { path: path.to_owned(), source };
         let wrong = |reason| FileError::Text { path: path.to_owned(), reason };
         let text = fs::read_to_string(path).map_err(io)?;
         let mut deployment: Self = toml::from_str(&text).map_err(|e| wrong(e.to_string()))?;
-        deployment.data = home(path, &deployment.data);
+        deployment.data = resolve_data_dir(path, &deployment.data);
         let (nodes, addresses) = (deployment.nodes.len(), deployment.addresses.len());
         if nodes != addresses || nodes == 0 || nodes > world::case::MAX_NODES {
             let most = world::case::MAX_NODES;
@@ -72,7 +72,7 @@ impl<Config: Serialize + for<'de> Deserialize<'de>> Deployment<Config> {
     /// Writes a file.
     ///
     /// # Errors
-    /// When TOML cannot say it, or the file cannot be written.
+    /// If TOML cannot represent the configuration, or the file cannot be written.
     pub(crate) fn write(&self, path: &Path) -> Result<(), FileError> {
         let text = toml::to_string(self).map_err(|error| FileError::Text {
             path: path.to_owned(),
@@ -85,65 +85,64 @@ impl<Config: Serialize + for<'de> Deserialize<'de>> Deployment<Config> {
     }
 }
 
-/// Where the data is of which a file says this.
+/// Resolves the data directory that a cluster file names.
 ///
-/// Older versions wrote down where the file's folder stood. A copy of such a folder, or one that
-/// has moved, has its data beside the file too: it must not write into the first one's.
-fn home(file: &Path, data: &Path) -> PathBuf {
+/// Older versions stored an absolute path. If that directory was copied or moved, the data next to
+/// the file is used, so that a copy never writes into the original.
+fn resolve_data_dir(file: &Path, data: &Path) -> PathBuf {
     let folder = file.parent().unwrap_or(Path::new(""));
     let copied = file.file_name().is_some_and(|name| data.join(name).exists());
     let moved = !data.exists() && folder.join(NodeId(0).to_string()).exists();
-    let home = if data.is_absolute() && (copied || moved) { folder } else { &folder.join(data) };
-    home.components().collect()
+    let dir = if data.is_absolute() && (copied || moved) { folder } else { &folder.join(data) };
+    dir.components().collect()
 }
 
-/// Whether the folder of a cluster's file lacks something that was there: then none is made in its
-/// place, for a node that has forgotten what it promised breaks the others' promises too.
+/// Checks that no part of an existing cluster is missing. A missing part is never recreated: a node
+/// that has lost its log could break the guarantees of the whole cluster.
 ///
 /// # Errors
-/// Names what is gone, and what to do.
-pub(crate) fn whole(file: &Path) -> Result<(), FileError> {
+/// If a part is missing. The message says what to do.
+pub(crate) fn check_complete(file: &Path) -> Result<(), FileError> {
     let folder = file.parent().unwrap_or(Path::new(""));
     let there = |node: usize| folder.join(NodeId(node as u16).to_string()).exists();
     let last = (0..world::case::MAX_NODES).rev().find(|node| there(*node));
     let gone = match last {
-        Some(_) if !is_written(file) => Some(file.to_owned()),
-        // Nodes start one after the other: a start that was ended has left out the last ones.
+        Some(_) if !exists(file) => Some(file.to_owned()),
+        // Nodes start in order, so an interrupted first start may lack the last ones.
         Some(last) => {
             (0..last).find(|node| !there(*node)).map(|node| folder.join(format!("n{node}")))
         }
         None => None,
     };
     gone.map_or(Ok(()), |path| {
-        let reason = "is gone, and the data of other nodes is there: put it back, or take an empty \
-                      folder";
+        let reason = "is missing, but other nodes have data: restore it, or use an empty directory";
         Err(FileError::Text { path, reason: reason.to_owned() })
     })
 }
 
-/// Whether a cluster's file is there. One of which only the name was written is not.
-pub(crate) fn is_written(file: &Path) -> bool {
+/// Returns whether a cluster's file exists and is not empty.
+pub(crate) fn exists(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|file| !file.is_file() || file.len() > 0)
 }
 
 impl<Config> Deployment<Config> {
-    /// Who a machine of this cluster is.
+    /// Returns the identity of a machine in this cluster.
     pub(crate) fn identity(&self, machine: NodeId) -> Identity {
         let (scenario, cluster) = (self.scenario.clone(), self.cluster.0);
         Identity { scenario, cluster, node: machine }
     }
 
-    /// The folder of a node.
+    /// Returns a node's data directory.
     pub(crate) fn folder(&self, node: NodeId) -> PathBuf {
         self.data.join(node.to_string())
     }
 }
 
-/// A scenario's cluster, as its file describes it.
+/// Reads a cluster's file, and checks that it belongs to this scenario.
 ///
 /// # Errors
-/// When it cannot be read, or is of another scenario.
-pub(crate) fn of<S: Scenario>(scenario: &S, file: &Path) -> Result<DeploymentOf<S::Node>, Error> {
+/// If the file cannot be read, or belongs to another scenario.
+pub(crate) fn load<S: Scenario>(scenario: &S, file: &Path) -> Result<DeploymentOf<S::Node>, Error> {
     let deployment = DeploymentOf::<S::Node>::read(file)?;
     if deployment.scenario != scenario.name() {
         let (found, expected) = (deployment.scenario, scenario.name());
@@ -152,19 +151,18 @@ pub(crate) fn of<S: Scenario>(scenario: &S, file: &Path) -> Result<DeploymentOf<
     Ok(deployment)
 }
 
-/// A cluster as the scenario would put on trial, on ports that are free, with its data beside its
-/// file.
+/// Generates a cluster from the scenario, on free ports, with its data next to its file.
 ///
 /// # Errors
-/// When there are none.
-pub(crate) fn invent<S: Scenario>(
+/// If no free port is found.
+pub(crate) fn generate<S: Scenario>(
     scenario: &S,
     seed: Seed,
 ) -> Result<Deployment<ConfigOf<S>>, Error> {
     let calm = Narrow { faults: Some(Faults::NONE), ..Narrow::default() };
     let nodes = case_of_seed(scenario, seed, &calm).nodes;
     let no_port = |source| Error::System { doing: "find a free port on 127.0.0.1", source };
-    // All are held until all are known, so that no two are the same.
+    // Keep every listener open until all ports are known, so that they are distinct.
     let held: Vec<TcpListener> = nodes
         .iter()
         .map(|_| TcpListener::bind(("127.0.0.1", 0)))

@@ -15,10 +15,10 @@ use std::time::Duration;
 use tempfile::TempDir;
 use world::Faults;
 
-/// Cases that run side by side: they mostly wait.
-const SIDE_BY_SIDE: NonZero<usize> = NonZero::new(8).unwrap();
+/// The number of cases to run in parallel. They mostly wait, so this can exceed the cores.
+const PARALLEL_CASES: NonZero<usize> = NonZero::new(8).unwrap();
 
-/// Runs cases with processes of a program that knows `serve`.
+/// An engine that runs each node as a process, through a program's `serve` command.
 #[derive(Debug)]
 pub struct Real {
     program: PathBuf,
@@ -29,8 +29,8 @@ pub struct Real {
 }
 
 impl Real {
-    /// An engine that starts this program, and keeps a folder below the given one for as long as
-    /// a case runs.
+    /// Creates an engine that starts `program`. Each case gets a temporary directory below
+    /// `folder`.
     pub fn new(program: impl Into<PathBuf>, folder: impl Into<PathBuf>) -> Self {
         Self {
             program: program.into(),
@@ -41,7 +41,7 @@ impl Real {
         }
     }
 
-    /// What faults have done so far, in all cases.
+    /// Returns the effective faults of all cases so far.
     pub fn tally(&self) -> Tally {
         let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
         Tally { kills: read(&self.kills), cuts: read(&self.cuts), stops: read(&self.stops) }
@@ -84,8 +84,7 @@ impl Engine for Real {
         false
     }
 
-    /// A fault at a time meets an idle node more often than one at an effect: there are more of
-    /// them, more for them to meet, and time to start again in between.
+    /// Timed faults often hit an idle node, so this adds faults, calls and time to restart.
     fn shape(&self, shape: Shape) -> Shape {
         Shape {
             plan: shape.plan * 4,
@@ -96,7 +95,7 @@ impl Engine for Real {
     }
 
     fn jobs(&self) -> Option<NonZero<usize>> {
-        Some(SIDE_BY_SIDE)
+        Some(PARALLEL_CASES)
     }
 
     fn totals(&self) -> Vec<(&'static str, u64)> {
@@ -104,9 +103,9 @@ impl Engine for Real {
         vec![("kills", kills), ("cuts", cuts), ("stops", stops)]
     }
 
-    /// Nodes are no text: this engine has to be handed the scenario.
+    /// Always returns an unknown verdict: this engine needs [`Engine::judge_scenario`].
     fn judge(&self, scenario: &str, _: &str, _: bool) -> (Outcome, Record) {
-        let reason = format!("{REAL} runs {scenario} itself, and not its name");
+        let reason = format!("the engine {REAL} needs the scenario {scenario}, not just its name");
         (Outcome::unknown(reason), Record::default())
     }
 
@@ -117,7 +116,7 @@ impl Engine for Real {
         recording: bool,
     ) -> (Outcome, Record) {
         let scenario = scenario.erased();
-        let read = text::case(scenario, case).map_err(|error| error.in_line(case));
+        let read = text::parse_case(scenario, case).map_err(|error| error.with_line(case));
         match read.and_then(|case| case.check().map(|()| case)) {
             Ok(case) => self.run(scenario, &case, recording),
             Err(reason) => (Outcome::violated("engine", "no such case", reason), Record::default()),

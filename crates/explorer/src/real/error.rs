@@ -7,18 +7,18 @@ use shell::tcp::BindError;
 use std::io;
 use std::path::PathBuf;
 
-/// Why a deployment's file cannot be used.
+/// An error in the file that describes a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// It cannot be read or written.
+    /// The file cannot be read or written.
     #[error("{}: {source}", .path.display())]
     Io {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Its content is not valid.
+    /// The content is invalid.
     #[error("{}: {reason}", .path.display())]
     Text {
         /// The file.
@@ -28,75 +28,75 @@ pub enum FileError {
     },
 }
 
-/// Why a node could not start, or stopped.
+/// An error that keeps a node from starting, or stops it.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its deployment.
+    /// The cluster's file is unusable.
     #[error(transparent)]
     Deployment(#[from] FileError),
     /// The cluster has no node with this number.
     #[error("no node {node}: the deployment has n0 to n{}", .nodes.saturating_sub(1))]
     NoNode {
-        /// The number.
+        /// The requested node.
         node: NodeId,
-        /// How many there are.
+        /// The number of nodes in the cluster.
         nodes: usize,
     },
-    /// The deployment is of another scenario.
+    /// The cluster belongs to another scenario.
     #[error("the cluster runs scenario {found:?}, expected {expected:?}")]
     Scenario {
-        /// The deployment's.
+        /// The scenario in the cluster's file.
         found: String,
-        /// That of the command.
+        /// The requested scenario.
         expected: String,
     },
-    /// Its port.
+    /// The node cannot listen on its port.
     #[error(transparent)]
     Bind(#[from] BindError),
-    /// Its folder.
+    /// The node cannot open its data directory.
     #[error(transparent)]
     Folder(#[from] OpenError),
-    /// Its log, or the protocol.
+    /// The log failed, or the protocol requested an invalid effect.
     #[error(transparent)]
     Server(#[from] shell::Error),
-    /// The system.
+    /// A system call failed.
     #[error("cannot {doing}: {source}")]
     System {
-        /// What was tried.
+        /// The action that failed.
         doing: &'static str,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The engine's journal.
+    /// The journal for the engine cannot be written.
     #[error("the journal cannot be written any more")]
     Journal,
 }
 
-/// Why a run came to no history.
+/// An error that aborts a run before it can be checked.
 #[derive(Debug)]
-pub(crate) enum Trouble {
-    /// A process did what none should: a finding.
-    Died(String),
-    /// The machine lets us down: nothing is known.
+pub(crate) enum RunError {
+    /// A process misbehaved, which is a violation.
+    Violation(String),
+    /// The host failed, so the verdict is unknown.
     Broken(String),
 }
 
-impl From<StartError> for Trouble {
+impl From<StartError> for RunError {
     fn from(error: StartError) -> Self {
         match error {
-            StartError::Ended { .. } => Self::Died(error.to_string()),
+            StartError::Ended { .. } => Self::Violation(error.to_string()),
             StartError::Spawn { .. } => Self::Broken(error.to_string()),
         }
     }
 }
 
-impl From<FileError> for Trouble {
+impl From<FileError> for RunError {
     fn from(error: FileError) -> Self {
         Self::Broken(error.to_string())
     }
 }
 
-impl From<io::Error> for Trouble {
+impl From<io::Error> for RunError {
     fn from(error: io::Error) -> Self {
         Self::Broken(error.to_string())
     }

@@ -1,9 +1,9 @@
 //! The journal of a process, from which the engine replays its node.
 //!
-//! A node is a function of its events. So the journal needs only each event, with the clocks that
-//! its handler saw, and each completed effect. From these [`replay`](crate::real::replay) rebuilds
-//! the node's state and log at every moment. Each entry reaches the operating system before the
-//! next effect begins, so SIGKILL loses no entry whose consequences were visible.
+//! A node's state is a function of its events. So the journal needs only each event, with the clock
+//! readings that its handler saw, and each completed effect. From these, `replay` rebuilds the
+//! node's state and log at every moment. Each entry reaches the operating system before the next
+//! effect begins, so SIGKILL loses no entry whose consequences were visible.
 
 use super::clock::RunClock;
 use node::{Context, Effect, EffectKind, Incarnation, Node, NodeId, RequestId};
@@ -17,40 +17,40 @@ use std::panic::Location;
 use std::path::Path;
 use std::time::Duration;
 
-/// What a node is told.
+/// An input to one of a node's handlers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) enum Told<Op, Msg, Timer, Record> {
-    /// Its life begins with this log.
+pub(crate) enum Input<Op, Msg, Timer, Record> {
+    /// The node starts with this log.
     Start(Incarnation, Vec<Record>),
-    /// A client asks.
+    /// A client's request.
     Request(RequestId, Op),
-    /// A node says something.
+    /// A message from a node.
     Message(NodeId, Msg),
-    /// A timer has run out.
+    /// A timer fires.
     Timer(Timer),
 }
 
-/// What node `N` is told.
-pub(crate) type ToldTo<N> =
-    Told<<N as Node>::Op, <N as Node>::Msg, <N as Node>::Timer, <N as Node>::Record>;
+/// The input type of node `N`.
+pub(crate) type InputOf<N> =
+    Input<<N as Node>::Op, <N as Node>::Msg, <N as Node>::Timer, <N as Node>::Record>;
 
-/// A line of a journal. Times are nanoseconds of the run.
+/// An entry of a journal. Times are nanoseconds since the start of the run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Entry<T> {
     /// A handler has run.
-    Told {
-        /// Its monotonic clock.
+    Input {
+        /// The monotonic time that it saw.
         at: u64,
-        /// Its wall clock.
+        /// The wall time that it saw.
         wall: u64,
-        /// What it was told.
-        told: T,
+        /// Its input.
+        input: T,
     },
-    /// The next of its effects has happened.
+    /// The handler's next effect has completed.
     Done {
-        /// When it had.
+        /// The completion time.
         at: u64,
-        /// What it was: the replay must come to the same.
+        /// The kind of effect, which the replay must reproduce.
         kind: EffectKind,
     },
 }
@@ -58,29 +58,29 @@ pub(crate) enum Entry<T> {
 impl<T> Entry<T> {
     pub(crate) fn at(&self) -> u64 {
         match self {
-            Self::Told { at, .. } | Self::Done { at, .. } => *at,
+            Self::Input { at, .. } | Self::Done { at, .. } => *at,
         }
     }
 }
 
-/// Writes the journal of one life. Without a file it writes nothing.
+/// Writes the journal of one incarnation. Without a file, it does nothing.
 pub(crate) struct Journal<N: Node> {
     file: Option<File>,
     clock: RunClock,
-    told: Option<ToldTo<N>>,
+    input: Option<InputOf<N>>,
     buffer: Vec<u8>,
 }
 
 impl<N: Node> Journal<N> {
-    /// A new file, or none.
+    /// Creates the journal's file, if there is a path.
     pub(crate) fn create(path: Option<&Path>, clock: RunClock) -> io::Result<Self> {
         let file = path.map(File::create_new).transpose()?;
-        Ok(Self { file, clock, told: None, buffer: Vec::new() })
+        Ok(Self { file, clock, input: None, buffer: Vec::new() })
     }
 
-    /// An engine that does not hear everything would judge something else than what happened: a
-    /// process that cannot write its journal ends.
-    fn write(&mut self, entry: &Entry<&ToldTo<N>>) -> ControlFlow<()> {
+    /// Appends an entry. A failure stops the process, because the engine would otherwise check an
+    /// incomplete run.
+    fn write(&mut self, entry: &Entry<&InputOf<N>>) -> ControlFlow<()> {
         let Some(file) = &mut self.file else { return ControlFlow::Continue(()) };
         self.buffer.clear();
         self.buffer.extend_from_slice(&[0; 4]);
@@ -97,26 +97,26 @@ impl<N: Node> Journal<N> {
 impl<N: Node> Observer<N> for Journal<N> {
     fn booted(&mut self, incarnation: Incarnation, log: &[N::Record]) {
         if self.file.is_some() {
-            self.told = Some(Told::Start(incarnation, log.to_vec()));
+            self.input = Some(Input::Start(incarnation, log.to_vec()));
         }
     }
 
     fn event(&mut self, event: &Event<N>) {
         if self.file.is_some() {
-            self.told = Some(match event.clone() {
-                Event::Request(request, op) => Told::Request(request, op),
-                Event::Message(from, msg) => Told::Message(from, msg),
-                Event::Timer(timer) => Told::Timer(timer),
+            self.input = Some(match event.clone() {
+                Event::Request(request, op) => Input::Request(request, op),
+                Event::Message(from, msg) => Input::Message(from, msg),
+                Event::Timer(timer) => Input::Timer(timer),
             });
         }
     }
 
     fn handled(&mut self, _: &N, context: &Context) {
-        if let Some(told) = self.told.take() {
+        if let Some(input) = self.input.take() {
             let (at, wall) = (context.now_nanos, context.wall_nanos);
-            // A failed write shows at the next effect, and a handler without one changes nothing
-            // that anybody else sees.
-            let _ = self.write(&Entry::Told { at, wall, told: &told });
+            // A failed write is detected at the next effect. A handler without effects is invisible
+            // to other nodes.
+            let _ = self.write(&Entry::Input { at, wall, input: &input });
         }
     }
 
@@ -134,10 +134,10 @@ impl<N: Node> Observer<N> for Journal<N> {
     }
 }
 
-/// Every whole entry of a journal. What was being written when the process was killed is not.
+/// Decodes a journal. An incomplete last entry, left by a kill, is ignored.
 ///
 /// # Errors
-/// When an entry means nothing: a bug of ours.
+/// If an entry cannot be decoded, which is a bug in Tribunal.
 pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<Vec<Entry<T>>, codec::Error> {
     let mut entries = Vec::new();
     let mut rest = bytes;
@@ -149,7 +149,7 @@ pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<Vec<Entry<T>>, c
     Ok(entries)
 }
 
-/// In whole nanoseconds, as far as they go: 584 years.
+/// Converts a duration to nanoseconds, saturating at 584 years.
 pub(crate) fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -13,21 +13,21 @@ use world::{Direction, FaultKind, Faults, Network};
 /// What happens to one frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Fate {
-    /// The way takes so long.
+    /// The transit time.
     pub(crate) takes: Duration,
-    /// The fault that makes it slow.
+    /// The slow-link fault that affects the frame.
     pub(crate) slow: Option<usize>,
-    /// Fate has made it late.
+    /// Whether a random fault delays it.
     pub(crate) delayed: bool,
-    /// The connection breaks, and the frame is lost with all behind it.
+    /// Whether the connection breaks, losing this frame and all behind it.
     pub(crate) lost: bool,
-    /// It comes twice.
+    /// Whether it is duplicated.
     pub(crate) twice: bool,
-    /// One of its bits flips.
+    /// Whether one of its bits is flipped.
     pub(crate) corrupt: bool,
 }
 
-/// A cut, as long as it lasts.
+/// An active partition.
 struct Cut {
     fault: usize,
     nodes: Vec<NodeId>,
@@ -35,7 +35,7 @@ struct Cut {
 }
 
 impl Cut {
-    fn silences(&self, from: NodeId, to: NodeId) -> bool {
+    fn blocks(&self, from: NodeId, to: NodeId) -> bool {
         let (out, into) = (self.nodes.contains(&from), self.nodes.contains(&to));
         match self.direction {
             Direction::Both => out != into,
@@ -57,23 +57,23 @@ struct State {
     dice: Dice,
     cuts: Vec<Cut>,
     slow: Vec<Slow>,
-    /// Nodes that are stopped, and by which fault.
+    /// The paused nodes, with the responsible faults.
     stopped: BTreeMap<NodeId, usize>,
-    /// Where each node that runs is called.
+    /// The address of each running node.
     addresses: BTreeMap<NodeId, SocketAddr>,
-    /// When a request of a client's machine was last copied on its way.
+    /// When a frame from each client was last duplicated.
     copied: BTreeMap<NodeId, u64>,
-    /// Faults of the plan that have changed something.
+    /// The placed faults that had an effect.
     effective: BTreeSet<usize>,
-    /// Kinds of random fates that have.
+    /// The kinds of random faults that had an effect.
     fates: Faults,
-    /// Frames under way.
-    under_way: usize,
-    /// Frames that have arrived.
+    /// The number of frames in flight.
+    in_flight: usize,
+    /// The number of frames delivered.
     arrived: u64,
 }
 
-/// All links of a cluster; copies are the same.
+/// A shared handle to all links of a cluster.
 #[derive(Clone)]
 pub(crate) struct Links {
     state: Rc<RefCell<State>>,
@@ -85,7 +85,7 @@ impl Links {
     pub(crate) fn new(network: &Network, seed: u64, servers: u16, clock: RunClock) -> Self {
         let state = State {
             network: network.clone(),
-            dice: Dice::new(mix(seed, LINK_DICE)),
+            dice: Dice::new(mix(seed, LINK_KEY)),
             cuts: Vec::new(),
             slow: Vec::new(),
             stopped: BTreeMap::new(),
@@ -93,13 +93,13 @@ impl Links {
             copied: BTreeMap::new(),
             effective: BTreeSet::new(),
             fates: Faults::NONE,
-            under_way: 0,
+            in_flight: 0,
             arrived: 0,
         };
         Self { state: Rc::new(RefCell::new(state)), clock, servers }
     }
 
-    /// A node can be called there, or not at all.
+    /// Sets a node's address, or `None` while it is down.
     pub(crate) fn place(&self, node: NodeId, address: Option<SocketAddr>) {
         let addresses = &mut self.state.borrow_mut().addresses;
         match address {
@@ -120,14 +120,14 @@ impl Links {
         self.state.borrow_mut().slow.push(Slow { fault, from, to, by });
     }
 
-    /// A fault that lasts is over.
+    /// Ends a partition or a slow link.
     pub(crate) fn lift(&self, fault: usize) {
         let state = &mut *self.state.borrow_mut();
         state.cuts.retain(|cut| cut.fault != fault);
         state.slow.retain(|slow| slow.fault != fault);
     }
 
-    /// A node is stopped by a fault, or by none any more.
+    /// Records the fault that pauses a node, or `None` when it resumes.
     pub(crate) fn stopped(&self, node: NodeId, by: Option<usize>) {
         let stopped = &mut self.state.borrow_mut().stopped;
         match by {
@@ -136,7 +136,7 @@ impl Links {
         };
     }
 
-    /// Every link works, and fate strikes none any more.
+    /// Ends all network faults.
     pub(crate) fn heal(&self) {
         let state = &mut *self.state.borrow_mut();
         state.network = state.network.calm();
@@ -144,37 +144,37 @@ impl Links {
         state.slow.clear();
     }
 
-    /// The fault of that index has changed something.
+    /// Records that the fault with this index had an effect.
     pub(crate) fn effective(&self, fault: usize) {
         self.state.borrow_mut().effective.insert(fault);
     }
 
-    /// Faults of the plan, and kinds of random fates, that have changed something.
+    /// Returns the placed faults and the kinds of random faults that had an effect.
     pub(crate) fn effects(&self) -> (BTreeSet<usize>, Faults) {
         let state = self.state.borrow();
         (state.effective.clone(), state.fates)
     }
 
-    /// How many frames have arrived.
+    /// Returns the number of frames delivered.
     pub(crate) fn arrived(&self) -> u64 {
         self.state.borrow().arrived
     }
 
-    /// Whether a frame is under way.
+    /// Returns whether any frame is in flight.
     pub(crate) fn is_busy(&self) -> bool {
-        self.state.borrow().under_way > 0
+        self.state.borrow().in_flight > 0
     }
 
-    /// Whether a request of this client's machine was copied since.
+    /// Returns whether a frame from this client was duplicated at or after `since`.
     pub(crate) fn was_copied(&self, client: NodeId, since: u64) -> bool {
         self.state.borrow().copied.get(&client).is_some_and(|at| *at >= since)
     }
 
-    /// A frame leaves; what becomes of it on the way. Those that carry nothing, and those that
-    /// bring a connection about, only take their time.
+    /// Draws the fate of a frame that is being sent. `bare` frames (handshakes and empty frames)
+    /// get only a latency.
     pub(crate) fn leave(&self, from: NodeId, to: NodeId, bare: bool) -> Fate {
         let state = &mut *self.state.borrow_mut();
-        state.under_way += 1;
+        state.in_flight += 1;
         let network = &state.network;
         let span = network.slowest.saturating_sub(network.fastest);
         let mut takes = network.fastest + below(&mut state.dice, span);
@@ -193,11 +193,11 @@ impl Links {
         fate
     }
 
-    /// A frame comes to the end of its way; whether it may pass.
+    /// Records the arrival of a frame. Returns false if a partition drops it.
     pub(crate) fn arrive(&self, from: NodeId, to: NodeId, bare: bool, fate: Fate) -> bool {
         let state = &mut *self.state.borrow_mut();
-        state.under_way -= 1;
-        if let Some(cut) = state.cuts.iter().find(|cut| cut.silences(from, to)) {
+        state.in_flight -= 1;
+        if let Some(cut) = state.cuts.iter().find(|cut| cut.blocks(from, to)) {
             state.effective.insert(cut.fault);
             return false;
         }
@@ -207,13 +207,13 @@ impl Links {
         state.arrived += 1;
         state.effective.extend(state.stopped.get(&to));
         state.effective.extend(fate.slow);
-        for (struck, kind) in [
+        for (injected, kind) in [
             (fate.delayed, FaultKind::Delay),
             (fate.lost, FaultKind::Loss),
             (fate.corrupt, FaultKind::Corrupt),
             (fate.twice, FaultKind::Duplicate),
         ] {
-            if struck {
+            if injected {
                 state.fates.add(kind);
             }
         }
@@ -224,13 +224,13 @@ impl Links {
         true
     }
 
-    /// Frames that will never arrive: their connection is gone.
+    /// Forgets frames that were in flight on a closed connection.
     pub(crate) fn gone(&self, frames: usize) {
-        self.state.borrow_mut().under_way -= frames;
+        self.state.borrow_mut().in_flight -= frames;
     }
 }
 
-const LINK_DICE: u64 = 0x6c69_6e6b_6469_6365;
+const LINK_KEY: u64 = 0x6c69_6e6b_6469_6365;
 
 fn below(dice: &mut Dice, most: Duration) -> Duration {
     Duration::from_micros(dice.below(most.as_micros() as u64 + 1))

@@ -1,10 +1,10 @@
-//! The engine `real`: processes, TCP and files, as a check on the simulation.
+//! The `real` engine, which runs cases with processes, TCP and files, as a check on the simulation.
 //!
-//! Behind the feature `real`, because it compiles a server and a client for every scenario.
-//! [`serve`] runs one node of a scenario as a process: the shell, as a user would deploy it. The
-//! engine [`Real`] runs a case with such processes on this machine. It puts a proxy on every link
-//! from one machine to another (`links`, `proxy`), kills with SIGKILL and stops with SIGSTOP
-//! (`cluster`), and lets clients in this process ask what the case says (`clients`).
+//! It is behind the feature `real`, because it compiles a server and a client for every scenario.
+//! [`serve()`] runs one node as a process, just as a user would deploy it. [`Real`] runs a case
+//! with such processes on this machine. It puts a proxy on every link (`links`, `proxy`), crashes
+//! nodes with SIGKILL and pauses them with SIGSTOP (`cluster`), and runs the clients in its own
+//! process (`clients`).
 //!
 //! Checkers see as much as on the heap engine. Each process records its node's events and effects
 //! (`journal`). The engine replays all nodes from these, ordered by the shared clock (`replay`),
@@ -12,7 +12,7 @@
 //! its journal, and each log with what was written. A synced record that is missing after SIGKILL
 //! or at the end is a finding.
 //!
-//! # Which faults there are
+//! # Supported faults
 //!
 //! | kind | is |
 //! |---|---|
@@ -24,10 +24,9 @@
 //! | `duplicate`, `corrupt` | frames come twice; bits flip, which the codec must refuse |
 //! | `retry`, `duplicate_request`, `client_crash` | the client's |
 //!
-//! Links are connections whatever the case's profile says, so there is no `reorder`. A power loss
-//! without root needs a file system of our own under the log (FUSE, or a disk image to mount), and
-//! the madsim engine puts the same log on a disk that loses writes: there is no `power_loss`, nor
-//! any other fault of disks. All processes share the machine's clocks, so those are right.
+//! Links are always TCP connections, so there is no `reorder`. There are no disk faults, because a
+//! power loss would need a custom file system; the madsim engine tests the same log code under
+//! power loss. All processes share the machine's clocks, so there are no clock faults.
 //!
 //! Faults cannot be placed at effects or messages here. Cases generated for this engine have none;
 //! in other cases they are reported as missed.
@@ -68,12 +67,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 use world::Seed;
 
-/// Runs one node of the cluster in the file, and stops it gracefully on SIGTERM or SIGINT. Once the
-/// node listens, `ready` gets its address and data folder.
+/// Runs one node of the cluster that `file` describes, and stops it gracefully on SIGTERM or
+/// SIGINT. Once the node listens, `ready` gets its address and data directory.
 ///
 /// # Errors
-/// When it cannot start, or cannot go on: a port or a folder in use, the log of another node, a
-/// disk that fails.
+/// If the node cannot start or continue: its port or directory is in use, the log belongs to
+/// another node, or the disk fails.
 pub fn serve(
     scenario: &dyn AnyScenario,
     file: &Path,
@@ -88,7 +87,8 @@ pub fn serve(
 /// cluster from the scenario, free local ports, and the data beside the file.
 ///
 /// # Errors
-/// When it cannot be read or written, is of another scenario, or something of the cluster is gone.
+/// If the file cannot be read or written, belongs to another scenario, or part of the cluster's
+/// data is missing.
 pub fn deploy(scenario: &dyn AnyScenario, file: &Path, seed: Seed) -> Result<Vec<String>, Error> {
     scenario.erased().deployable().deploy(file, seed)
 }
@@ -97,7 +97,7 @@ pub fn deploy(scenario: &dyn AnyScenario, file: &Path, seed: Seed) -> Result<Vec
 /// chooses the first node to ask unless one is given.
 ///
 /// # Errors
-/// When there is no such cluster, node or operation.
+/// If the cluster, the node or the operation is invalid.
 pub fn ask(
     scenario: &dyn AnyScenario,
     file: &Path,
@@ -107,10 +107,10 @@ pub fn ask(
     scenario.erased().deployable().ask(file, first, operation)
 }
 
-/// An operation that a cluster understands, as a file has it.
+/// Returns an example of an operation that the cluster accepts, as a TOML value.
 ///
 /// # Errors
-/// When there is no such cluster.
+/// If the cluster's file is invalid.
 pub fn example(scenario: &dyn AnyScenario, file: &Path) -> Result<String, Error> {
     scenario.erased().deployable().example(file)
 }

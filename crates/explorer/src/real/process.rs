@@ -9,31 +9,31 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
-/// A node's process. It is killed when this value is dropped, and ends by itself when the process
-/// that holds this value does: its standard input ends then.
+/// A node's process. It is killed when this value is dropped. If the parent dies first, the process
+/// exits because its standard input closes.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
     errors: PathBuf,
 }
 
-/// Why a process did not come up.
+/// An error starting a process.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// It could not be started at all.
+    /// The program could not be spawned.
     #[error("cannot start {}: {source}", .program.display())]
     Spawn {
         /// The program.
         program: PathBuf,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
-    /// It ended before it could be called.
+    /// The process exited before it was listening.
     #[error("{node} did not come up: {said}")]
     Ended {
         /// The node.
         node: NodeId,
-        /// The last that it said on standard error.
+        /// The end of its standard error.
         said: String,
     },
 }
@@ -43,7 +43,7 @@ impl Process {
     /// goes to a file. It gets its own process group, so that Ctrl-C reaches only the parent.
     ///
     /// # Errors
-    /// When the program does not start.
+    /// If the program cannot be spawned.
     pub fn start(
         program: &Path,
         arguments: impl IntoIterator<Item = OsString>,
@@ -67,7 +67,7 @@ impl Process {
     /// Waits until the node listens, and returns its address.
     ///
     /// # Errors
-    /// When it ends first.
+    /// If the process exits first.
     pub fn ready(&mut self, node: NodeId) -> Result<SocketAddr, StartError> {
         let mut line = String::new();
         if let Some(out) = self.child.stdout.take() {
@@ -77,22 +77,22 @@ impl Process {
         address.ok_or_else(|| StartError::Ended { node, said: self.last_words() })
     }
 
-    /// How it has ended, if it has.
+    /// Returns the exit status, if the process has exited.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
-    /// The process id.
+    /// Returns the process id.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// Waits until it has ended, and says how.
+    /// Waits for the process to exit, and describes its status.
     pub fn wait(&mut self) -> String {
         self.child.wait().map_or_else(|error| error.to_string(), |status| status.to_string())
     }
 
-    /// The last lines that it has said on standard error.
+    /// Returns the last lines of its standard error.
     pub fn last_words(&self) -> String {
         let text = fs::read_to_string(&self.errors).unwrap_or_default();
         let lines: Vec<&str> = text.lines().rev().take(4).collect();
@@ -105,22 +105,22 @@ impl Process {
         let _ = self.child.wait();
     }
 
-    /// Stops it in its tracks: SIGSTOP. Says whether that was done.
+    /// Sends SIGSTOP. Returns whether it was sent.
     pub fn stop(&mut self) -> bool {
         self.send(Signal::STOP)
     }
 
-    /// Lets it go on: SIGCONT.
+    /// Sends SIGCONT. Returns whether it was sent.
     pub fn go_on(&mut self) -> bool {
         self.send(Signal::CONT)
     }
 
-    /// Asks it to end: SIGTERM.
+    /// Sends SIGTERM. Returns whether it was sent.
     pub fn terminate(&mut self) -> bool {
         self.send(Signal::TERM)
     }
 
-    /// Only to a child that has not been waited for: its number is still its own.
+    /// Sends a signal, unless the child has been reaped and its id may have been reused.
     fn send(&mut self, signal: Signal) -> bool {
         self.ended().is_none() && kill_process(Pid::from_child(&self.child), signal).is_ok()
     }

@@ -1,7 +1,7 @@
 //! A proxy between each pair of machines. It forwards connections, and applies the faults in
 //! [`Links`] to their frames.
 //!
-//! A connection carries two links, one each way. It breaks, as any connection does, as a whole.
+//! A connection carries two links, one in each direction. If either breaks, both do.
 
 use super::links::{Fate, Links};
 use bytes::{Bytes, BytesMut};
@@ -18,10 +18,10 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::codec::{Decoder as _, Encoder as _, LengthDelimitedCodec};
 
-/// Frames that are under way on one link at most: behind them their sender waits.
-const UNDER_WAY: usize = 4096;
+/// The maximum number of frames in flight on one link. Beyond it, the sender blocks.
+const MAX_IN_FLIGHT: usize = 4096;
 
-/// One machine's way to another.
+/// The proxy for connections from one machine to another.
 #[derive(Clone)]
 pub(crate) struct Proxy {
     links: Links,
@@ -34,8 +34,8 @@ impl Proxy {
         Self { links: links.clone(), from, to }
     }
 
-    /// Takes connections from now on, at the address that it answers with, until it is dropped
-    /// with the `LocalSet` in which it runs.
+    /// Starts accepting connections, and returns the address. The proxy runs until its `LocalSet`
+    /// is dropped.
     pub(crate) async fn listen(self) -> io::Result<SocketAddr> {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
         let address = listener.local_addr()?;
@@ -51,14 +51,14 @@ impl Proxy {
                     Ok((stream, _)) => {
                         connections.spawn_local(self.clone().connect(stream));
                     }
-                    Err(_) => tokio::time::sleep(REST).await,
+                    Err(_) => tokio::time::sleep(ACCEPT_BACKOFF).await,
                 },
                 Some(_) = connections.join_next() => {}
             }
         }
     }
 
-    /// One connection, from its begin to its end. Where nobody can be called, it ends at once.
+    /// Forwards one connection until it closes. It closes at once if the target is down.
     async fn connect(self, near: TcpStream) {
         let Some(address) = self.links.address(self.to) else { return };
         let Ok(far) = TcpStream::connect(address).await else { return };
@@ -67,34 +67,35 @@ impl Proxy {
         }
         let (near_read, near_write) = near.into_split();
         let (far_read, far_write) = far.into_split();
-        let there = self.carry(near_read, far_write, self.from, self.to);
-        let back = self.carry(far_read, near_write, self.to, self.from);
+        let there = self.forward(near_read, far_write, self.from, self.to);
+        let back = self.forward(far_read, near_write, self.to, self.from);
         tokio::select! {
             () = there => {}
             () = back => {}
         }
     }
 
-    /// Passes frames on, one way, until that way ends.
-    async fn carry(
+    /// Forwards the frames of one direction until it closes.
+    async fn forward(
         &self,
         read: impl AsyncRead + Unpin,
         write: impl AsyncWrite + Unpin,
         from: NodeId,
         to: NodeId,
     ) {
-        let (sender, receiver) = mpsc::channel(UNDER_WAY);
-        let way = Way { links: &self.links, from, to, pending: Cell::new(0) };
-        // What has been read is still delivered when there is nothing more to read.
-        let ((), ()) = tokio::join!(way.take(read, sender), way.give(write, receiver));
+        let (sender, receiver) = mpsc::channel(MAX_IN_FLIGHT);
+        let half = HalfLink { links: &self.links, from, to, pending: Cell::new(0) };
+        // Frames that were already read are still delivered after the end of the input.
+        let ((), ()) =
+            tokio::join!(half.read_frames(read, sender), half.write_frames(write, receiver));
     }
 }
 
-/// How long accepting rests when the system has no sockets left.
-const REST: Duration = Duration::from_millis(20);
+/// The pause after `accept` fails, for example for lack of file descriptors.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(20);
 
-/// A frame under way.
-struct Passing {
+/// A frame in flight.
+struct InFlight {
     due: Duration,
     frame: Bytes,
     bare: bool,
@@ -102,22 +103,22 @@ struct Passing {
 }
 
 /// One direction of one connection.
-struct Way<'a> {
+struct HalfLink<'a> {
     links: &'a Links,
     from: NodeId,
     to: NodeId,
-    /// Frames that have left and not arrived.
+    /// The number of frames in flight.
     pending: Cell<usize>,
 }
 
-impl Drop for Way<'_> {
+impl Drop for HalfLink<'_> {
     fn drop(&mut self) {
         self.links.gone(self.pending.get());
     }
 }
 
-impl Way<'_> {
-    async fn take(&self, mut read: impl AsyncRead + Unpin, frames: mpsc::Sender<Passing>) {
+impl HalfLink<'_> {
+    async fn read_frames(&self, mut read: impl AsyncRead + Unpin, frames: mpsc::Sender<InFlight>) {
         let (mut codec, mut buffer) = (codec(), BytesMut::new());
         let (mut due, mut first) = (Duration::ZERO, true);
         loop {
@@ -126,9 +127,9 @@ impl Way<'_> {
                 first = false;
                 let fate = self.links.leave(self.from, self.to, bare);
                 self.pending.set(self.pending.get() + 1);
-                // In order: who is late holds up all behind.
+                // Frames stay in order, so a late one delays all behind it.
                 due = due.max(self.links.clock.now() + fate.takes);
-                let passing = Passing { due, frame: frame.freeze(), bare, fate };
+                let passing = InFlight { due, frame: frame.freeze(), bare, fate };
                 if frames.send(passing).await.is_err() {
                     return;
                 }
@@ -143,17 +144,21 @@ impl Way<'_> {
         }
     }
 
-    async fn give(&self, mut write: impl AsyncWrite + Unpin, mut frames: mpsc::Receiver<Passing>) {
+    async fn write_frames(
+        &self,
+        mut write: impl AsyncWrite + Unpin,
+        mut frames: mpsc::Receiver<InFlight>,
+    ) {
         let (mut codec, mut buffer) = (codec(), BytesMut::new());
         let mut first = true;
-        while let Some(Passing { due, frame, bare, fate }) = frames.recv().await {
+        while let Some(InFlight { due, frame, bare, fate }) = frames.recv().await {
             self.links.clock.sleep_until(due).await;
             self.pending.set(self.pending.get() - 1);
             let passes = self.links.arrive(self.from, self.to, bare, fate);
-            let brings_about = std::mem::take(&mut first);
+            let is_handshake = std::mem::take(&mut first);
             match passes {
-                // A connection does not come about over a link that is cut.
-                false if brings_about => return,
+                // A partition that drops the handshake closes the connection.
+                false if is_handshake => return,
                 false => continue,
                 true if fate.lost => return,
                 true => {}
@@ -172,12 +177,12 @@ impl Way<'_> {
     }
 }
 
-/// The shell's framing.
+/// Returns a codec for the shell's framing.
 fn codec() -> LengthDelimitedCodec {
     LengthDelimitedCodec::builder().max_frame_length(Limits::default().frame).new_codec()
 }
 
-/// The same bytes, but for one bit in the middle.
+/// Returns the frame with one bit in its middle flipped.
 fn flipped(frame: &Bytes) -> Bytes {
     let mut bytes = BytesMut::from(&frame[..]);
     let middle = bytes.len() / 2;

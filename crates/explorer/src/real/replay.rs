@@ -5,45 +5,45 @@
 //! and before its consequences. So sorting by time gives a possible order, and checkers see the run
 //! step by step, as on the heap engine.
 
-use super::journal::{Entry, Told, ToldTo};
+use super::journal::{Entry, Input, InputOf};
 use derive_where::derive_where;
-use history::{Actor, Event, History, What};
-use node::{
-    Answer, Context, Cx, Dice, Effect, Incarnation, Node, NodeId, RequestId, Step, StepId, mix,
-};
+use history::{History, What};
+use node::{Context, Cx, Dice, Effect, Incarnation, Node, NodeId, RequestId, mix};
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Debug;
+use world::parts::{Recorder, describe_end, told_of};
 use world::{CaseOf, Clock, Happening, Mutant, Origin, Scene, TraceEvent, Uses};
 
-/// What happened at a moment of the run.
+/// An event in the merged timeline of a run.
 #[derive_where(Clone)]
 pub(crate) enum Moment<N: Node> {
     /// An entry of a node's journal.
-    Entry(NodeId, Entry<ToldTo<N>>),
-    /// A client's operation begins or ends. Operations are numbered when it is its turn.
+    Entry(NodeId, Entry<InputOf<N>>),
+    /// A client's call starts or ends.
     Client {
-        /// Which client.
+        /// The client.
         client: u16,
-        /// The call.
+        /// The call's id.
         call: u32,
-        /// What happened.
+        /// The invocation or the outcome.
         what: What<N::Op, N::Ret>,
     },
-    /// A process has ended, by a fault of that index, or because it was asked to.
+    /// A process was killed by the fault with this index, or was asked to stop.
     Ended(NodeId, Option<usize>),
-    /// A node is lost for good.
+    /// A node is permanently lost.
     Retired(NodeId),
-    /// A fault strikes, or is over, in words.
+    /// A fault starts or ends: the node, the fault's id and a description.
     Fault(Happening, NodeId, u32, String),
     /// All faults end.
     Heal,
 }
 
-/// A process whose journal is not what its node does, or whose log is not what it has written.
+/// A journal that the replay does not reproduce, or a log that differs from the records written.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Mismatch {
-    /// What kind.
+    /// The class in the violation's signature.
     pub(crate) class: &'static str,
-    /// What was found.
+    /// A description.
     pub(crate) message: String,
 }
 
@@ -51,26 +51,23 @@ fn mismatch(class: &'static str, message: String) -> Mismatch {
     Mismatch { class, message }
 }
 
-/// A node's life.
-struct Life<N: Node> {
+/// One incarnation of a node.
+struct RunningNode<N: Node> {
     node: N,
     incarnation: Incarnation,
     dice: u64,
     calls: u64,
     next_step: u32,
-    /// What its last handler has asked for and has not happened.
+    /// Effects that the last handler requested and that have not completed.
     effects: VecDeque<Effect<N>>,
     timers: BTreeMap<u64, N::Timer>,
     armed: u64,
-    /// Steps of its own that are open, with their operations and processes.
-    open: Vec<(StepId, u32, u32)>,
-    /// Processes of it that are free for its next steps.
-    processes: Vec<u32>,
 }
 
-struct Machine<N: Node> {
-    life: Option<Life<N>>,
-    /// What was under way when its last life ended: it may be in the log or not.
+struct ReplayedNode<N: Node> {
+    current: Option<RunningNode<N>>,
+    /// The effect in progress when the last incarnation ended. It may or may not have reached the
+    /// log.
     pending: Option<Effect<N>>,
     log: Vec<N::Record>,
     synced: usize,
@@ -78,37 +75,33 @@ struct Machine<N: Node> {
     retired: bool,
 }
 
-/// The cluster as it was at one moment.
-pub(crate) struct Stage<'a, N: Node> {
+/// Replays a timeline, and holds the cluster's state at the current moment.
+pub(crate) struct Replayer<'a, N: Node> {
     case: &'a CaseOf<N>,
     now: u64,
     healed: bool,
     changed: Option<NodeId>,
-    machines: Vec<Machine<N>>,
-    history: History<N::Op, N::Ret>,
-    operations: u32,
-    next_process: u32,
-    /// Each client's logical process, and its open operation.
-    clients: Vec<(u32, u32)>,
+    machines: Vec<ReplayedNode<N>>,
+    recorder: Recorder<N::Op, N::Ret>,
     cx: Cx<N>,
-    /// What was worth counting.
+    /// The marks reached, with their counts.
     pub(crate) marks: BTreeMap<&'static str, u32>,
-    /// What nodes made use of.
+    /// The resources that nodes used.
     pub(crate) uses: Uses,
-    /// Messages and requests that nodes were told.
+    /// The number of messages and requests handled.
     pub(crate) deliveries: u64,
     /// How often each request was handled.
     pub(crate) handled: BTreeMap<RequestId, u32>,
-    /// Faults that have ended a life in which something had happened, each time anew.
+    /// For each killed process that had handled an event, the index of the fault.
     pub(crate) deaths: Vec<usize>,
     /// Every event, if they are recorded.
     pub(crate) events: Option<Vec<TraceEvent>>,
 }
 
-impl<'a, N: Node> Stage<'a, N> {
+impl<'a, N: Node> Replayer<'a, N> {
     pub(crate) fn new(case: &'a CaseOf<N>, recording: bool) -> Self {
-        let machine = |_| Machine {
-            life: None,
+        let machine = |_| ReplayedNode {
+            current: None,
             pending: None,
             log: Vec::new(),
             synced: 0,
@@ -121,10 +114,7 @@ impl<'a, N: Node> Stage<'a, N> {
             healed: false,
             changed: None,
             machines: case.nodes.iter().map(machine).collect(),
-            history: History::new(),
-            operations: 0,
-            next_process: case.clients.count.into(),
-            clients: (0..case.clients.count).map(|client| (client.into(), 0)).collect(),
+            recorder: Recorder::new(case.nodes.len(), case.clients.count, case.calls.len()),
             cx: Cx::default(),
             marks: BTreeMap::new(),
             uses: Uses::default(),
@@ -135,37 +125,31 @@ impl<'a, N: Node> Stage<'a, N> {
         }
     }
 
-    /// A logical process for whoever's last one is still busy.
-    fn fresh_process(&mut self) -> u32 {
-        self.next_process += 1;
-        self.next_process - 1
-    }
-
-    /// Whether a running node waits for a timer.
+    /// Returns whether a running node has a timer set or an effect in progress.
     pub(crate) fn is_waiting(&self) -> bool {
-        let mut lives = self.machines.iter().filter_map(|machine| machine.life.as_ref());
-        lives.any(|life| !life.timers.is_empty() || !life.effects.is_empty())
+        let mut lives = self.machines.iter().filter_map(|machine| machine.current.as_ref());
+        lives.any(|current| !current.timers.is_empty() || !current.effects.is_empty())
     }
 
-    /// What a node's log must say when its process has stopped in good order.
+    /// Returns the records that a node's log must hold after a clean stop.
     pub(crate) fn written(&self, node: NodeId) -> &[N::Record] {
         self.machines.get(node.index()).map_or(&[], |machine| &machine.log)
     }
 
-    /// One step of the run.
+    /// Replays one event of the timeline.
     ///
     /// # Errors
-    /// When the process has done otherwise than its node does.
+    /// If the process behaved differently from the replayed node.
     pub(crate) fn step(&mut self, at: u64, moment: &Moment<N>) -> Result<(), Mismatch> {
         self.now = self.now.max(at);
         self.changed = None;
         match moment {
-            Moment::Entry(node, Entry::Told { at, wall, told }) => {
-                self.tell(*node, *at, *wall, told)
+            Moment::Entry(node, Entry::Input { at, wall, input }) => {
+                self.handle(*node, *at, *wall, input)
             }
             Moment::Entry(node, Entry::Done { kind, .. }) => {
-                let life = self.machines[node.index()].life.as_mut();
-                let effect = life.and_then(|life| life.effects.pop_front());
+                let current = self.machines[node.index()].current.as_mut();
+                let effect = current.and_then(|current| current.effects.pop_front());
                 match effect.filter(|effect| effect.kind() == *kind) {
                     Some(effect) => {
                         self.apply(*node, effect);
@@ -204,20 +188,26 @@ impl<'a, N: Node> Stage<'a, N> {
         }
     }
 
-    fn tell(&mut self, id: NodeId, at: u64, wall: u64, told: &ToldTo<N>) -> Result<(), Mismatch> {
-        if let Told::Start(incarnation, log) = told {
+    fn handle(
+        &mut self,
+        id: NodeId,
+        at: u64,
+        wall: u64,
+        input: &InputOf<N>,
+    ) -> Result<(), Mismatch> {
+        if let Input::Start(incarnation, log) = input {
             return self.start(id, at, wall, *incarnation, log);
         }
-        let life = self.machines[id.index()].life.take();
-        let Some(mut life) = life.filter(|life| life.effects.is_empty()) else {
+        let current = self.machines[id.index()].current.take();
+        let Some(mut current) = current.filter(|current| current.effects.is_empty()) else {
             let message = format!("{id} gets an event while it is down or busy");
             return Err(mismatch("replay differs", message));
         };
-        life.calls += 1;
-        self.cx.context = context(id, &life, at, wall);
-        let (node, cx) = (&mut life.node, &mut self.cx);
-        let (happening, peer, text) = match told.clone() {
-            Told::Request(request, op) => {
+        current.calls += 1;
+        self.cx.context = context(id, &current, at, wall);
+        let (node, cx) = (&mut current.node, &mut self.cx);
+        let (happening, peer, text) = match input.clone() {
+            Input::Request(request, op) => {
                 *self.handled.entry(request).or_default() += 1;
                 self.deliveries += 1;
                 let text = format!("{op:?}");
@@ -227,7 +217,7 @@ impl<'a, N: Node> Stage<'a, N> {
                 }
                 (Happening::Request, Some(request.client), text)
             }
-            Told::Message(from, msg) => {
+            Input::Message(from, msg) => {
                 self.deliveries += 1;
                 let text = format!("{msg:?}");
                 match self.case.mutant.as_ref().and_then(Mutant::generic) {
@@ -236,8 +226,8 @@ impl<'a, N: Node> Stage<'a, N> {
                 }
                 (Happening::Receive, Some(from), text)
             }
-            Told::Timer(timer) => {
-                life.timers.retain(|_, armed| *armed != timer);
+            Input::Timer(timer) => {
+                current.timers.retain(|_, armed| *armed != timer);
                 let text = format!("{timer:?}");
                 match self.case.mutant.as_ref().and_then(Mutant::generic) {
                     None => node.on_timer(timer, cx),
@@ -245,21 +235,21 @@ impl<'a, N: Node> Stage<'a, N> {
                 }
                 (Happening::Timer, None, text)
             }
-            Told::Start(..) => (Happening::Boot, None, String::new()),
+            Input::Start(..) => (Happening::Boot, None, String::new()),
         };
-        self.settle(&mut life);
-        self.machines[id.index()].life = Some(life);
+        self.queue_effects(&mut current);
+        self.machines[id.index()].current = Some(current);
         self.note(happening, id, None, peer, text);
         Ok(())
     }
 
-    /// After a handler: what it has asked for is still to happen.
-    fn settle(&mut self, life: &mut Life<N>) {
+    /// Queues the effects that a handler requested.
+    fn queue_effects(&mut self, current: &mut RunningNode<N>) {
         let context = &self.cx.context;
-        life.next_step = context.next_step;
+        current.next_step = context.next_step;
         self.uses.wall |= context.read_wall;
         self.uses.clock |= context.read_now;
-        life.effects = self.cx.take().into();
+        current.effects = self.cx.take().into();
     }
 
     fn start(
@@ -272,7 +262,7 @@ impl<'a, N: Node> Stage<'a, N> {
     ) -> Result<(), Mismatch> {
         self.boot(id, log)?;
         let seed = self.case.seed.0;
-        let mut life = Life {
+        let mut current = RunningNode {
             node: N::new(id, &self.case.nodes[id.index()]),
             incarnation,
             dice: mix(seed, u64::from(id.0) << 32 | u64::from(incarnation)),
@@ -281,23 +271,21 @@ impl<'a, N: Node> Stage<'a, N> {
             effects: VecDeque::new(),
             timers: BTreeMap::new(),
             armed: 0,
-            open: Vec::new(),
-            processes: Vec::new(),
         };
-        self.cx.context = context(id, &life, at, wall);
+        self.cx.context = context(id, &current, at, wall);
         match self.case.mutant.as_ref().and_then(Mutant::generic) {
-            None => life.node.on_start(log, &mut self.cx),
-            Some(bug) => bug.on_start(&mut life.node, log, &mut self.cx),
+            None => current.node.on_start(log, &mut self.cx),
+            Some(bug) => bug.on_start(&mut current.node, log, &mut self.cx),
         }
-        self.settle(&mut life);
-        self.machines[id.index()].life = Some(life);
+        self.queue_effects(&mut current);
+        self.machines[id.index()].current = Some(current);
         self.changed = Some(id);
         self.note(Happening::Boot, id, None, None, format!("boot {incarnation}"));
         Ok(())
     }
 
-    /// A process has found this log. SIGKILL takes nothing that was written, so it is what the
-    /// journal tells, and what was being written when the last life ended may be in it or not.
+    /// Checks the log that a starting process found. SIGKILL loses no written data, so it must
+    /// match the journal, with or without the write that was in progress.
     fn boot(&mut self, id: NodeId, found: &[N::Record]) -> Result<(), Mismatch> {
         let machine = &mut self.machines[id.index()];
         let pending = machine.pending.take();
@@ -329,21 +317,20 @@ impl<'a, N: Node> Stage<'a, N> {
 
     fn end(&mut self, id: NodeId, by: Option<usize>) {
         let machine = &mut self.machines[id.index()];
-        let Some(mut life) = machine.life.take() else { return };
-        machine.pending = life.effects.pop_front();
-        if let Some(fault) = by.filter(|_| life.calls > 1) {
+        let Some(mut current) = machine.current.take() else { return };
+        machine.pending = current.effects.pop_front();
+        if let Some(fault) = by.filter(|_| current.calls > 1) {
             self.deaths.push(fault);
         }
-        for (step, operation, process) in life.open {
-            self.push(operation, Actor::Role(id.0), process, step.nth, What::Info);
-        }
+        self.recorder.abandon_steps(self.now, id);
     }
 
     fn apply(&mut self, id: NodeId, effect: Effect<N>) {
-        let (what, peer, text) = told_of(&effect);
-        self.note(what, id, None, peer, text);
+        if let Some((what, peer, text)) = told_of(&effect) {
+            self.note(what, id, None, peer, text);
+        }
         let machine = &mut self.machines[id.index()];
-        let Some(life) = &mut machine.life else { return };
+        let Some(current) = &mut machine.current else { return };
         match effect {
             Effect::Persist(record) => {
                 self.uses.disk = true;
@@ -364,70 +351,30 @@ impl<'a, N: Node> Stage<'a, N> {
             }
             Effect::SetTimer { timer, .. } => {
                 self.uses.clock = true;
-                life.timers.retain(|_, armed| *armed != timer);
-                life.armed += 1;
-                life.timers.insert(life.armed, timer);
+                current.timers.retain(|_, armed| *armed != timer);
+                current.armed += 1;
+                current.timers.insert(current.armed, timer);
             }
-            Effect::CancelTimer(timer) => life.timers.retain(|_, armed| *armed != timer),
+            Effect::CancelTimer(timer) => current.timers.retain(|_, armed| *armed != timer),
             Effect::Invoke(step, op) => {
-                let free = life.processes.pop();
-                let process = free.unwrap_or_else(|| self.fresh_process());
-                let operation = self.invoke(Actor::Role(id.0), process, step.nth, op);
-                if let Some(life) = &mut self.machines[id.index()].life {
-                    life.open.push((step, operation, process));
+                self.note(Happening::Invoke, id, None, None, format!("{op:?}"));
+                self.recorder.begin_step(self.now, id, step, op);
+            }
+            Effect::Complete(step, outcome) => {
+                if let Some(what) = self.recorder.end_step(self.now, id, step, outcome) {
+                    let (happening, text) = describe(what);
+                    self.note(happening, id, None, None, text);
                 }
             }
-            Effect::Complete(step, outcome) => self.complete(id, step, outcome),
             Effect::Mark(label) => *self.marks.entry(label).or_default() += 1,
             Effect::Send(..) | Effect::Reply(..) => {}
         }
     }
 
-    fn complete(&mut self, id: NodeId, step: StepId, outcome: Step<N::Ret>) {
-        let Some(life) = &mut self.machines[id.index()].life else { return };
-        let Some(index) = life.open.iter().position(|(open, ..)| *open == step) else { return };
-        let (_, operation, process) = life.open.swap_remove(index);
-        let what = match outcome {
-            Step::Ok(ret) => What::Ok(ret),
-            Step::Fail(reason) => What::Fail(reason),
-            Step::Info => What::Info,
-        };
-        if what != What::Info {
-            life.processes.push(process);
-        }
-        self.push(operation, Actor::Role(id.0), process, step.nth, what);
-    }
-
     fn client(&mut self, client: u16, call: u32, what: What<N::Op, N::Ret>) {
-        let machine = self.case.client_node(client);
-        let (happening, text) = match &what {
-            What::Invoke(op) => (Happening::Invoke, format!("{op:?}")),
-            What::Ok(ret) => (Happening::Ok, format!("{ret:?}")),
-            What::Fail(reason) => (Happening::Fail, reason.to_string()),
-            What::Info => (Happening::Info, "outcome unknown".to_owned()),
-        };
-        self.note(happening, machine, Some(Origin::Call(call)), None, text);
-        let (actor, index) = (Actor::Client(client), usize::from(client));
-        let (process, operation) = self.clients[index];
-        if let What::Invoke(op) = what {
-            self.clients[index].1 = self.invoke(actor, process, call, op);
-            return;
-        }
-        if what == What::Info {
-            self.clients[index].0 = self.fresh_process();
-        }
-        self.push(operation, actor, process, call, what);
-    }
-
-    fn invoke(&mut self, actor: Actor, process: u32, call: u32, op: N::Op) -> u32 {
-        let operation = self.operations;
-        self.operations += 1;
-        self.push(operation, actor, process, call, What::Invoke(op));
-        operation
-    }
-
-    fn push(&mut self, op: u32, actor: Actor, process: u32, call: u32, what: What<N::Op, N::Ret>) {
-        self.history.events.push(Event { at: self.now, op, actor, process, call, what });
+        let (happening, text) = describe(&what);
+        self.note(happening, self.case.client_node(client), Some(Origin::Call(call)), None, text);
+        self.recorder.call(self.now, client, call, what);
     }
 
     fn note(
@@ -438,8 +385,8 @@ impl<'a, N: Node> Stage<'a, N> {
         peer: Option<NodeId>,
         text: String,
     ) {
-        let life = self.machines.get(node.index()).and_then(|machine| machine.life.as_ref());
-        let incarnation = life.map_or(0, |life| life.incarnation);
+        let current = self.machines.get(node.index()).and_then(|machine| machine.current.as_ref());
+        let incarnation = current.map_or(0, |current| current.incarnation);
         let (at, digest, nth, source) = (self.now, 0, 0, None);
         if let Some(events) = &mut self.events {
             let event =
@@ -449,52 +396,37 @@ impl<'a, N: Node> Stage<'a, N> {
     }
 }
 
-/// What an effect is in a trace, whom it concerns, and what it says.
-fn told_of<N: Node>(effect: &Effect<N>) -> (Happening, Option<NodeId>, String) {
-    match effect {
-        Effect::Persist(record) => (Happening::Persist, None, format!("{record:?}")),
-        Effect::Force(record) => (Happening::Force, None, format!("{record:?}")),
-        Effect::Snapshot(records) => {
-            (Happening::Snapshot, None, format!("{} records", records.len()))
-        }
-        Effect::Send(to, msg) => (Happening::Send, Some(*to), format!("{msg:?}")),
-        Effect::SetTimer { after, timer, .. } => {
-            (Happening::SetTimer, None, format!("{timer:?} in {after:?}"))
-        }
-        Effect::CancelTimer(timer) => (Happening::CancelTimer, None, format!("{timer:?}")),
-        Effect::Reply(request, answer) => {
-            let text = match answer {
-                Answer::Ok(ret) => format!("{ret:?}"),
-                Answer::Fail(reason) => format!("fail: {reason}"),
-                Answer::Retry(hint) => format!("retry at {hint:?}"),
-            };
-            (Happening::Reply, Some(request.client), text)
-        }
-        Effect::Invoke(_, op) => (Happening::Invoke, None, format!("{op:?}")),
-        Effect::Complete(_, step) => match step {
-            Step::Ok(ret) => (Happening::Ok, None, format!("{ret:?}")),
-            Step::Fail(reason) => (Happening::Fail, None, reason.to_string()),
-            Step::Info => (Happening::Info, None, "outcome unknown".to_owned()),
-        },
-        Effect::Mark(label) => (Happening::Mark, None, (*label).to_owned()),
-    }
+/// Returns the kind and text of the trace event for an invocation or outcome.
+fn describe<Op: Debug, Ret: Debug>(what: &What<Op, Ret>) -> (Happening, String) {
+    let happening = match what {
+        What::Invoke(_) => Happening::Invoke,
+        What::Ok(_) => Happening::Ok,
+        What::Fail(_) => Happening::Fail,
+        What::Info => Happening::Info,
+    };
+    (happening, describe_end(what))
 }
 
-/// What the shell has told this handler of here and now.
-fn context<N: Node>(me: NodeId, life: &Life<N>, now_nanos: u64, wall_nanos: u64) -> Context {
+/// Recreates the context that the shell gave to a handler.
+fn context<N: Node>(
+    me: NodeId,
+    current: &RunningNode<N>,
+    now_nanos: u64,
+    wall_nanos: u64,
+) -> Context {
     Context {
         me,
-        incarnation: life.incarnation,
+        incarnation: current.incarnation,
         now_nanos,
         wall_nanos,
-        dice: Dice::new(mix(life.dice, life.calls)),
-        next_step: life.next_step,
+        dice: Dice::new(mix(current.dice, current.calls)),
+        next_step: current.next_step,
         read_now: false,
         read_wall: false,
     }
 }
 
-impl<N: Node> Scene<N> for Stage<'_, N> {
+impl<N: Node> Scene<N> for Replayer<'_, N> {
     fn now(&self) -> u64 {
         self.now
     }
@@ -504,7 +436,7 @@ impl<N: Node> Scene<N> for Stage<'_, N> {
     }
 
     fn state(&self, id: NodeId) -> Option<&N> {
-        self.machines.get(id.index())?.life.as_ref().map(|life| &life.node)
+        self.machines.get(id.index())?.current.as_ref().map(|current| &current.node)
     }
 
     fn durable(&self, id: NodeId) -> &[N::Record] {
@@ -523,7 +455,7 @@ impl<N: Node> Scene<N> for Stage<'_, N> {
         self.case.nodes.get(id.index())
     }
 
-    /// The run's own: all clocks are one.
+    /// Returns `None`, because all nodes share the run's clock.
     fn clock(&self, _: NodeId) -> Option<&Clock> {
         None
     }
@@ -537,7 +469,7 @@ impl<N: Node> Scene<N> for Stage<'_, N> {
     }
 
     fn history(&self) -> &History<N::Op, N::Ret> {
-        &self.history
+        self.recorder.history()
     }
 }
 

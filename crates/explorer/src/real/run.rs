@@ -1,14 +1,14 @@
-//! One run of one case: its processes, its proxies, its clients, and the verdict on what they did.
+//! Runs one case with processes, proxies and clients, and checks the result.
 
 use super::clients::{Caller, Moments};
 use super::clock::RunClock;
 use super::cluster::Cluster;
 use super::deployment::{Deployment, DeploymentOf};
-use super::error::Trouble;
+use super::error::RunError;
 use super::journal::{self, nanos};
 use super::links::Links;
 use super::proxy::Proxy;
-use super::replay::{Mismatch, Moment, Stage};
+use super::replay::{Mismatch, Moment, Replayer};
 use crate::generate::time_to_end;
 use crate::run::judge::{catch, conclude};
 use crate::run::outcome::{Outcome, Record};
@@ -29,36 +29,36 @@ use std::time::Duration;
 use tokio::task::LocalSet;
 use world::{CaseOf, FaultKind, Faults, Mutant, Place, Scene as _, Seed};
 
-/// Nothing has happened for so long: the run may be over.
+/// The idle time after which a run may be over.
 const QUIET: Duration = Duration::from_millis(200);
 
-/// What a message or a sync may take longer here than the case says, on a busy machine: what a
-/// scenario expects to be done in a certain time is judged with as much patience.
+/// Extra time allowed for each message and sync on a busy machine. A scenario's time bounds are
+/// checked with this allowance.
 const GRACE: Duration = Duration::from_millis(200);
 
-/// How often faults have had an effect, each time counted.
+/// Counts of the faults that had an effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Tally {
-    /// Processes killed that had done something in this life.
+    /// Processes killed after they had handled an event.
     pub kills: u64,
-    /// Cuts that something ran into.
+    /// Partitions that dropped a frame.
     pub cuts: u64,
-    /// Processes stopped while something reached them.
+    /// Pauses during which a frame arrived.
     pub stops: u64,
 }
 
-/// What a run has left.
-struct Remains<N: Node> {
+/// The raw results of a run.
+struct RawRun<N: Node> {
     moments: Vec<(u64, Moment<N>)>,
     links: Links,
-    struck: std::collections::BTreeSet<usize>,
-    /// Each node's log as it stands on the disk; none of those that are lost for good.
+    injected: std::collections::BTreeSet<usize>,
+    /// Each node's log as read from disk, or `None` if it has no log file.
     logs: Vec<Option<Vec<N::Record>>>,
-    /// When the case began.
+    /// The start of the case, on the run's clock.
     zero: Duration,
 }
 
-/// Runs a case with processes of this program, in this folder, and judges it.
+/// Runs a case with processes of `program` in `folder`, and checks it.
 pub(crate) fn run<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
@@ -66,26 +66,28 @@ pub(crate) fn run<S: Scenario>(
     recording: bool,
 ) -> (Outcome, Record, Tally) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let remains = match runtime {
+    let raw = match runtime {
         Ok(runtime) => {
-            LocalSet::new().block_on(&runtime, perform::<S::Node>(case, program, folder))
+            LocalSet::new().block_on(&runtime, execute::<S::Node>(case, program, folder))
         }
         Err(error) => Err(error.into()),
     };
-    match remains {
-        Ok(remains) => judge(scenario, case, remains, recording),
-        Err(Trouble::Died(what)) => {
+    match raw {
+        Ok(raw) => judge(scenario, case, raw, recording),
+        Err(RunError::Violation(what)) => {
             (Outcome::violated("process", "died", what), Record::default(), Tally::default())
         }
-        Err(Trouble::Broken(what)) => (Outcome::unknown(what), Record::default(), Tally::default()),
+        Err(RunError::Broken(what)) => {
+            (Outcome::unknown(what), Record::default(), Tally::default())
+        }
     }
 }
 
-async fn perform<N: Node>(
+async fn execute<N: Node>(
     case: &CaseOf<N>,
     program: &Path,
     folder: &Path,
-) -> Result<Remains<N>, Trouble> {
+) -> Result<RawRun<N>, RunError> {
     let clock = RunClock::begin();
     let servers = case.nodes.len() as u16;
     let links = Links::new(&case.network, case.seed.0, servers, clock);
@@ -97,35 +99,35 @@ async fn perform<N: Node>(
     let mut callers = Vec::new();
     for number in 0..case.clients.count {
         let me = case.client_node(number);
-        let mut ways = Vec::new();
+        let mut proxies = Vec::new();
         for node in (0..servers).map(NodeId) {
-            ways.push(Proxy::new(&links, me, node).listen().await?);
+            proxies.push(Proxy::new(&links, me, node).listen().await?);
         }
         let identity = deployments[0].identity(me);
         let (links, moments) = (&links, &moments);
-        callers.push(Caller { case, number, identity, ways, links, moments, zero }.run());
+        callers.push(Caller { case, number, identity, proxies, links, moments, zero }.run());
     }
-    let suffered = async {
-        let suffered = cluster.suffer(zero).await;
-        suffered.map(|()| cluster)
+    let injected = async {
+        let injected = cluster.inject_faults(zero).await;
+        injected.map(|()| cluster)
     };
-    let mut cluster = all(suffered, callers).await?;
-    settle(case, &mut cluster, &links, &moments, zero).await?;
+    let mut cluster = all(injected, callers).await?;
+    wait_until_idle(case, &mut cluster, &links, &moments, zero).await?;
     cluster.stop_all().await?;
     let mut logs = Vec::new();
     for (node, deployment) in (0..).map(NodeId).zip(&deployments) {
         logs.push(log_of::<N>(deployment, node)?);
     }
-    let struck = std::mem::take(&mut cluster.struck);
+    let injected = std::mem::take(&mut cluster.injected);
     let timeline = timeline(&cluster, servers, &moments)?;
-    Ok(Remains { moments: timeline, links: links.clone(), struck, logs, zero })
+    Ok(RawRun { moments: timeline, links: links.clone(), injected, logs, zero })
 }
 
-/// The faults and all clients, to the end of each; the faults' trouble ends everything at once.
+/// Runs the faults and all clients to completion. An error in the faults aborts at once.
 async fn all<T>(
-    faults: impl Future<Output = Result<T, Trouble>>,
+    faults: impl Future<Output = Result<T, RunError>>,
     callers: Vec<impl Future<Output = ()>>,
-) -> Result<T, Trouble> {
+) -> Result<T, RunError> {
     use std::pin::pin;
     let mut callers: Vec<_> = callers.into_iter().map(Box::pin).map(Some).collect();
     let called = std::future::poll_fn(|cx| {
@@ -140,18 +142,18 @@ async fn all<T>(
         }
     });
     let (mut faults, mut called) = (pin!(faults), pin!(called));
-    let mut suffered = None;
+    let mut injected = None;
     let mut answered = false;
-    while !answered || suffered.is_none() {
+    while !answered || injected.is_none() {
         tokio::select! {
-            done = &mut faults, if suffered.is_none() => suffered = Some(done?),
+            done = &mut faults, if injected.is_none() => injected = Some(done?),
             () = &mut called, if !answered => answered = true,
         }
     }
-    suffered.ok_or_else(|| Trouble::Broken("the faults did not end".to_owned()))
+    injected.ok_or_else(|| RunError::Broken("the faults did not end".to_owned()))
 }
 
-/// What each node's operator writes down: the others are called at their proxies.
+/// Creates each node's view of the cluster, in which the peers' addresses are those of proxies.
 async fn deploy<N: Node>(
     case: &CaseOf<N>,
     links: &Links,
@@ -181,24 +183,24 @@ async fn deploy<N: Node>(
     Ok(deployments)
 }
 
-/// Waits until nothing moves and no node waits for a timer, or the case ends.
-async fn settle<N: Node>(
+/// Waits until the cluster is idle and no timer is set, or until the case ends.
+async fn wait_until_idle<N: Node>(
     case: &CaseOf<N>,
     cluster: &mut Cluster<'_, N>,
     links: &Links,
     moments: &Moments<N>,
     zero: Duration,
-) -> Result<(), Trouble> {
+) -> Result<(), RunError> {
     let servers = case.nodes.len() as u16;
     let mut before = None;
-    // A client that had to wait may have asked late. That operation gets its time too.
+    // A busy client may have started its last call late. That call gets its full time too.
     let asked = moments.borrow().iter().rev().find_map(|(at, moment)| {
         matches!(moment, Moment::Client { what: What::Invoke(_), .. }).then_some(*at)
     });
-    let owed = Duration::from_nanos(asked.unwrap_or(0)) + time_to_end(case);
-    while links.clock.now() < owed.max(zero + case.end_at) {
+    let deadline = Duration::from_nanos(asked.unwrap_or(0)) + time_to_end(case);
+    while links.clock.now() < deadline.max(zero + case.end_at) {
         tokio::time::sleep(QUIET).await;
-        cluster.look()?;
+        cluster.check_alive()?;
         let written = (0..servers).flat_map(|node| cluster.journals(NodeId(node)));
         let written: u64 = written.map(|path| fs::metadata(path).map_or(0, |m| m.len())).sum();
         let still = before.replace(written) == Some(written) && !links.is_busy();
@@ -209,34 +211,34 @@ async fn settle<N: Node>(
     Ok(())
 }
 
-/// Whether a node waits for a timer. A replay that does not work is for the judge to find.
+/// Returns whether a node has a timer set. Replay errors are ignored here, and reported by `judge`.
 fn is_waiting<N: Node>(
     case: &CaseOf<N>,
     cluster: &Cluster<'_, N>,
     moments: &Moments<N>,
-) -> Result<bool, Trouble> {
+) -> Result<bool, RunError> {
     let timeline = timeline(cluster, case.nodes.len() as u16, moments)?;
     let waiting = catch(|| {
-        let mut stage = Stage::new(case, false);
-        let done = timeline.iter().try_for_each(|(at, moment)| stage.step(*at, moment));
-        done.is_ok() && stage.is_waiting()
+        let mut replayer = Replayer::new(case, false);
+        let done = timeline.iter().try_for_each(|(at, moment)| replayer.step(*at, moment));
+        done.is_ok() && replayer.is_waiting()
     });
     Ok(waiting.unwrap_or(false))
 }
 
-/// Everything that has happened, in the order of its time.
+/// Merges the journals with the engine's own events, in time order.
 fn timeline<N: Node>(
     cluster: &Cluster<'_, N>,
     servers: u16,
     moments: &Moments<N>,
-) -> Result<Vec<(u64, Moment<N>)>, Trouble> {
+) -> Result<Vec<(u64, Moment<N>)>, RunError> {
     let mut timeline = moments.borrow().clone();
     for node in (0..servers).map(NodeId) {
         for path in cluster.journals(node) {
-            // A process that was killed at once has begun none.
+            // A process that was killed at once has no journal.
             let Ok(bytes) = fs::read(&path) else { continue };
             let entries = journal::read(&bytes)
-                .map_err(|error| Trouble::Broken(format!("{}: {error}", path.display())))?;
+                .map_err(|error| RunError::Broken(format!("{}: {error}", path.display())))?;
             timeline.extend(entries.into_iter().map(|e| (e.at(), Moment::Entry(node, e))));
         }
     }
@@ -244,19 +246,19 @@ fn timeline<N: Node>(
     Ok(timeline)
 }
 
-/// The records of a node that has stopped, as they stand on the disk.
+/// Reads the log of a stopped node from disk.
 fn log_of<N: Node>(
     deployment: &DeploymentOf<N>,
     node: NodeId,
-) -> Result<Option<Vec<N::Record>>, Trouble> {
+) -> Result<Option<Vec<N::Record>>, RunError> {
     let path = deployment.folder(node).join(LOG);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
-        // A node that is lost for good may have been lost before its first start was done.
+        // A retired node may have been killed before it created its log.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let wrong = |what: String| Trouble::Died(format!("{}: {what}", path.display()));
+    let wrong = |what: String| RunError::Violation(format!("{}: {what}", path.display()));
     let found = format::recover(&bytes).map_err(|damage| wrong(format!("{damage:?}")))?;
     let records = found.records.iter().map(|(_, content)| codec::decode(content));
     records.collect::<Result<_, _>>().map(Some).map_err(|error| wrong(error.to_string()))
@@ -265,52 +267,61 @@ fn log_of<N: Node>(
 fn judge<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
-    remains: Remains<S::Node>,
+    raw: RawRun<S::Node>,
     recording: bool,
 ) -> (Outcome, Record, Tally) {
-    let Remains { moments, links, struck, logs, zero } = remains;
-    let as_run = as_it_was(case, &moments, zero);
-    let mut stage = Stage::new(&as_run, recording);
+    let RawRun { moments, links, injected, logs, zero } = raw;
+    let as_run = as_executed(case, &moments, zero);
+    let mut replayer = Replayer::new(&as_run, recording);
     let judged = catch(|| {
         let mut invariant = scenario.invariant();
         for (at, moment) in &moments {
-            if let Err(Mismatch { class, message }) = stage.step(*at, moment) {
+            if let Err(Mismatch { class, message }) = replayer.step(*at, moment) {
                 return (Verdict::violated("process", class, message), Vec::new());
             }
-            let verdict = invariant(&stage);
+            let verdict = invariant(&replayer);
             if verdict.is_violated() {
                 return (verdict, Vec::new());
             }
         }
-        conclude(scenario, &Run { case: &as_run, scene: &stage }, kept(&stage, &logs), identity)
+        conclude(
+            scenario,
+            &Run { case: &as_run, scene: &replayer },
+            check_logs(&replayer, &logs),
+            identity,
+        )
     });
     let (verdict, samples) = judged.unwrap_or_else(|panic| (panic.verdict(None), Vec::new()));
-    let (effective, tally) = effects(case, &links, &stage);
-    let run = Run { case: &as_run, scene: &stage };
+    let (effective, tally) = effects(case, &links, &replayer);
+    let run = Run { case: &as_run, scene: &replayer };
     let outcome = Outcome {
         verdict,
         digest: 0,
-        ended_at: stage.now(),
+        ended_at: replayer.now(),
         steps: moments.len() as u64,
         deliveries: links.arrived(),
         operations: run.counts(),
         errors: run.errors(),
         effective,
-        marks: stage.marks.iter().map(|(mark, n)| (Cow::Borrowed(*mark), *n)).collect(),
-        uses: stage.uses,
+        marks: replayer.marks.iter().map(|(mark, n)| (Cow::Borrowed(*mark), *n)).collect(),
+        uses: replayer.uses,
         samples,
     };
     let on_call = |place: &Place| matches!(place, Place::Call(_));
     let missed = case.faults.iter().enumerate();
-    let missed = missed.filter(|(index, f)| !struck.contains(index) && !on_call(&f.place));
+    let missed = missed.filter(|(index, f)| !injected.contains(index) && !on_call(&f.place));
     let missed = missed.map(|(_, fault)| fault.clone()).collect();
-    let events = stage.events.take().unwrap_or_default();
+    let events = replayer.events.take().unwrap_or_default();
     (outcome, Record { events, missed, ..Record::default() }, tally)
 }
 
-/// The case as it was run: it healed and ended when it did, and this machine's messages and syncs
-/// may have taken as long as they like.
-fn as_it_was<N: Node>(case: &CaseOf<N>, moments: &[(u64, Moment<N>)], zero: Duration) -> CaseOf<N> {
+/// Returns the case with its actual heal and end times, and with `GRACE` added to messages and
+/// syncs.
+fn as_executed<N: Node>(
+    case: &CaseOf<N>,
+    moments: &[(u64, Moment<N>)],
+    zero: Duration,
+) -> CaseOf<N> {
     let mut judged = case.clone();
     let healed = moments.iter().find(|(_, moment)| matches!(moment, Moment::Heal));
     judged.heal_at = healed.map_or(zero + case.heal_at, |(at, _)| Duration::from_nanos(*at));
@@ -321,25 +332,30 @@ fn as_it_was<N: Node>(case: &CaseOf<N>, moments: &[(u64, Moment<N>)], zero: Dura
     judged
 }
 
-/// What processes have written stands in their logs, all of it and nothing else.
-fn kept<N: Node>(stage: &Stage<'_, N>, logs: &[Option<Vec<N::Record>>]) -> Verdict {
+/// Checks that each log holds exactly the records that its node wrote.
+fn check_logs<N: Node>(replayer: &Replayer<'_, N>, logs: &[Option<Vec<N::Record>>]) -> Verdict {
     for (node, log) in (0..).map(NodeId).zip(logs) {
-        let Some(log) = log.as_ref().filter(|_| !stage.is_retired(node)) else { continue };
-        let written = stage.written(node);
+        let Some(log) = log.as_ref().filter(|_| !replayer.is_retired(node)) else { continue };
+        let written = replayer.written(node);
         if *log != written {
-            let (found, told) = (log.len(), written.len());
-            let message = format!("{node} wrote {told} records, and its log holds {found} others");
+            let (found, wrote) = (log.len(), written.len());
+            let message =
+                format!("{node} wrote {wrote} records, but its log holds {found} that differ");
             return Verdict::violated("process", "log lost", message);
         }
     }
     Verdict::Holds
 }
 
-/// The kinds that have changed something, and how often those did that are counted.
-fn effects<N: Node>(case: &CaseOf<N>, links: &Links, stage: &Stage<'_, N>) -> (Faults, Tally) {
-    let (struck, mut kinds) = links.effects();
+/// Returns the fault kinds that had an effect, and their counts.
+fn effects<N: Node>(
+    case: &CaseOf<N>,
+    links: &Links,
+    replayer: &Replayer<'_, N>,
+) -> (Faults, Tally) {
+    let (injected, mut kinds) = links.effects();
     let kind = |index: &usize| case.faults[*index].kind.kind();
-    for index in struck.iter().chain(&stage.deaths) {
+    for index in injected.iter().chain(&replayer.deaths) {
         kinds.add(kind(index));
     }
     for fault in &case.faults {
@@ -348,13 +364,13 @@ fn effects<N: Node>(case: &CaseOf<N>, links: &Links, stage: &Stage<'_, N>) -> (F
         let again = matches!(kind, FaultKind::Retry | FaultKind::DuplicateRequest);
         let Some(call) = case.calls.iter().find(|call| call.id == id) else { continue };
         let request = RequestId { client: case.client_node(call.client), call: id };
-        if again && stage.handled.get(&request).is_some_and(|times| *times > 1) {
+        if again && replayer.handled.get(&request).is_some_and(|times| *times > 1) {
             kinds.add(kind);
         }
     }
-    let count = |of: FaultKind| struck.iter().filter(|index| kind(index) == of).count() as u64;
+    let count = |of: FaultKind| injected.iter().filter(|index| kind(index) == of).count() as u64;
     let tally = Tally {
-        kills: stage.deaths.len() as u64,
+        kills: replayer.deaths.len() as u64,
         cuts: count(FaultKind::Cut),
         stops: count(FaultKind::Pause),
     };

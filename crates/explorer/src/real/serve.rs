@@ -1,4 +1,4 @@
-//! One node of a scenario as a process: TCP, files, the machine's clocks.
+//! Runs one node of a scenario as a process, with TCP, files and the machine's clocks.
 
 use super::clock::RunClock;
 use super::deployment::DeploymentOf;
@@ -12,16 +12,17 @@ use std::net::SocketAddr;
 use std::path::Path;
 use tokio::io::AsyncReadExt as _;
 
-/// How a process serves its node.
+/// Options for [`serve`](crate::real::serve()).
+#[doc(alias = "options")]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Terms<'a> {
-    /// A file of its own for the journal of this life, if an engine wants one.
+    /// A new file for this incarnation's journal, if an engine needs one.
     pub journal: Option<&'a Path>,
-    /// The process ends when its standard input closes, and so whenever its parent ends.
+    /// Whether to exit when standard input closes, as it does when the parent exits.
     pub leashed: bool,
 }
 
-/// As [`serve`](crate::real::serve()), with the cluster as it was read.
+/// Implements [`serve`](crate::real::serve()) for a parsed cluster file.
 pub(crate) fn serve<N: Node>(
     deployment: &DeploymentOf<N>,
     node: NodeId,
@@ -64,7 +65,7 @@ pub(crate) fn serve<N: Node>(
         };
         let released = async {
             match terms.leashed {
-                true => let_go().await,
+                true => stdin_closed().await,
                 false => std::future::pending().await,
             }
         };
@@ -79,13 +80,13 @@ pub(crate) fn serve<N: Node>(
             End::Broken => Err(Error::Journal),
         }
     });
-    // A thread may still wait for standard input, and for ever.
+    // A blocking thread may still be reading standard input, so do not wait for it.
     runtime.shutdown_background();
     ended
 }
 
-/// Answers when nobody holds the other end of standard input any more.
-async fn let_go() {
+/// Completes when standard input closes.
+async fn stdin_closed() {
     let mut input = tokio::io::stdin();
     let mut bytes = [0; 64];
     while input.read(&mut bytes).await.is_ok_and(|read| read > 0) {}

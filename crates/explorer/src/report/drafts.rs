@@ -11,18 +11,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The failing cases of a campaign that are saved and not yet small.
+/// The failing cases of a campaign that are saved but not yet shrunk.
 #[derive(Debug)]
 pub struct Drafts {
     root: PathBuf,
     folder: PathBuf,
     engine: Option<&'static str>,
-    /// By their signatures.
+    /// The path of each draft, by signature.
     saved: Mutex<Map<String, PathBuf>>,
 }
 
 impl Drafts {
-    /// Drafts for one campaign, whose repros are saved below `root`.
+    /// Creates the drafts of one campaign, whose repros are saved below `root`.
     pub fn new(root: &Path, scenario: &str, narrow: &Narrow) -> Self {
         let mutant = narrow.mutant.as_ref().map(ToString::to_string);
         Self {
@@ -40,7 +40,7 @@ impl Drafts {
     /// Saves a finding, unless a case with its signature is already saved. Returns the path.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the file cannot be written.
     pub fn save(&self, finding: &Finding) -> Result<PathBuf, ReproError> {
         let text = finding.repro(self.engine);
         let text = text.map_err(|reason| ReproError::Text { path: self.folder.clone(), reason })?;
@@ -56,7 +56,7 @@ impl Drafts {
     /// Replaces the draft by the shrunk case. Without a draft, works like [`repro::keep`].
     ///
     /// # Errors
-    /// If it cannot be written: then the large one stays.
+    /// If the file cannot be written. The draft is then kept.
     pub fn replace(&self, exhibit: &Exhibit) -> Result<PathBuf, ReproError> {
         let Some(draft) = self.saved().remove(&exhibit.anomaly.signature()) else {
             return repro::keep(&self.folder, &exhibit.repro);
@@ -73,7 +73,7 @@ impl Drafts {
         std::mem::take(&mut *self.saved()).values().for_each(|draft| self.remove(draft));
     }
 
-    /// Removes a file, and the folders below the root that hold nothing else.
+    /// Removes a file, and the directories below the root that this leaves empty.
     fn remove(&self, draft: &Path) {
         let _gone = fs::remove_file(draft);
         let folders = draft.ancestors().skip(1).take_while(|folder| *folder != self.root);

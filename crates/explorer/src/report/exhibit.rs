@@ -1,4 +1,4 @@
-//! A failure for people: its case made small, its story, its file.
+//! Shrinks a failure, and prepares its story and repro.
 
 use super::story;
 use crate::campaign::Finding;
@@ -6,42 +6,44 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
 use crate::case::text;
-use crate::generate::{Narrow, of_seed};
-use crate::shrink::{Begun, Effort, Shrunk, shrink_on};
+use crate::generate::{Narrow, from_seed};
+use crate::shrink::{Deadline, Effort, Shrunk, shrink_case};
 use checkers::Anomaly;
 use std::path::Path;
 use world::{Seed, TraceEvent};
 
-/// A failing case, made small, in the form in which it is shown and saved.
+/// A shrunk failing case, with its story and the text of its repro.
+#[doc(alias = "counterexample")]
 #[derive(Clone, Debug)]
 pub struct Exhibit {
-    /// The scenario.
+    /// The scenario's name.
     pub scenario: String,
-    /// The planted bug, if one is.
+    /// The planted bug, if any.
     pub mutant: Option<String>,
-    /// The seed of the case as it was found.
+    /// The seed of the original case.
     pub seed: Seed,
-    /// The digest of that case's run.
+    /// The digest of the original case's run.
     pub digest: u64,
-    /// What is wrong.
+    /// The violation.
     pub anomaly: Anomaly,
-    /// Nodes of the small case.
+    /// The number of nodes after shrinking.
     pub nodes: usize,
-    /// Calls and faults before shrinking, random fates counted as faults if it was shrunk.
+    /// The number of calls and faults before shrinking. If the case was shrunk, this includes
+    /// random message faults.
     pub before: (usize, usize),
-    /// Calls and faults after.
+    /// The number of calls and faults after shrinking.
     pub after: (usize, usize),
-    /// Runs that shrinking took.
+    /// The number of runs that shrinking took.
     pub runs: u64,
-    /// Shrinking was ended before it was done: the case may be smaller.
+    /// Whether shrinking stopped early, so that a smaller case may exist.
     pub cut_short: bool,
-    /// The seed of the small case, as its file has it: another one, if its dice need fewer faults.
+    /// The seed in the shrunk case. The shrinker changes it if another seed needs fewer faults.
     pub small_seed: Seed,
-    /// The digest of the small case's run, as its file has it.
+    /// The digest of the shrunk case's run.
     pub small_digest: u64,
-    /// What happened, in columns.
+    /// The lines of the story.
     pub story: Vec<String>,
-    /// Every event of the small case's run.
+    /// Every event of the shrunk case's run.
     pub events: Vec<TraceEvent>,
     /// The machines' names, for `events`.
     pub names: Vec<String>,
@@ -50,19 +52,19 @@ pub struct Exhibit {
 }
 
 impl Exhibit {
-    /// Whether a file is named after this case, and not after an older one of its signature.
+    /// Returns whether `path` is this case's repro, and not an older one with the same signature.
     pub fn is_saved_as(&self, path: &Path) -> bool {
         path.file_stem().is_some_and(|id| *id == *repro::id(&self.repro))
     }
 }
 
-/// How often a case is run where runs differ, until it fails.
+/// How often to rerun a case on a nondeterministic engine, waiting for it to fail.
 const TRIES: u32 = 10;
 
-/// What is known of a failing run: its digest and its signature.
+/// The digest and signature of a failing run.
 type Found = (u64, String);
 
-/// Makes a campaign's finding small and tells it.
+/// Shrinks and describes a campaign's finding.
 pub(crate) fn exhibit_finding(
     scenario: &dyn Erased,
     finding: &Finding,
@@ -70,16 +72,16 @@ pub(crate) fn exhibit_finding(
     effort: Option<&Effort>,
 ) -> Option<Exhibit> {
     let runner = Runner::new(scenario, narrow.engine.as_ref());
-    let kept = text::case(scenario, &finding.case);
-    let case = kept.unwrap_or_else(|_| of_seed(scenario, finding.seed, narrow));
-    // Who is deaf to a checker found something else than the case shows first.
+    let kept = text::parse_case(scenario, &finding.case);
+    let case = kept.unwrap_or_else(|_| from_seed(scenario, finding.seed, narrow));
+    // If the campaign ignored a checker, the case may fail differently now that all checkers count.
     let found = (finding.digest, finding.anomaly.signature());
     let found = narrow.deaf_to.is_none().then_some(found).or_else(|| fails(runner, &case))?;
     exhibit_found(runner, case, found, effort)
 }
 
-/// Makes a failing case small and tells it; `None` if it does not fail.
-pub(crate) fn exhibit_on(
+/// Shrinks and describes a failing case. Returns `None` if it does not fail.
+pub(crate) fn exhibit_case(
     runner: Runner<'_>,
     case: AnyCase,
     effort: Option<&Effort>,
@@ -88,7 +90,7 @@ pub(crate) fn exhibit_on(
     exhibit_found(runner, case, found, effort)
 }
 
-/// Runs a case until it fails, where runs differ.
+/// Runs a case, repeatedly on a nondeterministic engine, and returns its failure.
 fn fails(runner: Runner<'_>, case: &AnyCase) -> Option<Found> {
     let runs = (0..tries(runner)).map(|_| runner.judge(case));
     let found = runs.into_iter().find(|run| run.verdict.is_violated())?;
@@ -108,10 +110,9 @@ fn exhibit_found(
     let scenario = runner.scenario();
     let seed = case.seed;
     let size = (case.calls.len(), case.faults.len());
-    // Where no run is like another, a failure is kept as it comes: what shrinking would leave out
-    // might only have failed to fail.
+    // A nondeterministic engine cannot shrink: a candidate might pass by chance.
     let shrunk = match effort.filter(|_| runner.is_deterministic()) {
-        Some(effort) => shrink_on(runner, case, &signature, Begun::new(effort)),
+        Some(effort) => shrink_case(runner, case, &signature, Deadline::new(effort)),
         None => Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false },
     };
     let Shrunk { case, runs, before, after, cut_short, .. } = shrunk;
@@ -119,8 +120,8 @@ fn exhibit_found(
     let (outcome, record) = recorded.into_iter().find(|(run, _)| run.verdict.is_violated())?;
     let anomaly = outcome.verdict.anomaly()?.clone();
     let names = scenario.machine_names(&case);
-    let story = story::tell_without(scenario.shape().noise, &record, &case.faults, &names);
-    let written = text::Written::new(&case).ok()?;
+    let story = story::tell_with_noise(scenario.shape().noise, &record, &case.faults, &names);
+    let written = text::CaseFile::new(&case).ok()?;
     Some(Exhibit {
         scenario: scenario.name(),
         mutant: case.mutant.as_ref().map(ToString::to_string),

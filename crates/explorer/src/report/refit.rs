@@ -1,4 +1,4 @@
-//! Placed faults that find no event any more, because the code has changed, are placed again.
+//! Moves placed faults whose trigger no longer occurs because the code has changed.
 
 use crate::case::erased::AnyCase;
 use crate::case::repro::{self, Repro, ReproError};
@@ -7,17 +7,17 @@ use crate::case::text;
 use std::path::Path;
 use world::{Edge, Place};
 
-/// The text of a repro whose faults are placed again.
+/// Returns the text of a repro with its missed faults moved.
 pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<String, ReproError> {
     let mut repro = repro::parse_any(runner.scenario(), path, text)?;
     place_again(runner, &mut repro);
     repro.digest = repro::hex(runner.judge(&repro.case).digest);
-    let written = repro.map(|case| text::Written::new(&case)).and_then(|repro| repro.to_text());
+    let written = repro.map(|case| text::CaseFile::new(&case)).and_then(|repro| repro.to_text());
     written.map_err(|reason| ReproError::Text { path: path.to_owned(), reason })
 }
 
-/// Searches near the place of each fault that finds no event, and puts it where the file's verdict
-/// comes back; or, if none brings it back, where it strikes at all.
+/// Moves each missed fault to a nearby place that restores the saved signature. Failing that, it
+/// picks one at which the fault is at least injected.
 fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
     let missed = runner.record(&repro.case).1.missed;
     for fault in missed {
@@ -46,7 +46,7 @@ fn near(place: &Place) -> Vec<Place> {
     let mut places = Vec::new();
     match place {
         Place::Effect { node, effect, .. } => {
-            // The same effect elsewhere, then its kind, then whatever the node does.
+            // Try the same pattern first, then any effect of its kind, then any effect of the node.
             let kind = world::EffectPattern { kind: effect.kind, variant: None };
             let any = world::EffectPattern { kind: None, variant: None };
             let mut patterns = vec![effect.clone(), kind, any];

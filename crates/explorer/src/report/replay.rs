@@ -1,4 +1,4 @@
-//! A saved case, run again and compared with its file.
+//! Replays a saved case, and compares the result with its file.
 
 use super::story;
 use crate::case::erased::AnyCase;
@@ -12,26 +12,26 @@ use world::{Edge, Fault, Place, TraceEvent};
 /// How a replay compares with its file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Replayed {
-    /// It fails, with the file's signature.
+    /// The case fails with the saved signature.
     Reproduces,
-    /// It holds, and every placed fault found its event.
+    /// The case passes, and every placed fault was injected.
     Passes,
-    /// It says something else, and why.
+    /// The case no longer tests what it did, for this reason.
     Drifted(String),
 }
 
-/// A repro, run again.
+/// The result of replaying a repro.
 #[derive(Clone, Debug)]
 pub struct Replay {
-    /// What its file says of it.
+    /// The status in the file.
     pub status: Status,
-    /// How it compares.
+    /// How the run compares with the file.
     pub replayed: Replayed,
-    /// What it came to.
+    /// The outcome of the run.
     pub outcome: Outcome,
-    /// The digest that the file names.
+    /// The digest in the file.
     pub expected_digest: String,
-    /// What happened, in columns.
+    /// The lines of the story.
     pub story: Vec<String>,
     /// Every event.
     pub events: Vec<TraceEvent>,
@@ -40,11 +40,11 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Whether it is as its status says: an open one fails with its signature, a fixed one holds
-    /// and every placed fault finds its event, or it would be green for nothing.
+    /// Checks the replay against its status. An open repro must fail with its signature. A fixed
+    /// one must pass with every placed fault injected, since it would otherwise prove nothing.
     ///
     /// # Errors
-    /// Says what is otherwise, and what to do about it.
+    /// If the status does not match. The message says what to do.
     pub fn stands(&self, path: &Path) -> Result<(), String> {
         let shown = path.display();
         match (self.status, &self.replayed) {
@@ -56,13 +56,13 @@ impl Replay {
                 Err(format!("{shown}: fixed, but it fails: {}", self.outcome.verdict))
             }
             (_, Replayed::Drifted(why)) => Err(format!(
-                "{shown}: drifted: {why}; `tribunal shrink --refit {shown}` places its faults again"
+                "{shown}: drifted: {why}; `tribunal shrink --refit {shown}` refits its faults"
             )),
         }
     }
 
-    /// What to note where the run is not the one that was saved, event for event: the code has
-    /// changed since. The verdict decides, and this does not.
+    /// Returns a note if the digest differs from the saved one. This is informational: only the
+    /// verdict decides.
     pub fn note(&self) -> Option<String> {
         let digest = repro::hex(self.outcome.digest);
         (digest != self.expected_digest).then(|| {
@@ -71,16 +71,19 @@ impl Replay {
     }
 }
 
-/// Runs a saved case again.
+/// Replays a saved case.
 pub(crate) fn replay(runner: Runner<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
     let scenario = runner.scenario();
-    let (repro, new) = repro::parse_grown(scenario, path, text)?;
+    let (repro, new) = repro::parse_migrated(scenario, path, text)?;
     let (outcome, record) = runner.record(&repro.case);
     let names = scenario.machine_names(&repro.case);
     let mut story =
-        story::tell_without(scenario.shape().noise, &record, &repro.case.faults, &names);
+        story::tell_with_noise(scenario.shape().noise, &record, &repro.case.faults, &names);
     if !new.is_empty() {
-        story.push(format!("  note     not in the file, and taken as: {}", new.join(", ")));
+        story.push(format!(
+            "  note     fields missing from the file were set to: {}",
+            new.join(", ")
+        ));
     }
     Ok(Replay {
         status: repro.status,
@@ -98,7 +101,7 @@ fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replay
     match &outcome.verdict {
         Verdict::Violated(anomaly) if anomaly.signature() == *expected => Replayed::Reproduces,
         Verdict::Violated(anomaly) => Replayed::Drifted(format!(
-            "another signature: {}, expected {expected}",
+            "different signature: {}, expected {expected}",
             anomaly.signature()
         )),
         Verdict::Unknown(why) => Replayed::Drifted(format!("undecided: {why}")),
@@ -114,7 +117,7 @@ fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replay
     }
 }
 
-/// A place in words.
+/// Describes where a fault is placed.
 pub(crate) fn place(fault: &Fault) -> String {
     match &fault.place {
         Place::At(at) => format!("{at:?}"),

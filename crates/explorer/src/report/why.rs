@@ -1,36 +1,37 @@
-//! Why a case fails: what it needs, the nearest run that passes, and the point of no return.
+//! Explains a failure: the parts that it needs, the nearest passing run, and the decisive step.
 
 use super::replay::place;
 use super::story::{terse, time};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::generate::other_trouble;
+use crate::generate::alternative_faults;
 use crate::run::watch::Turn;
 use crate::shrink::{drop_call, simpler};
 use checkers::{Anomaly, Verdict};
 use node::{Map, NodeId, mix};
 use world::{Fault, Happening, Kind, Origin, Place, TraceEvent, describe_with};
 
-/// Other futures that are tried from each step.
-const FUTURES: u32 = 200;
-/// Steps from which they are tried, at most.
-const POINTS: usize = 40;
-/// Steps that all of them may take together.
-const MOST_STEPS: u64 = 60_000_000;
+/// The number of random continuations to try from each branch point.
+const CONTINUATIONS: u32 = 200;
+/// The maximum number of branch points.
+const BRANCH_POINTS: usize = 40;
+/// The maximum total of steps in all continuations.
+const MAX_STEPS: u64 = 60_000_000;
 
-/// What is known of why a case fails.
+/// The explanation of a failure.
+#[doc(alias = "explanation")]
 #[derive(Clone, Debug)]
 pub struct Why {
-    /// What is wrong.
+    /// The violation.
     pub anomaly: Anomaly,
-    /// Each of its operations and faults.
+    /// Each operation and fault of the case, with the result of removing it.
     pub parts: Vec<Part>,
     /// The passing run with the same operations that matches this one longest. If there is none, a
     /// passing run with one operation removed.
     pub nearest: Option<Nearest>,
     /// For some steps, in order: how many random continuations fail the same way.
     pub futures: Vec<Futures>,
-    /// Where that share rises most.
+    /// The step at which that share rises most, if it rises by at least a fifth.
     pub turning: Option<Turning>,
     /// Every event of the failing run.
     pub events: Vec<TraceEvent>,
@@ -41,37 +42,38 @@ pub struct Why {
 /// An operation or a fault of a case.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Part {
-    /// What it is.
+    /// A description.
     pub what: String,
-    /// How a run without it ends.
+    /// How the run ends without this part.
     pub without: Without,
 }
 
 /// How the run ends when one part of its case is removed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Without {
-    /// Nothing is wrong.
+    /// The run passes, so the part is required.
     Passes,
-    /// It fails alike: the part is not needed.
+    /// The run fails with the same signature, so the part is not required.
     Same,
-    /// It fails otherwise, or is undecided.
+    /// The run fails with another signature, or is undecided.
     Otherwise(String),
-    /// There is no such case.
+    /// The case is invalid without the part.
     Impossible,
 }
 
-/// A run that passes.
+/// A passing run that is close to the failing one.
 #[derive(Clone, Debug)]
 pub struct Nearest {
-    /// What is different in its case.
+    /// How its case differs.
     pub change: String,
-    /// The number of the first event that differs.
+    /// The index of the first event that differs.
     pub first: usize,
-    /// Every event of it.
+    /// Every event of the run.
     pub events: Vec<TraceEvent>,
 }
 
 /// Random continuations of a run from one step.
+#[doc(alias = "continuations")]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Futures {
     /// The number of steps before they start.
@@ -84,12 +86,12 @@ pub struct Futures {
     pub tried: u32,
 }
 
-/// The point of no return.
+/// The decisive step, after which the failure becomes much more likely.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Turning {
-    /// The futures from the step before it.
+    /// The continuations from before the step.
     pub before: Futures,
-    /// The futures from after it.
+    /// The continuations from after the step.
     pub after: Futures,
 }
 
@@ -99,8 +101,8 @@ impl Futures {
     }
 }
 
-/// Looks into a failing case; `None` if it does not fail.
-pub(crate) fn of(runner: Runner<'_>, case: &AnyCase) -> Option<Why> {
+/// Explains a failing case. Returns `None` if it does not fail.
+pub(crate) fn explain(runner: Runner<'_>, case: &AnyCase) -> Option<Why> {
     let (outcome, record) = runner.record(case);
     let anomaly = outcome.verdict.anomaly()?.clone();
     let names = runner.scenario().machine_names(case);
@@ -127,16 +129,17 @@ impl Probe<'_> {
         let mut parts = Vec::new();
         let mut nearest: Option<(bool, Nearest)> = None;
         let mut note = |change: String, case: &AnyCase| {
-            let without = self.ends(case);
+            let without = self.classify(case);
             if without == Without::Passes {
                 let found = self.compare(change, events, case);
-                // Where an operation is left out, nobody may have looked: that says less.
-                let asks_alike = case.calls.len() == self.case.calls.len();
+                // Prefer runs that keep all calls: removing a call may only hide the failure from
+                // the clients.
+                let same_calls = case.calls.len() == self.case.calls.len();
                 let nearer = |(asks, nearest): &(bool, Nearest)| {
-                    (*asks, nearest.first) < (asks_alike, found.first)
+                    (*asks, nearest.first) < (same_calls, found.first)
                 };
                 if nearest.as_ref().is_none_or(nearer) {
-                    nearest = Some((asks_alike, found));
+                    nearest = Some((same_calls, found));
                 }
             }
             without
@@ -147,18 +150,18 @@ impl Probe<'_> {
             let client = self.names.get(self.case.nodes.len() + usize::from(call.client));
             let client = client.map_or("", String::as_str);
             let what = format!("{client}: {}", terse(&format!("{:?}", call.op)));
-            let without = note(format!("without this: {what}"), &fewer);
+            let without = note(format!("without {what}"), &fewer);
             parts.push(Part { what, without });
         }
         for (index, fault) in self.case.faults.iter().enumerate() {
             let mut fewer = self.case.clone();
             fewer.faults.remove(index);
             let what = self.fault(fault, &fault.kind, events);
-            let without = note(format!("without this: {what}"), &fewer);
+            let without = note(format!("without {what}"), &fewer);
             for kind in simpler(&fault.kind) {
                 let mut milder = self.case.clone();
                 let milder_one = self.fault(fault, &kind, events);
-                let change = format!("with this in place of it: {milder_one}");
+                let change = format!("with a milder fault, {milder_one}");
                 milder.faults[index].kind = kind;
                 note(change, &milder);
             }
@@ -171,7 +174,7 @@ impl Probe<'_> {
         self.names.get(node.index()).cloned().unwrap_or_default()
     }
 
-    /// A fault in words, by what it has struck in this run; `kind` may be a milder one.
+    /// Describes a fault by what it hit in this run. `kind` may be a simpler replacement.
     fn fault(&self, fault: &Fault, kind: &Kind, events: &[TraceEvent]) -> String {
         let what = describe_with(kind, |node| self.name(node));
         match &fault.place {
@@ -211,7 +214,7 @@ impl Probe<'_> {
         }
     }
 
-    fn ends(&self, case: &AnyCase) -> Without {
+    fn classify(&self, case: &AnyCase) -> Without {
         if case.calls.is_empty() || case.check().is_err() || !self.runner.scenario().valid(case) {
             return Without::Impossible;
         }
@@ -225,26 +228,27 @@ impl Probe<'_> {
 
     fn compare(&self, change: String, events: &[TraceEvent], case: &AnyCase) -> Nearest {
         let passing = self.runner.record(case).1.events;
-        let alike = |(a, b): &(&TraceEvent, &TraceEvent)| {
+        let same = |(a, b): &(&TraceEvent, &TraceEvent)| {
             (a.at, a.node, a.what, &a.text) == (b.at, b.node, b.what, &b.text)
         };
-        let first = events.iter().zip(&passing).take_while(alike).count();
+        let first = events.iter().zip(&passing).take_while(same).count();
         Nearest { change, first, events: passing }
     }
 
-    /// How many other futures fail alike, from steps that close in on where most of them begin to.
+    /// Measures how many random continuations fail the same way, bisecting toward the step at which
+    /// that share jumps.
     fn futures(&self, steps: u64) -> Vec<Futures> {
-        let each = MOST_STEPS / (steps.max(1) * POINTS as u64);
-        let each = u32::try_from(each).unwrap_or(FUTURES).min(FUTURES);
-        // A run that long is a livelock: its futures are as long.
+        let each = MAX_STEPS / (steps.max(1) * BRANCH_POINTS as u64);
+        let each = u32::try_from(each).unwrap_or(CONTINUATIONS).min(CONTINUATIONS);
+        // A run this long is a livelock, and its continuations would be too expensive.
         if steps < 2 || each < 20 {
             return Vec::new();
         }
         let mut known = Map::new();
         for step in [1, steps] {
-            known.insert(step, self.from(step, steps, each));
+            known.insert(step, self.continue_from(step, steps, each));
         }
-        while known.len() < POINTS {
+        while known.len() < BRANCH_POINTS {
             let pairs = known.values().zip(known.values().skip(1));
             let apart = pairs.filter(|(a, b)| b.step - a.step > 1);
             let rise = |(a, b): &(&Futures, &Futures)| b.share() - a.share();
@@ -253,23 +257,23 @@ impl Probe<'_> {
             });
             let Some((before, after)) = widest else { break };
             let step = before.step.midpoint(after.step);
-            known.insert(step, self.from(step, steps, each));
+            known.insert(step, self.continue_from(step, steps, each));
         }
         known.into_values().collect()
     }
 
-    /// The other futures from one step.
-    fn from(&self, step: u64, steps: u64, tried: u32) -> Futures {
+    /// Runs `tried` random continuations from one step.
+    fn continue_from(&self, step: u64, steps: u64, tried: u32) -> Futures {
         let scenario = self.runner.scenario();
         let fails = |future: &u32| {
             let seed = mix(mix(self.case.seed.0, step), u64::from(*future));
-            let trouble = other_trouble(scenario, self.case, seed);
-            let turn = Turn { after: step, seed, links: trouble.links, faults: trouble.faults };
-            let run = self.runner.within(steps * 20).turning(&turn).judge(self.case);
+            let schedule = alternative_faults(scenario, self.case, seed);
+            let turn = Turn { after: step, seed, links: schedule.links, faults: schedule.faults };
+            let run = self.runner.with_step_limit(steps * 20).branching(&turn).judge(self.case);
             run.verdict.anomaly().is_some_and(|anomaly| anomaly.signature() == self.signature)
         };
         let failed = (0..tried).filter(fails).count() as u32;
-        let events = self.runner.within(step).record(self.case).1.events.len();
+        let events = self.runner.with_step_limit(step).record(self.case).1.events.len();
         Futures { step, events, failed, tried }
     }
 }

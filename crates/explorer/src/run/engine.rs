@@ -11,10 +11,12 @@ use std::fmt::Debug;
 use std::num::NonZero;
 use world::{FaultKind, Faults};
 
-/// The name of the engine that runs nodes as processes, which need not be in a build.
+/// The name of the engine that runs nodes as processes. A build may not include it.
+#[doc(hidden)]
 pub const REAL: &str = "real";
 
-/// The kinds of faults that it has.
+/// The kinds of faults that the `real` engine supports.
+#[doc(hidden)]
 pub const REAL_KINDS: Faults = Faults::of(&[
     FaultKind::Delay,
     FaultKind::Loss,
@@ -32,19 +34,53 @@ pub const REAL_KINDS: Faults = Faults::of(&[
     FaultKind::ClientCrash,
 ]);
 
-/// An engine other than `heap`. Its inputs and outputs are plain data, because it may run in
+/// An alternative to the heap engine. Its inputs and outputs are plain data, because it may run in
 /// another process.
+///
+/// # Examples
+///
+/// An engine that hands each case to a program, which prints the outcome and record as JSON:
+///
+/// ```
+/// use explorer::{Engine, Narrow, Outcome, Record};
+/// use std::process::Command;
+/// use std::sync::Arc;
+/// use world::{FaultKind, Faults};
+///
+/// #[derive(Debug)]
+/// struct External;
+///
+/// impl Engine for External {
+///     fn name(&self) -> &'static str {
+///         "external"
+///     }
+///     fn kinds(&self) -> Faults {
+///         Faults::of(&[FaultKind::Crash, FaultKind::Cut])
+///     }
+///     fn is_deterministic(&self) -> bool {
+///         false
+///     }
+///     fn judge(&self, scenario: &str, case: &str, _recording: bool) -> (Outcome, Record) {
+///         let output = Command::new("run-case").args([scenario, case]).output();
+///         let result = output.and_then(|output| Ok(serde_json::from_slice(&output.stdout)?));
+///         result.unwrap_or_else(|error| (Outcome::unknown(error.to_string()), Record::default()))
+///     }
+/// }
+///
+/// let narrow = Narrow { engine: Some(Arc::new(External)), ..Narrow::default() };
+/// ```
 pub trait Engine: Debug + Send + Sync {
-    /// Its name in commands and repros: `madsim`, `real`.
+    /// Returns the name used in commands and repros, such as `madsim`.
     fn name(&self) -> &'static str;
 
-    /// The kinds of faults that it has.
+    /// Returns the kinds of faults that the engine supports.
     fn kinds(&self) -> Faults;
 
-    /// Whether one case always runs the same there.
+    /// Returns whether a case always runs the same way. Only then is it shrunk.
     fn is_deterministic(&self) -> bool;
 
-    /// Whether faults can be placed at effects and messages. If not, they are placed at times.
+    /// Returns whether faults can be placed at effects and messages. If not, they are placed at
+    /// times.
     fn sees_effects(&self) -> bool {
         true
     }
@@ -55,12 +91,12 @@ pub trait Engine: Debug + Send + Sync {
         shape
     }
 
-    /// How many cases to run at once, if not one per core.
+    /// Returns how many cases to run in parallel, or `None` for one per core.
     fn jobs(&self) -> Option<NonZero<usize>> {
         None
     }
 
-    /// How many faults of each sort had an effect since the engine started.
+    /// Returns counts of the faults that had an effect since the engine started, by label.
     fn totals(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
@@ -69,7 +105,7 @@ pub trait Engine: Debug + Send + Sync {
     /// `recording` is set. Any error in the run is reported as a verdict.
     fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record);
 
-    /// As [`Engine::judge`], for an engine that needs the scenario itself and not its name.
+    /// Like [`Engine::judge`], for an engine that needs the scenario itself and not just its name.
     fn judge_scenario(
         &self,
         scenario: &dyn AnyScenario,

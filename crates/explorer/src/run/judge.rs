@@ -6,7 +6,7 @@ pub use super::panic::{Panic, catch};
 #[doc(hidden)]
 pub use super::watch::{Live, Turn, Watch};
 
-use super::look::Look;
+use super::look::StateRecorder;
 use super::measure::Sample;
 use super::monitor::Monitor;
 use super::planted::{Planted, unknown_mutant};
@@ -18,26 +18,27 @@ use std::borrow::Cow;
 use std::sync::PoisonError;
 use world::{End, Make, Misuse, Mutant, Scene, World};
 
-/// Runs a case and judges it. A panic in a node or in the scenario is a finding.
+/// Runs a case and checks it. A panic in a node or in the scenario is reported as a violation.
+#[doc(alias = "run_case")]
 pub fn judge<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> Outcome {
-    watched(scenario, case, Watch::default()).0
+    judge_with(scenario, case, Watch::default()).0
 }
 
-/// As [`judge`], and keeps every event. The outcome is the same.
+/// Like [`judge`], but also records every event. The outcome is the same.
 pub fn judge_recorded<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> (Outcome, Record) {
-    watched(scenario, case, Watch { record: true, ..Watch::default() })
+    judge_with(scenario, case, Watch { record: true, ..Watch::default() })
 }
 
 impl Watch<'_> {
-    /// What is left of a verdict.
-    fn hear(&self, verdict: Verdict) -> Verdict {
-        let unheard = verdict.anomaly().is_some_and(|a| self.deaf_to == Some(&*a.checker));
-        if unheard { Verdict::Holds } else { verdict }
+    /// Turns a violation found by the ignored checker into a pass.
+    fn filter(&self, verdict: Verdict) -> Verdict {
+        let ignored = verdict.anomaly().is_some_and(|a| self.ignored_checker == Some(&*a.checker));
+        if ignored { Verdict::Holds } else { verdict }
     }
 }
 
-/// Runs a case on the right node, or on the broken one that it names.
-pub(crate) fn watched<S: Scenario>(
+/// Runs a case on the scenario's protocol, or on the planted bug that the case names.
+pub(crate) fn judge_with<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
     watch: Watch<'_>,
@@ -52,7 +53,7 @@ pub(crate) fn watched<S: Scenario>(
 }
 
 impl<Op: 'static, Config: 'static> Planted<Op, Config> {
-    /// A planted bug whose nodes `make` creates. Only `invariant`, `progress`, `check` and
+    /// Creates a planted bug whose nodes `make` creates. Only `invariant`, `progress`, `check` and
     /// `measure` of `scenario` are used; the cases come from the correct scenario.
     pub fn new<S, N>(
         id: &'static str,
@@ -72,14 +73,14 @@ impl<Op: 'static, Config: 'static> Planted<Op, Config> {
     }
 }
 
-/// Runs a world of this case to its end.
+/// Runs `world`, which was created from `case`, to its end and checks it.
 fn run<S: Scenario>(
     scenario: &S,
     mut world: World<S::Node>,
     case: &CaseFor<S>,
     watch: Watch<'_>,
 ) -> (Outcome, Record) {
-    // Judges may ask what could go wrong.
+    // Checks may inspect the case's faults, so they must see those of the branch too.
     let other = watch.turn.map(|turn| {
         let faults = case.faults.iter().chain(&turn.faults).cloned().collect();
         CaseFor::<S> { network: turn.links.clone(), faults, ..case.clone() }
@@ -98,21 +99,21 @@ fn run<S: Scenario>(
     if live.is_some() {
         world.watch();
     }
-    // Of the run as long as the case has it.
+    // The digest at the case's `end_at`, if the run is extended beyond it.
     let mut digest = None;
     let judged = catch(|| {
         let mut invariant = scenario.invariant();
-        let turning = watch.turn.map_or(u64::MAX, |turn| turn.after);
-        let mut look = watch.look.map(Look::new);
+        let branch_step = watch.turn.map_or(u64::MAX, |turn| turn.after);
+        let mut look = watch.look.map(StateRecorder::new);
         let mut monitor = watch.monitor.then(Monitor::default);
         while world.step() {
             if let Some(look) = &mut look {
                 look.step(&world, &|node| scenario.shown(node));
             }
             if let Some(monitor) = monitor.as_mut().filter(|it| it.is_due(world.now())) {
-                monitor.look(world.now(), scenario.pending(&world));
+                monitor.poll(world.now(), scenario.pending(&world));
             }
-            if let Some(turn) = watch.turn.filter(|_| world.steps() == turning) {
+            if let Some(turn) = watch.turn.filter(|_| world.steps() == branch_step) {
                 world.diverge(turn.seed, &turn.links, &turn.faults);
             }
             if let Some(live) = &mut live {
@@ -122,24 +123,25 @@ fn run<S: Scenario>(
                 world.sketch_phase(scenario.phase(&world));
             }
             if let Verdict::Violated(anomaly) = invariant(&world)
-                && watch.deaf_to != Some(&*anomaly.checker)
+                && watch.ignored_checker != Some(&*anomaly.checker)
             {
                 return (Verdict::Violated(anomaly), Vec::new());
             }
         }
-        let went = live.as_ref().map(|_| {
+        let steered = live.as_ref().map(|_| {
             let mut case = case.clone();
             case.take_in(&world.went());
             case
         });
         let judge = |world: &World<S::Node>| {
-            let run = Run { case: went.as_ref().unwrap_or(case), scene: world };
+            let run = Run { case: steered.as_ref().unwrap_or(case), scene: world };
             conclude(scenario, &run, ended_by(world.end(), world.misused()), |verdict| {
-                watch.hear(verdict)
+                watch.filter(verdict)
             })
         };
         let (mut verdict, mut samples) = judge(&world);
-        // Half of an operation can look like anything: money that is gone, replicas that differ.
+        // An unfinished operation can look like a violation, such as missing money or diverged
+        // replicas.
         if verdict.is_violated() && world.prolong(time_to_end(case)) {
             digest = Some(world.digest());
             world.run();
@@ -187,21 +189,22 @@ fn marks(counted: &[(&'static str, u32)]) -> Vec<(Cow<'static, str>, u32)> {
     counted.iter().map(|(mark, times)| (Cow::Borrowed(*mark), *times)).collect()
 }
 
-/// Runs the scenario's final checks and measurements on a run that has not failed so far. `hear`
-/// filters each verdict.
+/// Runs the scenario's final checks and measurements, unless `so_far` is a violation. `filter` is
+/// applied to each verdict.
+#[doc(hidden)]
 pub fn conclude<S: Scenario>(
     scenario: &S,
     run: &Run<S::Node>,
     so_far: Verdict,
-    hear: impl Fn(Verdict) -> Verdict,
+    filter: impl Fn(Verdict) -> Verdict,
 ) -> (Verdict, Vec<Sample>) {
-    let checked = hear(so_far).and_then(|| hear(scenario.check(run)));
-    let verdict = checked.and_then(|| hear(scenario.progress(run)));
+    let checked = filter(so_far).and_then(|| filter(scenario.check(run)));
+    let verdict = checked.and_then(|| filter(scenario.progress(run)));
     let samples = if verdict.holds() { scenario.measure(run) } else { Vec::new() };
     (verdict, samples)
 }
 
-/// As [`ended`], and says what a node did that ended the run.
+/// Like [`ended`], but names the invalid effect that ended the run.
 fn ended_by(end: End, misuse: Option<Misuse>) -> Verdict {
     match (end, misuse) {
         (End::Misuse(node), Some(what)) => no_such_way(format!("{node} {what}")),
@@ -209,12 +212,14 @@ fn ended_by(end: End, misuse: Option<Misuse>) -> Verdict {
     }
 }
 
-/// The verdict on a node that asked for an impossible effect.
+/// Returns the violation for a node that requested an invalid effect.
+#[doc(hidden)]
 pub fn no_such_way(message: String) -> Verdict {
     Verdict::violated("engine", "no such way", message)
 }
 
-/// The verdict that follows from how a run ended.
+/// Returns the verdict implied by how a run ended.
+#[doc(hidden)]
 pub fn ended(end: End) -> Verdict {
     match end {
         End::Running | End::Quiet | End::Time => Verdict::Holds,

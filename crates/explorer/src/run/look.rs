@@ -6,63 +6,66 @@ use std::sync::{Mutex, PoisonError};
 use world::parts::texts;
 use world::{Scene as _, TraceEvent, World};
 
-/// Letters that are kept of one run: who reads a page reads no more.
-const MOST: usize = 400_000;
+/// The maximum number of bytes of text to keep for one run.
+const MAX_BYTES: usize = 400_000;
 
-/// A node after a step that has changed it.
+/// A node's state and log after a step that changed them.
+#[doc(alias = "snapshot")]
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Seen {
-    /// The events of that step, by their numbers.
+    /// The indices of the step's events in the trace.
     pub events: Range<usize>,
-    /// Which node.
+    /// The node.
     pub node: NodeId,
-    /// The node's state, if it is running and the scenario implements [`Scenario::shown`](crate::Scenario::shown).
+    /// The node's state, if it is running and the scenario implements
+    /// [`Scenario::shown`](crate::Scenario::shown).
     pub state: Option<String>,
-    /// Whether it runs.
+    /// Whether the node is running.
     pub is_up: bool,
-    /// How many records of its log before this step are still there.
+    /// How many records of the previous log remain.
     pub kept: usize,
     /// The records that became durable in this step.
     pub added: Vec<String>,
 }
 
-/// Looks at a run.
-pub(crate) struct Look<'a> {
+/// Collects a [`Seen`] for each change of a node.
+pub(crate) struct StateRecorder<'a> {
     seen: &'a Mutex<Vec<Seen>>,
-    /// Of each node: its last look, how long its log was, and how often that was rewritten.
-    known: Vec<Known>,
-    /// Events before this step.
+    /// The last observation of each node.
+    known: Vec<LastSeen>,
+    /// The number of events before the current step.
     before: usize,
-    room: usize,
+    remaining: usize,
 }
 
 #[derive(Clone, Default)]
-struct Known {
+struct LastSeen {
     state: Option<String>,
     is_up: bool,
     log: usize,
     rewrites: u32,
 }
 
-impl<'a> Look<'a> {
+impl<'a> StateRecorder<'a> {
     pub(crate) fn new(seen: &'a Mutex<Vec<Seen>>) -> Self {
-        Self { seen, known: Vec::new(), before: 0, room: MOST }
+        Self { seen, known: Vec::new(), before: 0, remaining: MAX_BYTES }
     }
 
-    /// After a step: looks at the nodes to which something has happened in it.
+    /// Records the nodes that the last step changed. `show` formats a node's state.
     pub(crate) fn step<N: Node>(&mut self, world: &World<N>, show: &dyn Fn(&N) -> Option<String>) {
         let events = self.before..world.events().len();
         self.before = events.end;
-        self.known.resize(world.nodes(), Known::default());
+        self.known.resize(world.nodes(), LastSeen::default());
         for node in touched(&world.events()[events.clone()], world.changed()) {
-            let Some(known) = self.known.get_mut(node.index()).filter(|_| self.room > 0) else {
+            let Some(known) = self.known.get_mut(node.index()).filter(|_| self.remaining > 0)
+            else {
                 continue;
             };
             let running = world.state(node);
             let (log, rewrites) = (world.durable(node), world.rewrites(node));
             let grows = rewrites == known.rewrites && log.len() >= known.log;
             let kept = if grows { known.log } else { 0 };
-            let now = Known {
+            let now = LastSeen {
                 state: running.and_then(show),
                 is_up: running.is_some(),
                 log: log.len(),
@@ -74,9 +77,9 @@ impl<'a> Look<'a> {
             }
             let added = texts(&log[kept..]);
             let (state, is_up) = (now.state.clone(), now.is_up);
-            let letters = state.as_ref().map_or(0, String::len);
-            let letters = letters + added.iter().map(String::len).sum::<usize>();
-            self.room = self.room.saturating_sub(letters);
+            let bytes = state.as_ref().map_or(0, String::len);
+            let bytes = bytes + added.iter().map(String::len).sum::<usize>();
+            self.remaining = self.remaining.saturating_sub(bytes);
             *known = now;
             let events = events.clone();
             let seen = Seen { events, node, state, is_up, kept, added };
@@ -85,7 +88,7 @@ impl<'a> Look<'a> {
     }
 }
 
-/// The nodes to which something has happened.
+/// Returns the nodes that these events involve.
 fn touched(events: &[TraceEvent], changed: Option<NodeId>) -> Vec<NodeId> {
     let mut nodes: Vec<NodeId> = events.iter().map(|event| event.node).collect();
     nodes.extend(changed);

@@ -6,10 +6,10 @@ use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
-/// What a sample counts.
+/// The unit of a sample.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Unit {
-    /// Nanoseconds of virtual time; of real time on the real engine.
+    /// Nanoseconds of virtual time, or of real time on the `real` engine.
     Nanoseconds,
     /// A count per second of that time.
     PerSecond,
@@ -27,13 +27,13 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// How long something took.
+    /// Creates a sample of a duration.
     pub fn time(metric: &'static str, took: Duration) -> Self {
         let value = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
         Self { metric: metric.into(), unit: Unit::Nanoseconds, value }
     }
 
-    /// How many there were in a second; `None` if no time passed.
+    /// Creates a sample of a rate. Returns `None` if `within` is zero.
     pub fn per_second(metric: &'static str, count: u64, within: Duration) -> Option<Self> {
         let rate = (u128::from(count) * 1_000_000_000).checked_div(within.as_nanos())?;
         let value = u64::try_from(rate).unwrap_or(u64::MAX);
@@ -41,16 +41,17 @@ impl Sample {
     }
 }
 
-/// The samples of one metric, to two significant digits. Which came first makes no difference.
+/// A histogram of one metric, with two significant digits. The order of samples does not matter.
+#[doc(alias = "histogram")]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(from = "Samples", into = "Samples")]
 pub struct Metric {
-    /// What they count.
+    /// The unit of the samples.
     pub unit: Unit,
     histogram: Histogram<u64>,
 }
 
-/// A metric as a file has it: values, and how many samples each stands for.
+/// The serialized form of a metric: each value with its count.
 #[derive(Serialize, Deserialize)]
 struct Samples {
     unit: Unit,
@@ -69,52 +70,52 @@ impl From<Samples> for Metric {
     fn from(Samples { unit, values }: Samples) -> Self {
         let mut metric = Self::new(unit);
         for (value, count) in values {
-            let value = value.min(MOST);
-            metric.histogram.record_n(value, count).expect("it grows as it needs to");
+            let value = value.min(MAX_VALUE);
+            metric.histogram.record_n(value, count).expect("the histogram resizes automatically");
         }
         metric
     }
 }
 
-/// The most that is told apart: samples above it count as this much.
-const MOST: u64 = u64::MAX / 2;
+/// The largest recordable value. Larger samples are clamped to it.
+const MAX_VALUE: u64 = u64::MAX / 2;
 
 impl Metric {
     pub(crate) fn new(unit: Unit) -> Self {
-        Self { unit, histogram: Histogram::new(2).expect("from 0 to 5 digits are allowed") }
+        Self { unit, histogram: Histogram::new(2).expect("2 digits is a valid precision") }
     }
 
     pub(crate) fn record(&mut self, value: u64) {
-        self.histogram.record(value.min(MOST)).expect("it grows as it needs to");
+        self.histogram.record(value.min(MAX_VALUE)).expect("the histogram resizes automatically");
     }
 
     pub(crate) fn append(&mut self, other: &Self) {
-        self.histogram.add(&other.histogram).expect("it grows as it needs to");
+        self.histogram.add(&other.histogram).expect("the histogram resizes automatically");
     }
 
-    /// How many samples there are.
+    /// Returns the number of samples.
     pub fn count(&self) -> u64 {
         self.histogram.len()
     }
 
-    /// The given percentile of the samples.
+    /// Returns a percentile of the samples.
     pub fn percentile(&self, percent: u8) -> u64 {
         self.histogram.value_at_percentile(percent.into())
     }
 
-    /// The histogram, as upper bounds with their counts. Each bound is twice the previous one.
+    /// Returns the buckets as upper bounds with their counts. Each bound is twice the previous one.
     pub fn buckets(&self) -> Vec<(u64, u64)> {
         let buckets = self.histogram.iter_log(1, 2.0);
         let buckets = buckets.map(|it| (it.value_iterated_to(), it.count_since_last_iteration()));
         buckets.skip_while(|(_, count)| *count == 0).collect()
     }
 
-    /// The largest.
+    /// Returns the largest sample.
     pub fn max(&self) -> u64 {
         self.histogram.max()
     }
 
-    /// A value of this metric as a person reads it: to two digits, as it is kept.
+    /// Formats a value with this metric's unit, rounded to two significant digits.
     pub fn show(&self, value: u64) -> String {
         let step = 10u64.pow(value.max(1).ilog10().saturating_sub(1));
         let rounded = value.saturating_add(step / 2) / step * step;
@@ -152,10 +153,10 @@ mod tests {
         let (mut one, mut other) = (low.clone(), high.clone());
         one.append(&high);
         other.append(&low);
-        let told = "1000 samples, p50 500ns, p90 900ns, p99 990ns, max 1µs";
-        assert_eq!(one.to_string(), told);
-        assert_eq!(other.to_string(), told);
-        assert_eq!(of(0..1_000).to_string(), told);
+        let expected = "1000 samples, p50 500ns, p90 900ns, p99 990ns, max 1µs";
+        assert_eq!(one.to_string(), expected);
+        assert_eq!(other.to_string(), expected);
+        assert_eq!(of(0..1_000).to_string(), expected);
     }
 
     #[test]
@@ -172,7 +173,7 @@ mod tests {
         let metric = of([0, u64::MAX]);
         assert_eq!(metric.count(), 2);
         assert!(of([7]).to_string().starts_with("1 sample, "));
-        assert!(metric.max() >= MOST / 100 * 99);
+        assert!(metric.max() >= MAX_VALUE / 100 * 99);
         assert!(!metric.show(u64::MAX).is_empty());
         assert_eq!(Metric::new(Unit::PerSecond).max(), 0);
     }

@@ -11,36 +11,36 @@ use world::{Address, Drawn, Fault, Faults, TraceEvent, Uses};
 pub struct Outcome {
     /// The scenario's verdict.
     pub verdict: Verdict,
-    /// The digest of its trace.
+    /// The digest of the trace.
     pub digest: u64,
-    /// Virtual nanoseconds at its end.
+    /// The virtual time at the end, in nanoseconds.
     pub ended_at: u64,
-    /// Steps of the engine.
+    /// The number of engine steps.
     pub steps: u64,
-    /// Messages that arrived.
+    /// The number of messages delivered.
     pub deliveries: u64,
-    /// Operations begun, and those that took effect.
+    /// The number of operations started, and the number that succeeded.
     pub operations: (u32, u32),
-    /// Where no operation took effect: why not, each reason counted.
+    /// If no operation succeeded: the reasons, with their counts.
     #[serde(default)]
     pub errors: Vec<(String, u32)>,
-    /// Fault kinds that changed what happened.
+    /// The fault kinds that had an effect.
     pub effective: Faults,
     /// The marks that were reached, with their counts.
     pub marks: Vec<(Cow<'static, str>, u32)>,
-    /// What nodes made use of.
+    /// The resources that nodes used.
     pub uses: Uses,
-    /// What was measured, if it holds.
+    /// The scenario's measurements, if the verdict holds.
     pub samples: Vec<Sample>,
 }
 
 impl Outcome {
-    /// The outcome of a case that was not run.
+    /// Creates the outcome of a case that could not be run.
     pub fn unknown(reason: String) -> Self {
         Self::of(Verdict::Unknown(reason))
     }
 
-    /// The outcome of a failed run for which there are no statistics.
+    /// Creates the outcome of a failed run that has no statistics.
     pub fn violated(
         checker: &'static str,
         class: &'static str,
@@ -49,7 +49,6 @@ impl Outcome {
         Self::of(Verdict::violated(checker, class, message))
     }
 
-    /// A verdict, and nothing else.
     fn of(verdict: Verdict) -> Self {
         Self {
             verdict,
@@ -68,17 +67,18 @@ impl Outcome {
 }
 
 /// The details of a run, for stories and pages.
+#[doc(alias = "trace")]
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Record {
     /// Every event.
     pub events: Vec<TraceEvent>,
-    /// The random fates, as placed faults.
+    /// The message faults that happened, as placed faults.
     pub drawn: Vec<Drawn>,
-    /// Placed faults that found nothing to strike.
+    /// The placed faults that were never injected.
     pub missed: Vec<Fault>,
 }
 
-/// The address of a message that arrives, or does not.
+/// Returns the address of the message that arrives or is dropped in this event.
 pub(crate) fn address(event: &TraceEvent) -> Option<Address> {
     let (from, origin) = (event.peer?, event.origin?);
     Some(Address { from, to: event.node, origin, nth: event.nth })

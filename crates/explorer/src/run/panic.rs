@@ -10,9 +10,9 @@ use std::sync::Once;
 /// A panic that was caught.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Panic {
-    /// What it said.
+    /// The panic message.
     pub message: String,
-    /// File and line.
+    /// The file name and line.
     pub place: String,
 }
 
@@ -21,10 +21,10 @@ thread_local! {
     static CAUGHT: RefCell<Option<Panic>> = const { RefCell::new(None) };
 }
 
-/// Runs `f` and catches a panic without printing it. It is reported as a finding later.
+/// Runs `f`, and catches a panic without printing it.
 ///
 /// # Errors
-/// The panic.
+/// If `f` panics.
 pub fn catch<T>(f: impl FnOnce() -> T) -> Result<T, Panic> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -54,7 +54,8 @@ fn message(payload: &(dyn Any + Send)) -> String {
 }
 
 impl Panic {
-    /// As a finding: in a node, or in the scenario.
+    /// Converts the panic to a violation. `running` is the node that panicked, or `None` for the
+    /// scenario.
     pub fn verdict(self, running: Option<NodeId>) -> Verdict {
         let who = running.map_or("the scenario".to_owned(), |node| node.to_string());
         Verdict::Violated(Anomaly {

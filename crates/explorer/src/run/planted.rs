@@ -8,13 +8,14 @@ use super::shape::Expected;
 use super::watch::Watch;
 use world::Case;
 
-/// A planted bug, and what runs a case under it.
+/// A variant of a protocol with one deliberate bug.
+#[doc(alias = "mutant")]
 pub struct Planted<Op, Config> {
-    /// Its name on command lines and in files: one plain word.
+    /// The name used in commands and files. It must be a single identifier.
     pub id: &'static str,
-    /// One line for lists.
+    /// A one-line description.
     pub about: String,
-    /// What a campaign must show: a control does no harm, and must stay green.
+    /// The verdict that a campaign should reach. A harmless control must hold.
     pub expected: Expected,
     pub(super) run: Option<Run<Op, Config>>,
 }
@@ -23,12 +24,12 @@ pub(super) type Run<Op, Config> =
     Box<dyn Fn(&Case<Op, Config>, Watch<'_>) -> (Outcome, Record) + Send + Sync>;
 
 impl<Op: 'static, Config: 'static> Planted<Op, Config> {
-    /// A bug that this build knows by name and cannot run: another build has its copy.
+    /// Creates a bug that this build can list but not run.
     pub fn unbuilt(id: &'static str, about: String, expected: Expected) -> Self {
         Self { id, about, expected, run: None }
     }
 
-    /// Whether this build can run it.
+    /// Returns whether this build can run the bug.
     pub fn is_built(&self) -> bool {
         self.run.is_some()
     }

@@ -20,20 +20,72 @@ pub type ConfigOf<S> = <<S as Scenario>::Node as Node>::Config;
 /// The case type of a scenario.
 pub type CaseFor<S> = CaseOf<<S as Scenario>::Node>;
 
-/// What to test and what must hold. Only `Node`, `name`, `op`, `cluster` and `check` are required.
+/// A protocol, its workload, and the properties that must hold.
+///
+/// Only `Node`, `name`, `op`, `cluster` and `check` are required.
+///
+/// # Examples
+///
+/// A scenario for the `Total` server in the example of [`Node`], which adds each amount to a total
+/// and replies with it:
+///
+/// ```
+/// # use node::{Cx, Node, NodeId, RequestId};
+/// # struct Total(u64);
+/// # impl Node for Total {
+/// #     type Config = (); type Op = u64; type Ret = u64;
+/// #     type Msg = (); type Record = u64; type Timer = ();
+/// #     fn new(_: NodeId, _: &()) -> Self { Self(0) }
+/// #     fn on_start(&mut self, log: &[u64], _: &mut Cx<Self>) { self.0 = log.iter().sum() }
+/// #     fn on_request(&mut self, request: RequestId, amount: u64, cx: &mut Cx<Self>) {
+/// #         self.0 += amount; cx.force(amount); cx.reply(request, self.0);
+/// #     }
+/// #     fn on_message(&mut self, _: NodeId, _: (), _: &mut Cx<Self>) {}
+/// #     fn on_timer(&mut self, _: (), _: &mut Cx<Self>) {}
+/// # }
+/// use explorer::{Budget, Progress, Run, Scenario, Shape, Verdict, explore};
+/// use history::Outcome;
+/// use proptest::strategy::{Just, Strategy};
+///
+/// struct Additions;
+///
+/// impl Scenario for Additions {
+///     type Node = Total;
+///
+///     fn name(&self) -> String {
+///         "additions".into()
+///     }
+///     fn op(&self) -> impl Strategy<Value = u64> {
+///         1..10u64
+///     }
+///     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<()>> {
+///         Just(vec![()]) // one node, without configuration
+///     }
+///     fn check(&self, run: &Run<Total>) -> Verdict {
+///         let total: u64 = run.durable(NodeId(0)).iter().sum();
+///         let operations = run.history().operations();
+///         match operations.iter().any(|op| matches!(op.outcome, Outcome::Ok(n) if *n > total)) {
+///             true => Verdict::violated("total", "lost write", "an acknowledged amount is gone"),
+///             false => Verdict::Holds,
+///         }
+///     }
+/// }
+///
+/// explore(&Additions, &Budget::seeds(50), &Progress::default()).assert_holds();
+/// ```
 pub trait Scenario: Send + Sync + 'static {
     /// The protocol under test.
     type Node: Node;
 
-    /// The name in commands, files and tables.
+    /// Returns the name used in commands, files and reports.
     fn name(&self) -> String;
 
-    /// One line for lists.
+    /// Returns a one-line description.
     fn about(&self) -> String {
         String::new()
     }
 
-    /// Sizes, faults, promises.
+    /// Returns the sizes, faults and deadlines of the cases.
     fn shape(&self) -> Shape {
         Shape::default()
     }
@@ -48,22 +100,22 @@ pub trait Scenario: Send + Sync + 'static {
     where
         Self: Sized;
 
-    /// Makes an operation fit a cluster: called for every generated operation, and again when the
-    /// shrinker takes a node away or makes the operation simpler.
+    /// Adapts an operation to a cluster. It is called for every generated operation, and again when
+    /// the shrinker removes a node or simplifies the operation.
     fn fit(&self, _op: &mut OpOf<Self>, _nodes: &[ConfigOf<Self>]) {}
 
-    /// The nodes that this client may ask first.
+    /// Returns the nodes to which a client may send its first attempt.
     fn entries(&self, nodes: &[ConfigOf<Self>], _client: u16) -> Vec<NodeId> {
         (0..nodes.len() as u16).map(NodeId).collect()
     }
 
-    /// The nodes of which [`Shape::may_lose`] may be lost for good.
+    /// Returns the nodes that may be lost permanently. [`Shape::may_lose`] limits how many are.
     fn losable(&self, nodes: &[ConfigOf<Self>]) -> Vec<NodeId> {
         (0..nodes.len() as u16).map(NodeId).collect()
     }
 
-    /// Removes a node, for shrinking; higher node numbers move down. `None` if the rest is not a
-    /// valid cluster.
+    /// Removes a node from a cluster, for shrinking. Higher node ids move down by one. Returns
+    /// `None` if the rest is not a valid cluster.
     fn without_node(
         &self,
         _nodes: &[ConfigOf<Self>],
@@ -72,28 +124,30 @@ pub trait Scenario: Send + Sync + 'static {
         None
     }
 
-    /// What a node is called in stories: "coordinator", "p1".
+    /// Returns a node's name in stories, such as "coordinator" or "p1".
     fn role(&self, _nodes: &[ConfigOf<Self>], node: NodeId) -> String {
         node.to_string()
     }
 
-    /// A node's state in one line, for the page of a failure. The page always shows its log.
+    /// Formats a node's state as one line, for the page of a failure. The page always shows the
+    /// node's log.
     fn shown(&self, _node: &Self::Node) -> Option<String> {
         None
     }
 
-    /// Whether the scenario accepts this case. The shrinker asks before every run, and a saved case
-    /// that is not valid is refused.
+    /// Returns whether the scenario accepts this case. The shrinker checks every candidate, and an
+    /// invalid saved case is rejected.
     fn valid(&self, _case: &CaseFor<Self>) -> bool {
         true
     }
 
-    /// Its own planted bugs: each is run when a case names it.
+    /// Returns the scenario's own planted bugs. One of them runs when a case names it.
     fn mutants(&self) -> &[Planted<OpOf<Self>, ConfigOf<Self>>] {
         &[]
     }
 
     /// Creates a check that runs after every step. Each run gets a new one, so it may keep state.
+    #[doc(alias = "safety")]
     fn invariant(&self) -> impl FnMut(&dyn Scene<Self::Node>) -> Verdict
     where
         Self: Sized,
@@ -101,15 +155,19 @@ pub trait Scenario: Send + Sync + 'static {
         |_: &dyn Scene<Self::Node>| Verdict::Holds
     }
 
-    /// The cluster's state in the abstract, as a number: how many nodes lead, say, and whether a
-    /// change is under way. The search keeps cases that reach a new phase, or do something new in
-    /// one, and goes on from there. It is asked after every step, so keep it cheap, and to some
-    /// dozens of values. It changes no verdict and no random case.
+    /// Summarizes the cluster's state as a number, for example from the count of leaders and
+    /// whether a membership change is in progress.
+    ///
+    /// The search keeps cases that reach a new phase, or do something new in one, and continues
+    /// from them. This is called after every step, so keep it cheap, with a few dozen distinct
+    /// values. It affects no verdict and no random case.
+    #[doc(alias = "coverage")]
     fn phase(&self, _scene: &dyn Scene<Self::Node>) -> u64 {
         0
     }
 
     /// Checks, after the run, that the cluster has recovered since the faults ended.
+    #[doc(alias = "liveness")]
     fn progress(&self, _run: &Run<Self::Node>) -> Verdict {
         Verdict::Holds
     }
@@ -119,9 +177,9 @@ pub trait Scenario: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// What an operator watches, because it should end soon: transactions in doubt, locks whose
-    /// owner is gone. Some runs of a campaign are looked at every few milliseconds, and it keeps
-    /// histograms of how long each thing was pending.
+    /// Returns the work in progress that should end soon, such as transactions in doubt or orphaned
+    /// locks. A campaign polls this every few virtual milliseconds in some runs, and keeps a
+    /// histogram of how long each item was pending.
     fn pending(&self, _scene: &dyn Scene<Self::Node>) -> Vec<Pending> {
         Vec::new()
     }
@@ -130,9 +188,9 @@ pub trait Scenario: Send + Sync + 'static {
     fn check(&self, run: &Run<Self::Node>) -> Verdict;
 }
 
-/// A finished run, as checks see it: its case, and the scene as it was left.
+/// A finished run, as checks see it. It dereferences to the final [`Scene`].
 pub struct Run<'a, N: Node> {
-    /// What was tried.
+    /// The case that was run.
     pub case: &'a CaseOf<N>,
     /// The cluster's final state.
     pub scene: &'a dyn Scene<N>,
@@ -147,19 +205,20 @@ impl<'a, N: Node> Deref for Run<'a, N> {
 }
 
 impl<N: Node> Run<'_, N> {
-    /// What clients and roles saw.
+    /// Returns the history of the clients' calls and the nodes' own steps.
     pub fn history(&self) -> &History<N::Op, N::Ret> {
         self.scene.history()
     }
 
-    /// How many operations there were, and how many of them took effect.
+    /// Returns the number of operations, and the number that succeeded.
     pub fn counts(&self) -> (u32, u32) {
         let operations = self.history().operations();
         let ok = operations.iter().filter(|o| matches!(o.outcome, Outcome::Ok(_))).count();
         (operations.len() as u32, ok as u32)
     }
 
-    /// Why operations did not take effect, each reason counted; nothing if any of them did.
+    /// Returns the reasons why operations failed, with their counts. Empty if any operation
+    /// succeeded.
     pub fn errors(&self) -> Vec<(String, u32)> {
         let mut errors = BTreeMap::new();
         for event in &self.history().events {

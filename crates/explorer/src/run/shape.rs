@@ -3,21 +3,22 @@
 use std::time::Duration;
 use world::{Case, FaultKind, Faults};
 
-/// What is expected of a scenario's campaign.
+/// The verdict that a scenario's campaign should reach.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Expected {
-    /// A protocol that keeps its promise.
+    /// The protocol is correct, so no violation should be found.
     #[default]
     Holds,
-    /// An exhibit: it must be found broken.
+    /// The protocol is broken on purpose, so a violation must be found.
     Violated,
 }
 
 /// The size of cases, their faults and their deadlines. Set the fields that you need, and add
 /// `..Shape::default()`.
+#[doc(alias("config", "settings"))]
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Shape {
-    /// How many nodes, for the scenario's own [`Scenario::cluster`].
+    /// The number of nodes, for use by [`Scenario::cluster`](crate::Scenario::cluster).
     pub nodes: u16,
     /// The maximum number of clients.
     pub clients: u16,
@@ -31,37 +32,40 @@ pub struct Shape {
     /// Whether random cases include [`FaultKind::Reboot`]. Other strategies always use it if
     /// `faults` allows it.
     pub reboots: bool,
-    /// Links may be streams.
+    /// Whether some cases use ordered connections instead of datagrams.
     pub streams: bool,
-    /// Links are streams in every case, as TCP has them: messages come in order and once, and a
-    /// connection that breaks loses the last of them. The shrinker keeps them so.
+    /// Whether all cases use ordered connections, like TCP. Messages then arrive once and in order,
+    /// and a broken connection loses the undelivered ones. Shrinking preserves this.
+    #[doc(alias("tcp", "fifo"))]
     pub ordered: bool,
-    /// How many nodes may be lost for good, of those that [`Scenario::losable`] names.
+    /// How many of the [`losable`](crate::Scenario::losable) nodes may be lost permanently.
     pub may_lose: u16,
-    /// The most that a monotonic clock's rate is off, in parts per million.
+    /// The maximum rate error of a monotonic clock, in parts per million.
+    #[doc(alias = "drift")]
     pub rate_ppm: u32,
-    /// The longest fault phase.
+    /// The maximum length of the period in which faults are injected.
     pub trouble: Duration,
-    /// After heal, what is promised must come true within this time.
+    /// How long the cluster has to recover after the faults end.
     pub deadline: Duration,
     /// How long a client waits for an answer.
+    #[doc(alias = "timeout")]
     pub give_up: Duration,
-    /// Servers deduplicate requests: a Fail is final for every copy.
+    /// Whether servers deduplicate requests, which makes a `Fail` final for every copy.
     pub deduplicated: bool,
-    /// The protocol needs a bound on message delays, including syncs and waiting. Only the heap
-    /// engine guarantees one, so `explore` refuses the others.
+    /// Whether the protocol needs a bound on message delays, including syncs and queueing. Only the
+    /// heap engine guarantees one, so `explore` refuses the others.
     pub synchronous: bool,
     /// Marks that a campaign of 1,000 cases or more must reach. Otherwise its verdict is unknown.
     pub marks: &'static [&'static str],
     /// The first words of unimportant messages, such as heartbeats. Long stories leave them out
     /// first.
     pub noise: &'static [&'static str],
-    /// What the campaign must show.
+    /// The verdict that a campaign should reach.
     pub expected: Expected,
 }
 
 impl Default for Shape {
-    /// Three nodes, four clients, every kind of fault.
+    /// Returns a shape with three nodes, four clients and every kind of fault.
     fn default() -> Self {
         Self {
             nodes: 3,
@@ -87,20 +91,21 @@ impl Default for Shape {
 }
 
 impl Shape {
-    /// The kinds of faults that cases have: on a stream nothing comes twice, or out of order.
+    /// Returns the fault kinds that cases may contain. Ordered links exclude duplication and
+    /// reordering.
     pub(crate) fn kinds(&self) -> Faults {
         let never = Faults::of(&[FaultKind::Duplicate, FaultKind::Reorder]);
         if self.ordered { self.faults.without(never) } else { self.faults }
     }
 }
 
-/// How long after all faults a client may still begin to ask. Who asks at the end of a run has no
-/// answer by then, and nothing is wrong.
+/// Returns how long after the heal a call may still start. A later one could be left unanswered
+/// through no fault of the protocol.
 pub(crate) fn after_heal(deadline: Duration) -> Duration {
     deadline / 4
 }
 
-/// How long before the end of a case its last call is to begin, at the latest.
+/// Returns the minimum time between the start of a case's last call and the end of the case.
 pub fn time_to_end<Op, Config>(case: &Case<Op, Config>) -> Duration {
     let healthy = case.end_at.saturating_sub(case.heal_at);
     healthy - after_heal(healthy)

@@ -9,21 +9,21 @@ use world::{Fault, Network, Outline, Went};
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Watch<'a> {
-    /// Every event.
+    /// Whether to record every event.
     pub(crate) record: bool,
-    /// The run in brief.
+    /// Receives the outline of the run.
     pub(crate) sketch: Option<&'a Mutex<Outline>>,
-    /// Another bound on the engine's steps.
+    /// Overrides the engine's step limit.
     pub(crate) steps: Option<u64>,
-    /// A checker whose findings do not count.
-    pub(crate) deaf_to: Option<&'a str>,
-    /// Another future than the case's.
+    /// A checker whose violations are ignored.
+    pub(crate) ignored_checker: Option<&'a str>,
+    /// Makes the run diverge from its case.
     pub(crate) turn: Option<&'a Turn>,
-    /// What an operator watches ([`Scenario::pending`]), among the samples.
+    /// Whether to sample [`Scenario::pending`](crate::Scenario::pending).
     pub(crate) monitor: bool,
-    /// Who acts while it goes on.
+    /// A strategy that steers the run.
     pub(crate) live: Option<&'a Mutex<Live>>,
-    /// Where nodes' states and logs are kept, of a run that records.
+    /// Receives the nodes' states and logs. Requires `record`.
     pub(crate) look: Option<&'a Mutex<Vec<Seen>>>,
 }
 
@@ -31,24 +31,24 @@ pub struct Watch<'a> {
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Turn {
-    /// After so many steps of the engine.
+    /// The number of steps before the run diverges.
     pub(crate) after: u64,
-    /// Its dice from then on.
+    /// The seed from then on.
     pub(crate) seed: u64,
-    /// What its links are drawn as.
+    /// The network settings from then on.
     pub(crate) links: Network,
-    /// In place of the faults that have not struck yet.
+    /// The faults that replace the pending ones.
     pub(crate) faults: Vec<Fault>,
 }
 
-/// What somebody does between two steps of a run.
+/// A callback that steers a run between two steps.
 pub(crate) type React = dyn FnMut(&mut dyn world::Stage) + Send;
 
-/// An observer that can intervene in a run.
+/// A strategy that steers a run.
 #[doc(hidden)]
 pub struct Live {
     pub(crate) react: Box<React>,
-    /// What became of the case.
+    /// The changes that it made to the case.
     pub(crate) went: Went,
 }
 

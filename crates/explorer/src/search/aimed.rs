@@ -7,7 +7,7 @@ use super::space::Space;
 use super::{Tried, echo, stall, zombie};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::generate::{Choices, Stream};
+use crate::generate::{Choices, SeededChoices};
 use node::mix;
 use world::Seed;
 
@@ -27,7 +27,7 @@ pub(super) struct Aimed {
 impl Aimed {
     /// The next case, and what it came to.
     pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
-        let c = &mut Stream::new(mix(seed.0, 2));
+        let c = &mut SeededChoices::new(mix(seed.0, 2));
         while self.runs.pop_if(|(_, left)| *left == 0).is_some() {}
         let depth = self.runs.len();
         if let Some((run, left)) = self.runs.last_mut()
@@ -43,13 +43,13 @@ impl Aimed {
             }
             return tried;
         }
-        let tried = Tried::of(runner, space.aimed(seed, c.of(&[2, 4, 6, 10, 16]), c));
+        let tried = Tried::of(runner, space.aimed(seed, c.pick(&[2, 4, 6, 10, 16]), c));
         self.runs = Sketch::new(&tried.run).map(|run| (run, TIMES)).into_iter().collect();
         tried
     }
 }
 
-fn disturbed(space: &Space<'_>, run: &Sketch, c: &mut Stream) -> Option<AnyCase> {
+fn disturbed(space: &Space<'_>, run: &Sketch, c: &mut SeededChoices) -> Option<AnyCase> {
     let mut case = run.case.clone();
     match c.below(10) {
         0 | 1 if !case.faults.is_empty() => echo::add(space, &mut case, run, c),

@@ -2,7 +2,7 @@
 //! it, and the step at which it did. A search goes on from there.
 
 use crate::generate::choices::campaign_of;
-use crate::generate::{Choices, Stream};
+use crate::generate::{Choices, SeededChoices};
 use crate::run::outcome::Outcome;
 use node::{EffectKind, mix};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -119,7 +119,7 @@ impl<T> Corpus<T> {
     }
 
     /// A case that did something rare in this aspect, and the step at which it did.
-    pub(super) fn rare(&mut self, aspect: Aspect, c: &mut Stream) -> Option<(Rc<T>, usize)> {
+    pub(super) fn rare(&mut self, aspect: Aspect, c: &mut SeededChoices) -> Option<(Rc<T>, usize)> {
         let kept = &mut self.kept[aspect as usize];
         let some = (0..COMPARED.min(kept.len())).map(|_| c.below(kept.len() as u64) as usize);
         let rarest = some.min_by_key(|at| kept[*at].runs)?;
@@ -152,7 +152,7 @@ fn a_search_goes_on_from_the_step_at_which_a_rare_phase_began() {
     let new = (0..200).filter(|_| corpus.add(&run(&[1, 1]), &Rc::new("common"), 1) > 0);
     assert_eq!(new.count(), 1);
     assert!(corpus.add(&run(&[1, 1, 7, 7]), &Rc::new("rare"), 2) > 0);
-    let c = &mut Stream::new(0);
+    let c = &mut SeededChoices::new(0);
     let rare = (0..100).filter(|_| corpus.rare(Aspect::Phases, c) == Some((Rc::new("rare"), 2)));
     assert!(rare.count() > 60);
 }

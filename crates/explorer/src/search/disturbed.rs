@@ -5,7 +5,7 @@
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
 use crate::case::erased::AnyCase;
-use crate::generate::{Choices, Stream, in_time};
+use crate::generate::{Choices, SeededChoices, clamp_call_time};
 use node::NodeId;
 use std::time::Duration;
 use world::fault::{Direction, EffectPattern};
@@ -25,7 +25,7 @@ fn lasting(nanos: u64) -> Duration {
 
 impl Disturbed<'_> {
     /// One thing more goes wrong.
-    pub(super) fn disturb(&mut self, c: &mut Stream) {
+    pub(super) fn disturb(&mut self, c: &mut SeededChoices) {
         match c.below(13) {
             0..2 => self.past(c),
             2..5 => self.straddle(c),
@@ -44,13 +44,13 @@ impl Disturbed<'_> {
     }
 
     /// Some calls come while this lasts, and some of them to the node that is in trouble.
-    fn busy(&mut self, node: NodeId, from: u64, lasts: u64, c: &mut Stream) {
+    fn busy(&mut self, node: NodeId, from: u64, lasts: u64, c: &mut SeededChoices) {
         if c.below(100) >= 75 {
             return;
         }
         for at in 0..self.case.calls.len() {
             if c.below(3) != 0 {
-                let time = in_time(self.case, from + c.below(lasts.max(1)));
+                let time = clamp_call_time(self.case, from + c.below(lasts.max(1)));
                 let call = &mut self.case.calls[at];
                 call.at = time;
                 if c.below(3) == 0 {
@@ -64,7 +64,7 @@ impl Disturbed<'_> {
     }
 
     /// A short while, or until something else happens.
-    fn gap(&self, from: u64, c: &mut Stream) -> u64 {
+    fn gap(&self, from: u64, c: &mut SeededChoices) -> u64 {
         match c.below(4) {
             0 => 1_000,
             1 => c.below(2_000_000),
@@ -74,7 +74,7 @@ impl Disturbed<'_> {
     }
 
     /// This message, or a copy of it, comes then.
-    fn late(&mut self, sent: &Sent, then: u64, copies: u64, c: &mut Stream) {
+    fn late(&mut self, sent: &Sent, then: u64, copies: u64, c: &mut SeededChoices) {
         let Sent { address, at, arrives, .. } = *sent;
         let kind = if c.below(100) >= copies && then > arrives {
             Kind::Delay { by: lasting(then - arrives) }
@@ -85,7 +85,7 @@ impl Disturbed<'_> {
     }
 
     /// A node starts again, or only goes on, and hears what was said to it before.
-    fn past(&mut self, c: &mut Stream) {
+    fn past(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let (place, acted) = run.place(c);
         let node = acted.node;
@@ -115,7 +115,7 @@ impl Disturbed<'_> {
 
     /// One operation takes so long that others begin and end in its midst. Who has heard of it may
     /// start again before it hears the same once more.
-    fn straddle(&mut self, c: &mut Stream) {
+    fn straddle(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let calls = &run.case.calls;
         let Some(call) = calls.get(c.below(calls.len().max(1) as u64) as usize) else { return };
@@ -131,14 +131,14 @@ impl Disturbed<'_> {
             (0..1 + c.below(3)).map(|_| c.below(own.len() as u64) as usize).collect();
         some.sort_unstable();
         some.dedup();
-        let (begin, lasts) = (own[some[0]].arrives, c.of(&[4, 10, 25, 60, 150]) * 1_000_000);
+        let (begin, lasts) = (own[some[0]].arrives, c.pick(&[4, 10, 25, 60, 150]) * 1_000_000);
         let mut then = begin + lasts / 2 + c.below(lasts);
         self.busy(own[some[0]].address.to, begin, then - begin, c);
         for at in some {
             let (sent, to) = (own[at], own[at].address.to);
             self.late(sent, then, 50, c);
             if to.index() < run.case.nodes.len() && c.below(100) < 35 {
-                let span = then.saturating_sub(sent.arrives) / c.of(&[1, 2, 8]);
+                let span = then.saturating_sub(sent.arrives) / c.pick(&[1, 2, 8]);
                 let at = Duration::from_nanos(sent.arrives + c.below(span.max(1)));
                 self.add(Place::At(at), Kind::Restart { node: to });
             }
@@ -147,13 +147,13 @@ impl Disturbed<'_> {
     }
 
     /// Each node is cut off when it does what few do: whoever takes over is alone.
-    fn reign(&mut self, c: &mut Stream) {
+    fn reign(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let acted = *run.effect(c);
         let Some(effect) = alike(run, &acted) else { return };
-        let edge = c.of(&[Edge::Before, Edge::During, Edge::After]);
+        let edge = c.pick(&[Edge::Before, Edge::During, Edge::After]);
         let (lasts, steady) = (run.until(acted.at, c), c.below(2) == 0);
-        let most = c.of(&[2, 4, 16]);
+        let most = c.pick(&[2, 4, 16]);
         for node in (0..run.case.nodes.len() as u16).map(NodeId) {
             for again in 0..1 + c.below(2) {
                 let nth = 1 + c.below(most << (3 * again)) as u32;
@@ -161,7 +161,7 @@ impl Disturbed<'_> {
                 let place = Place::Effect { edge, node, effect, origin: None, nth };
                 let lasts = if steady { lasts } else { run.until(acted.at, c) };
                 let ways = [Direction::Both, Direction::Both, Direction::Both, Direction::OutOf];
-                let kind = Kind::Cut { nodes: vec![node], direction: c.of(&ways), lasts };
+                let kind = Kind::Cut { nodes: vec![node], direction: c.pick(&ways), lasts };
                 self.add(place, kind);
             }
         }
@@ -169,7 +169,7 @@ impl Disturbed<'_> {
     }
 
     /// One node after another is in trouble, each for about as long as it takes to be replaced.
-    fn turns(&mut self, c: &mut Stream) {
+    fn turns(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let nodes = run.case.nodes.len() as u64;
         let (place, acted) = run.place(c);
@@ -185,7 +185,7 @@ impl Disturbed<'_> {
                 0 if self.space.may_lose(self.case, node) => Kind::Retire { node },
                 1 => Kind::Pause { node, lasts },
                 2 => Kind::Crash { node, down: lasts },
-                _ => Kind::Cut { nodes: vec![node], direction: c.of(&ways), lasts },
+                _ => Kind::Cut { nodes: vec![node], direction: c.pick(&ways), lasts },
             };
             self.add(place, kind);
             at += nanos(lasts);
@@ -199,7 +199,7 @@ impl Disturbed<'_> {
                 0 => Place::At(Duration::from_nanos(at)),
                 // What it does for the first time, or soon after: it has taken over.
                 1 => Place::Effect {
-                    edge: c.of(&[Edge::Before, Edge::During, Edge::After]),
+                    edge: c.pick(&[Edge::Before, Edge::During, Edge::After]),
                     node,
                     effect: alike(run, run.effect(c)).unwrap_or_default(),
                     origin: None,
@@ -209,7 +209,7 @@ impl Disturbed<'_> {
                     let own = run.outline.effects.iter().filter(|acted| acted.node == node);
                     let own = own.count() as u64;
                     Place::Effect {
-                        edge: c.of(&[Edge::Before, Edge::During, Edge::After]),
+                        edge: c.pick(&[Edge::Before, Edge::During, Edge::After]),
                         node,
                         effect: EffectPattern::default(),
                         origin: None,
@@ -222,7 +222,7 @@ impl Disturbed<'_> {
     }
 
     /// Nobody hears a node any more, and what it hears is old.
-    fn deposed(&mut self, c: &mut Stream) {
+    fn deposed(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let (place, acted) = run.place(c);
         let node = acted.node;
@@ -241,12 +241,12 @@ impl Disturbed<'_> {
     }
 
     /// What some nodes say to others is late for a long while.
-    fn lane(&mut self, c: &mut Stream) {
+    fn lane(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let (place, acted) = run.place(c);
         let nodes = run.case.nodes.len() as u64;
         let by = run.until(acted.at, c);
-        let lasts = run.until(acted.at, c) * c.of(&[1, 2, 4]);
+        let lasts = run.until(acted.at, c) * c.pick(&[1, 2, 4]);
         for _ in 0..1 + c.below(3) {
             let other = NodeId(c.below(nodes) as u16);
             if other != acted.node {

@@ -3,7 +3,7 @@
 
 use super::space::Space;
 use crate::case::erased::{AnyCase, AnyConfig};
-use crate::generate::{Choices, Stream};
+use crate::generate::{Choices, SeededChoices};
 use node::mix;
 
 /// So many clusters are drawn to choose one.
@@ -11,7 +11,7 @@ const DRAWN: usize = 48;
 
 /// Gives the nodes of a case other configurations, in which some numbers are small and some large.
 /// Nodes keep their roles, so calls and faults keep their meaning.
-pub(super) fn configure(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
+pub(super) fn configure(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     let scenario = space.scenario;
     let layout = |nodes: &[AnyConfig]| {
         let entries = (0..case.clients.count).map(|client| scenario.entries(nodes, client));

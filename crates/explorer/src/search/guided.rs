@@ -7,7 +7,7 @@ use super::sketch::{Run, Sketch};
 use super::space::Space;
 use super::{echo, extreme, stall, workload, zombie};
 use crate::case::erased::AnyCase;
-use crate::generate::{Choices, Stream, in_time, one_op};
+use crate::generate::{Choices, SeededChoices, clamp_call_time, one_op};
 use node::mix;
 use world::{Call, Place, Seed};
 
@@ -16,15 +16,15 @@ const FRESH: u64 = 5;
 
 /// The next case to try.
 pub(super) fn propose(space: &Space<'_>, corpus: &mut Corpus<Run>, seed: Seed) -> AnyCase {
-    let c = &mut Stream::new(mix(seed.0, 1));
+    let c = &mut SeededChoices::new(mix(seed.0, 1));
     let aspects =
         [Aspect::Marks, Aspect::Marks, Aspect::Phases, Aspect::Effects, Aspect::Sequences];
     let tries = if c.below(FRESH) == 0 { 0 } else { 8 };
     for _ in 0..tries {
-        let Some((run, step)) = corpus.rare(c.of(&aspects), c) else { continue };
+        let Some((run, step)) = corpus.rare(c.pick(&aspects), c) else { continue };
         let steps = match step {
             0 => 0..usize::MAX,
-            _ => step.saturating_sub(c.of(&[0, 0, 8]))..step + c.of(&[4, 16, 64, 1024]),
+            _ => step.saturating_sub(c.pick(&[0, 0, 8]))..step + c.pick(&[4, 16, 64, 1024]),
         };
         let Some(run) = Sketch::of(&run, steps) else { continue };
         let mut case = run.case.clone();
@@ -44,14 +44,16 @@ pub(super) fn propose(space: &Space<'_>, corpus: &mut Corpus<Run>, seed: Seed) -
     if c.below(2) == 0 { space.strained(seed, c) } else { space.fresh(seed, c) }
 }
 
-fn grow(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+fn grow(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
     let call = c.below(case.calls.len().max(1) as u64) as usize;
     let fault = c.below(case.faults.len().max(1) as u64) as usize;
     match c.below(17) {
         0 => add_call(space, case, run, c),
-        1 if call < case.calls.len() => case.calls[call].at = in_time(case, run.effect(c).at),
+        1 if call < case.calls.len() => {
+            case.calls[call].at = clamp_call_time(case, run.effect(c).at)
+        }
         2 => {
-            let from = in_time(case, run.effect(c).at);
+            let from = clamp_call_time(case, run.effect(c).at);
             for call in case.calls.iter_mut().filter(|call| call.at >= from) {
                 call.op = one_op(space.scenario, &case.nodes, c);
             }
@@ -59,7 +61,7 @@ fn grow(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
         3 => vary(space, case, c),
         4 | 5 if fault < case.faults.len() => match &mut case.faults[fault].place {
             Place::Effect { nth, .. } if c.below(3) != 0 => {
-                *nth = nth.saturating_add_signed(c.of(&[-2, -1, 1, 2])).max(1);
+                *nth = nth.saturating_add_signed(c.pick(&[-2, -1, 1, 2])).max(1);
             }
             _ => drop(case.faults.remove(fault)),
         },
@@ -73,7 +75,7 @@ fn grow(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
 }
 
 /// The same faults with other dice, another configuration or another workload; or one node less.
-fn vary(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
+fn vary(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     case.seed = Seed(c.below(u64::MAX));
     match c.below(5) {
         0 => {}
@@ -84,14 +86,14 @@ fn vary(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
 }
 
 /// One more call, when something happens.
-fn add_call(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+fn add_call(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
     if case.calls.len() >= usize::from(space.shape.calls) {
         return;
     }
     let client = c.below(u64::from(case.clients.count.max(1))) as u16;
-    let to = c.of(&space.scenario.entries(&case.nodes, client));
+    let to = c.pick(&space.scenario.entries(&case.nodes, client));
     let op = one_op(space.scenario, &case.nodes, c);
     let id = case.calls.iter().map(|call| call.id + 1).max().unwrap_or(0);
-    let at = in_time(case, run.effect(c).at);
+    let at = clamp_call_time(case, run.effect(c).at);
     case.calls.push(Call { id, at, client, to, op });
 }

@@ -5,7 +5,7 @@ use super::Tried;
 use super::sketch::Sketch;
 use super::space::Space;
 use crate::case::runner::Runner;
-use crate::generate::{Choices, LATEST, Stream};
+use crate::generate::{Choices, MAX_DELAY, SeededChoices};
 use node::{Dice, mix};
 use world::parts::nanos;
 use world::{FaultKind, Lane, Seed};
@@ -25,16 +25,16 @@ pub(super) struct Lanes {
 impl Lanes {
     /// The next case, and what it came to.
     pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
-        let c = &mut Stream::new(mix(seed.0, 6));
+        let c = &mut SeededChoices::new(mix(seed.0, 6));
         let Some(calm) = self.calm.as_ref().filter(|_| self.left > 0) else {
-            let calls = c.of(&[6, 12, u16::MAX, u16::MAX]);
+            let calls = c.pick(&[6, 12, u16::MAX, u16::MAX]);
             let tried = Tried::of(runner, space.aimed(seed, calls, c));
             (self.calm, self.left) = (Sketch::new(&tried.run), TIMES);
             return tried;
         };
         self.left -= 1;
         let mut case = calm.case.clone();
-        for _ in 0..c.of(&[0, 0, 1, 2, 3]) {
+        for _ in 0..c.pick(&[0, 0, 1, 2, 3]) {
             space.stop_a_node(&mut case, calm, c);
         }
         if !space.admits(&case) {
@@ -51,7 +51,7 @@ impl Lanes {
 }
 
 /// One lane, whose fate changes up to three times.
-fn stretches(space: &Space<'_>, calm: &Sketch, c: &mut Stream) -> Vec<Lane> {
+fn stretches(space: &Space<'_>, calm: &Sketch, c: &mut SeededChoices) -> Vec<Lane> {
     let fates = [FaultKind::Delay, FaultKind::Delay, FaultKind::Duplicate, FaultKind::Loss];
     let fates: Vec<FaultKind> = fates.into_iter().filter(|fate| space.allowed.has(*fate)).collect();
     if fates.is_empty() {
@@ -66,7 +66,7 @@ fn stretches(space: &Space<'_>, calm: &Sketch, c: &mut Stream) -> Vec<Lane> {
         1 => (effect, None, to),
         _ => (effect, None, None),
     };
-    let mut changes: Vec<u64> = (0..c.of(&[0, 0, 1, 2, 3])).map(|_| calm.effect(c).at).collect();
+    let mut changes: Vec<u64> = (0..c.pick(&[0, 0, 1, 2, 3])).map(|_| calm.effect(c).at).collect();
     changes.extend([0, u64::MAX]);
     changes.sort_unstable();
     let stretch = |ends: &[u64]| {
@@ -82,10 +82,10 @@ fn stretches(space: &Space<'_>, calm: &Sketch, c: &mut Stream) -> Vec<Lane> {
             from,
             to,
             during: ends[0]..ends[1],
-            per_mille: c.of(&[200, 400, 1000]),
+            per_mille: c.pick(&[200, 400, 1000]),
             left: MOST,
-            fate: c.of(&fates),
-            late: least.min(nanos(LATEST) / 2)..most.min(nanos(LATEST)),
+            fate: c.pick(&fates),
+            late: least.min(nanos(MAX_DELAY) / 2)..most.min(nanos(MAX_DELAY)),
             dice: Dice::new(c.below(u64::MAX)),
         }
     };

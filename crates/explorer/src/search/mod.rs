@@ -1,8 +1,8 @@
-//! Which case comes next. Strategies only propose cases: the case stays the evidence, and whoever
-//! shrinks, saves or replays it knows nothing of them.
+//! Search strategies, which choose a campaign's next case. They only propose cases: shrinking,
+//! saving and replaying do not depend on them.
 //!
-//! What a strategy learns stays inside a block of cases that starts from the campaign's number
-//! alone. Threads take whole blocks, so a report does not depend on how many there are.
+//! A strategy learns only within one block of cases, which starts from the campaign's number alone.
+//! Threads take whole blocks, so a report does not depend on the number of threads.
 //!
 //! - Strategies: `guided`, `aimed`, `lanes`, `reacting` (with its `adversary`) and `sweep`.
 //!   `portfolio` chooses among them.
@@ -33,8 +33,8 @@ pub use sweep::Swept;
 pub(crate) use sweep::Sweep;
 
 use crate::case::erased::AnyCase;
-use crate::case::runner::{Runner, TWICE};
-use crate::generate::{Narrow, of_seed};
+use crate::case::runner::{RERUN_EVERY, Runner};
+use crate::generate::{Narrow, from_seed};
 use crate::run::outcome::Outcome;
 use aimed::Aimed;
 use coverage::{Corpus, Feature, features};
@@ -47,23 +47,25 @@ use std::rc::Rc;
 use std::str::FromStr;
 use world::{Outline, Seed, Stage};
 
-/// How cases are proposed.
+/// A method of choosing a campaign's cases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Strategy {
-    /// The first cases at random, then a quarter; the next four strategies share the rest.
+    /// Starts with random cases. After that a quarter stay random, and `Guided`, `Aimed`,
+    /// `Reacting` and `Lanes` share the rest.
     Portfolio,
-    /// Each case by itself, drawn from its seed.
+    /// Generates each case independently from its seed.
     #[default]
     Random,
-    /// Cases that did something rare, which go on otherwise from there.
+    /// Mutates cases that reached rare coverage.
     Guided,
-    /// Small cases in which faults strike that belong together.
+    /// Injects related faults together into small cases.
     Aimed,
-    /// Small cases in whose runs somebody acts upon what has just happened.
+    /// Injects faults into small cases during the run, in reaction to its events.
     Reacting,
-    /// A link, or a kind of message, is slow or lossy for a long stretch.
+    /// Makes one link or message type slow or lossy for a long time.
     Lanes,
-    /// Every single fault at every effect of a few calm cases, then pairs. It ends by itself.
+    /// Tries every single fault at every effect of a few fault-free cases, and then pairs. It ends
+    /// on its own.
     Sweep,
 }
 
@@ -79,7 +81,7 @@ impl Strategy {
         Self::Sweep,
     ];
 
-    /// Its name on the command line.
+    /// Returns the name used on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Portfolio => "portfolio",
@@ -104,12 +106,12 @@ impl FromStr for Strategy {
     }
 }
 
-/// So many cases of a portfolio are drawn each by itself: what is common is found among them.
+/// The number of random cases at the start of a portfolio campaign. They find the common bugs.
 const AT_RANDOM: u64 = 2048;
 
 impl Strategy {
-    /// How many of the first cases of a campaign are drawn each by itself.
-    pub(crate) fn begins_at_random(self) -> u64 {
+    /// Returns the number of random cases at the start of a campaign.
+    pub(crate) fn random_prefix(self) -> u64 {
         match self {
             Self::Random => u64::MAX,
             Self::Portfolio => AT_RANDOM,
@@ -117,9 +119,9 @@ impl Strategy {
         }
     }
 
-    /// How many of so many cases are drawn each by itself.
+    /// Returns how many of a campaign's first `cases` cases are random.
     pub fn drawn_at_random(self, cases: u64) -> u64 {
-        let first = cases.min(self.begins_at_random());
+        let first = cases.min(self.random_prefix());
         if self == Self::Portfolio {
             first + (cases - first).div_ceil(portfolio::RANDOM)
         } else {
@@ -162,7 +164,7 @@ impl Tried {
         react: impl FnMut(&mut dyn Stage) + Send + 'static,
     ) -> Self {
         let mut case = before.clone();
-        let came = runner.live(&mut case, react);
+        let came = runner.steer(&mut case, react);
         if !space.scenario.valid(&case) || case.check().is_err() {
             return Self::of(runner, before);
         }
@@ -214,11 +216,11 @@ impl<'a> Search<'a> {
             Strategy::Lanes => self.lanes.next(runner, space, seed),
             Strategy::Reacting => self.reacting.next(runner, space, seed),
             Strategy::Random | Strategy::Portfolio | Strategy::Sweep => {
-                Tried::of(runner, of_seed(space.scenario, seed, space.narrow))
+                Tried::of(runner, from_seed(space.scenario, seed, space.narrow))
             }
         };
         // What counts is what the case does by itself.
-        if live && (!outcome.verdict.holds() || index.is_multiple_of(TWICE)) {
+        if live && (!outcome.verdict.holds() || index.is_multiple_of(RERUN_EVERY)) {
             outcome = runner.judge(&run.case);
         }
         let new = self.corpus.add(&features, &run, run.case.calls.len() + run.case.faults.len());

@@ -7,7 +7,7 @@ use super::space::Space;
 use super::{Tried, workload};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::generate::{Choices, LATEST, Stream};
+use crate::generate::{Choices, MAX_DELAY, SeededChoices};
 use node::{Dice, EffectKind, Incarnation, Map, NodeId, mix};
 use std::rc::Rc;
 use std::time::Duration;
@@ -69,7 +69,7 @@ pub(super) struct Reacting {
 impl Reacting {
     /// The next case, and what it came to.
     pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
-        let c = &mut Stream::new(mix(seed.0, 4));
+        let c = &mut SeededChoices::new(mix(seed.0, 4));
         let tried = match self.again(space, c) {
             Some(play) => self.play(runner, space, play),
             None => {
@@ -88,9 +88,9 @@ impl Reacting {
     }
 
     /// Where most messages are sent without a call, nodes are likely to take over from each other.
-    fn aim(&self, space: &Space<'_>, c: &mut Stream) -> Aim {
+    fn aim(&self, space: &Space<'_>, c: &mut SeededChoices) -> Aim {
         use Aim::{Alone, Any, Deposed, HalfTold};
-        let aim = c.of(&match self.unasked > 0 {
+        let aim = c.pick(&match self.unasked > 0 {
             true => [Alone, Alone, Alone, Alone, Deposed, HalfTold, Any, Any],
             false => [Alone, HalfTold, HalfTold, HalfTold, HalfTold, HalfTold, Any, Any],
         });
@@ -104,7 +104,7 @@ impl Reacting {
 
     /// Now and then: a play that reached something rare, with other dice from about there on, and
     /// the operations that are still to come in another order.
-    fn again(&mut self, space: &Space<'_>, c: &mut Stream) -> Option<Play> {
+    fn again(&mut self, space: &Space<'_>, c: &mut SeededChoices) -> Option<Play> {
         let aspect = match c.below(16) {
             _ if self.looked < LOOKED_AT => return None,
             0..6 => Aspect::Phases,
@@ -113,13 +113,13 @@ impl Reacting {
         };
         let (kept, step) = self.plays.rare(aspect, c)?;
         let (mut play, begun) = (kept.0.clone(), &kept.1);
-        let step = step.saturating_sub(c.of(&[0, 16, 64, 128]));
+        let step = step.saturating_sub(c.pick(&[0, 16, 64, 128]));
         play.dice.retain(|(from, _)| *from < step);
         play.dice.push((step, c.below(u64::MAX)));
         let to_come: Vec<usize> = (0..begun.len()).filter(|call| begun[*call] >= step).collect();
         for (nth, one) in to_come.iter().enumerate() {
             if let Ok([one, other]) =
-                play.calm.calls.get_disjoint_mut([*one, c.of(&to_come[nth..])])
+                play.calm.calls.get_disjoint_mut([*one, c.pick(&to_come[nth..])])
             {
                 std::mem::swap(&mut one.op, &mut other.op);
             }
@@ -136,7 +136,7 @@ impl Reacting {
             nodes: calm.nodes.len() as u16,
             clients: calm.clients.count,
             allowed: space.allowed,
-            latest: LATEST,
+            latest: MAX_DELAY,
             entries: (0..calm.clients.count)
                 .map(|client| space.scenario.entries(&calm.nodes, client))
                 .collect(),
@@ -162,8 +162,8 @@ impl Reacting {
     /// Calls, and nothing goes wrong. Half of the time many of them are of one sort, and most begin
     /// late unless somebody has them begin sooner. Who is to be alone is asked for few sorts of
     /// things, as often for what is rare, and for nothing before that.
-    fn calm(&self, seed: Seed, space: &Space<'_>, aim: Aim, c: &mut Stream) -> AnyCase {
-        let mut case = space.calm(seed, c.of(&[4, 10, 20, 20]));
+    fn calm(&self, seed: Seed, space: &Space<'_>, aim: Aim, c: &mut SeededChoices) -> AnyCase {
+        let mut case = space.calm(seed, c.pick(&[4, 10, 20, 20]));
         if aim == Aim::HalfTold {
             space.unorder(&mut case);
         }
@@ -193,7 +193,13 @@ impl Reacting {
     }
 
     /// What somebody will do again and again; nothing as long as nobody knows what nodes do.
-    fn habit(&self, space: &Space<'_>, aim: Aim, stream: bool, c: &mut Stream) -> Option<Habit> {
+    fn habit(
+        &self,
+        space: &Space<'_>,
+        aim: Aim,
+        stream: bool,
+        c: &mut SeededChoices,
+    ) -> Option<Habit> {
         if self.done.is_empty() {
             return None;
         }
@@ -203,7 +209,7 @@ impl Reacting {
         // Who leads says so more often than anything else that few do.
         let held = self.those(held);
         let often = |what: &What| self.done.get(what).map(|done| done.times);
-        let on = std::cmp::max_by_key(c.of(&held), c.of(&held), often);
+        let on = std::cmp::max_by_key(c.pick(&held), c.pick(&held), often);
         Some(match aim {
             Aim::Deposed => Habit {
                 on,
@@ -221,7 +227,7 @@ impl Reacting {
                 turns: true,
                 times,
                 trouble: Some(Trouble::Cut),
-                soon: c.of(&[1, 1, 2, 4]),
+                soon: c.pick(&[1, 1, 2, 4]),
                 lasts: Until::Trouble,
                 company: (true, true),
                 calls: 1,
@@ -240,7 +246,7 @@ impl Reacting {
                     turns: true,
                     times,
                     trouble: None,
-                    late: Some((c.of(&rounds), round)),
+                    late: Some((c.pick(&rounds), round)),
                     one_round: true,
                     late_until: Until::Seen(1),
                     seen: self.answered.unwrap_or(any.seen),
@@ -252,29 +258,29 @@ impl Reacting {
     }
 
     /// Anything that can go wrong again and again.
-    fn any(&self, space: &Space<'_>, stream: bool, c: &mut Stream) -> Habit {
+    fn any(&self, space: &Space<'_>, stream: bool, c: &mut SeededChoices) -> Habit {
         let all = self.those(|_, _| true);
         let replies = self.those(|what, _| what.0 == EffectKind::Reply);
         let sent = self.those(|what, _| what.0 == EffectKind::Send);
-        let on = if c.below(6) == 0 { c.of(&all) } else { c.of(&self.those(held)) };
+        let on = if c.below(6) == 0 { c.pick(&all) } else { c.pick(&self.those(held)) };
         let seen = match (c.below(4), self.answered) {
             (0 | 1, Some(answered)) => answered,
-            (3, _) => c.of(&all),
-            _ => c.of(&replies),
+            (3, _) => c.pick(&all),
+            _ => c.pick(&replies),
         };
         // Nodes in trouble, late messages, or both.
         let (which, troubles) = (c.below(8), troubles(space.allowed));
-        let trouble = ((which > 2 || stream) && !troubles.is_empty()).then(|| c.of(&troubles));
+        let trouble = ((which > 2 || stream) && !troubles.is_empty()).then(|| c.pick(&troubles));
         let late = (which < 5 && !stream).then(|| {
-            let what = c.of(&sent);
+            let what = c.pick(&sent);
             let most = self.done.get(&what).map_or(1, |done| done.at_once);
             let round = 1 + c.below(most.into());
             let comes = comes(space);
-            let mut all: Vec<Comes> = (0..round).map(|_| c.of(&comes)).collect();
+            let mut all: Vec<Comes> = (0..round).map(|_| c.pick(&comes)).collect();
             all[c.below(round) as usize] = comes[0];
             (what, all)
         });
-        let until = |c: &mut Stream| match c.below(8) {
+        let until = |c: &mut SeededChoices| match c.below(8) {
             0..3 => Until::Trouble,
             3 | 4 => Until::Turns(1 + c.below(3) as u32),
             5 | 6 => Until::Seen(1 + c.below(2) as u32),
@@ -287,11 +293,11 @@ impl Reacting {
             turns: c.below(4) != 0,
             times: (most - c.below(most.div_ceil(2))) as u32,
             trouble,
-            soon: c.of(&[1, 2, 4, 4, 8, 16]),
+            soon: c.pick(&[1, 2, 4, 4, 8, 16]),
             lasts: if c.below(2) == 0 { Until::Trouble } else { until(c) },
             company: (c.below(4) == 0, c.below(3) == 0),
             calls: 5,
-            direction: c.of(&ways),
+            direction: c.pick(&ways),
             late,
             one_round: false,
             late_until: if c.below(2) == 0 { Until::Seen(1) } else { until(c) },

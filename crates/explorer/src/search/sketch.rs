@@ -2,7 +2,7 @@
 //! placed where something does.
 
 use crate::case::erased::AnyCase;
-use crate::generate::{Choices, Stream};
+use crate::generate::{Choices, SeededChoices};
 use node::{EffectKind, Map, mix};
 use std::ops::Deref;
 use std::rc::Rc;
@@ -77,18 +77,18 @@ impl Sketch {
     }
 
     /// For how long a timer of the protocol is set.
-    pub(super) fn timer(&self, c: &mut Stream) -> u64 {
+    pub(super) fn timer(&self, c: &mut SeededChoices) -> u64 {
         let (before, after) = self.outline.effects.split_at(self.index(c));
         let mut near = after.iter().chain(before.iter().rev()).map(|acted| acted.after);
         near.find(|after| *after > 0).map_or(10_000_000, |after| after.min(nanos(self.case.end_at)))
     }
 
     /// An effect of the run: a rare one is as likely as a common one.
-    pub(super) fn effect(&self, c: &mut Stream) -> &Acted {
+    pub(super) fn effect(&self, c: &mut SeededChoices) -> &Acted {
         &self.outline.effects[self.index(c)]
     }
 
-    pub(super) fn index(&self, c: &mut Stream) -> usize {
+    pub(super) fn index(&self, c: &mut SeededChoices) -> usize {
         let alike = &self.alike[c.below(self.alike.len() as u64) as usize];
         let at = match c.below(4) {
             0 => 0,
@@ -99,7 +99,7 @@ impl Sketch {
     }
 
     /// A message that was sent at such an effect, or soon after.
-    pub(super) fn message(&self, c: &mut Stream) -> &Sent {
+    pub(super) fn message(&self, c: &mut SeededChoices) -> &Sent {
         let index = self.index(c);
         let messages = &self.outline.messages;
         let at = messages.partition_point(|sent| sent.effects <= index);
@@ -107,17 +107,17 @@ impl Sketch {
     }
 
     /// Before, during or after such an effect.
-    pub(super) fn place(&self, c: &mut Stream) -> (Place, Acted) {
+    pub(super) fn place(&self, c: &mut SeededChoices) -> (Place, Acted) {
         let index = self.index(c);
         (
-            place(&self.outline, index, c.of(&[Edge::Before, Edge::During, Edge::After])),
+            place(&self.outline, index, c.pick(&[Edge::Before, Edge::During, Edge::After])),
             self.outline.effects[index],
         )
     }
 
     /// How long it takes from a moment until something else happens, give or take a little; or as
     /// long as a timer of the protocol, or a few times that.
-    pub(super) fn until(&self, from: u64, c: &mut Stream) -> Duration {
+    pub(super) fn until(&self, from: u64, c: &mut SeededChoices) -> Duration {
         let effects = &self.outline.effects;
         let first = effects.partition_point(|acted| acted.at <= from);
         let nanos = if first < effects.len() && c.below(2) == 0 {
@@ -125,7 +125,7 @@ impl Sketch {
             let then = effects[first + c.below(far) as usize].at;
             then - from + c.below(2_000_000)
         } else {
-            self.timer(c) / 2 * c.of(&[1, 2, 3, 4, 8]) + c.below(2_000_000)
+            self.timer(c) / 2 * c.pick(&[1, 2, 3, 4, 8]) + c.below(2_000_000)
         };
         Duration::from_nanos(nanos.max(1000))
     }

@@ -2,7 +2,7 @@
 
 use super::sketch::Sketch;
 use crate::case::erased::{AnyCase, Erased};
-use crate::generate::{Choices, LATEST, Narrow, Stream, of_seed, one_fault};
+use crate::generate::{Choices, MAX_DELAY, Narrow, SeededChoices, from_seed, one_fault};
 use crate::run::shape::Shape;
 use node::NodeId;
 use world::fault::Direction;
@@ -73,12 +73,12 @@ impl<'a> Space<'a> {
     }
 
     /// A few calls as random cases have them, and nothing goes wrong.
-    pub(super) fn fresh(&self, seed: Seed, c: &mut Stream) -> AnyCase {
-        self.calm(seed, c.of(&[1, 2, 3, 4, 6]))
+    pub(super) fn fresh(&self, seed: Seed, c: &mut SeededChoices) -> AnyCase {
+        self.calm(seed, c.pick(&[1, 2, 3, 4, 6]))
     }
 
     /// Loses a node for good, if the scenario survives that.
-    pub(super) fn lose_early(&self, case: &mut AnyCase, c: &mut Stream) {
+    pub(super) fn lose_early(&self, case: &mut AnyCase, c: &mut SeededChoices) {
         let some = [(); 4].map(|()| c.node(case.nodes.len()));
         if let Some(node) = some.into_iter().find(|node| self.may_lose(case, *node)) {
             place_fault(case, Place::At(c.span(case.heal_at)), Kind::Retire { node });
@@ -97,27 +97,27 @@ impl<'a> Space<'a> {
     pub(super) fn calm(&self, seed: Seed, calls: u16) -> AnyCase {
         let (faults, max_calls) = (Some(Faults::NONE), Some(calls));
         let narrow = Narrow { faults, max_calls, ..self.narrow.clone() };
-        of_seed(self.scenario, seed, &narrow)
+        from_seed(self.scenario, seed, &narrow)
     }
 
     /// A node ends where something happens, for a moment, a while or for good.
-    pub(super) fn stop_a_node(&self, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+    pub(super) fn stop_a_node(&self, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
         use FaultKind::{Crash, PowerLoss, Restart, Retire};
         let drawn =
-            [(); 16].map(|()| c.of(&[Restart, Restart, Crash, PowerLoss, PowerLoss, Retire]));
+            [(); 16].map(|()| c.pick(&[Restart, Restart, Crash, PowerLoss, PowerLoss, Retire]));
         if let Some(kind) = drawn.into_iter().find(|kind| self.allowed.has(*kind)) {
             self.add(kind, case, run, c);
         }
     }
 
     /// One more fault, where something happens.
-    pub(super) fn add_fault(&self, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+    pub(super) fn add_fault(&self, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
         if !self.kinds.is_empty() {
-            self.add(c.of(&self.kinds), case, run, c);
+            self.add(c.pick(&self.kinds), case, run, c);
         }
     }
 
-    fn add(&self, kind: FaultKind, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+    fn add(&self, kind: FaultKind, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
         let mut add = |place, kind| place_fault(case, place, kind);
         let nodes = run.case.nodes.len();
         match kind {
@@ -139,7 +139,7 @@ impl<'a> Space<'a> {
                     side.extend(others.filter(|other| *other != acted.node && c.below(3) == 0));
                 }
                 let ways = [Direction::Both, Direction::Both, Direction::Into, Direction::OutOf];
-                let direction = c.of(&ways);
+                let direction = c.pick(&ways);
                 add(place, Kind::Cut { nodes: side, direction, lasts: run.until(acted.at, c) });
             }
             FaultKind::SlowLink => {
@@ -148,7 +148,7 @@ impl<'a> Space<'a> {
                 let others = (0..nodes as u16).map(NodeId).filter(|other| *other != node);
                 let (one, into) = (c.below(3) == 0, c.below(2) == 0);
                 let others: Vec<NodeId> = others.collect();
-                let others = if one && !others.is_empty() { vec![c.of(&others)] } else { others };
+                let others = if one && !others.is_empty() { vec![c.pick(&others)] } else { others };
                 for other in others {
                     let (from, to) = if into { (other, node) } else { (node, other) };
                     add(place.clone(), Kind::SlowLink { from, to, by, lasts });
@@ -200,7 +200,7 @@ pub(super) fn place_fault(case: &mut AnyCase, place: Place, mut kind: Kind) {
     | Kind::Duplicate { takes: late }
     | Kind::SlowLink { by: late, .. } = &mut kind
     {
-        *late = LATEST.min(*late);
+        *late = MAX_DELAY.min(*late);
     }
     let id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
     case.faults.push(Fault { id, place, kind });

@@ -4,13 +4,13 @@
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
 use crate::case::erased::AnyCase;
-use crate::generate::{Choices, Stream, in_time};
+use crate::generate::{Choices, SeededChoices, clamp_call_time};
 use std::time::Duration;
 use world::parts::nanos;
 use world::{Kind, Origin, Place, Sent};
 
 /// Stalls one operation of a case.
-pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
     let Some(call) = run.case.calls.get(c.below(run.case.calls.len().max(1) as u64) as usize)
     else {
         return;
@@ -27,12 +27,12 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
         return;
     }
     // Rounds that go to many are the ones that can be half done.
-    let some = [(); 3].map(|()| c.of(&rounds));
+    let some = [(); 3].map(|()| c.pick(&rounds));
     let round = some.into_iter().max_by_key(|round| round.len()).unwrap_or(some[0]);
-    let first = c.of(round);
+    let first = c.pick(round);
     let way = nanos(case.network.slowest + case.sync);
     let (from, until) = window(run, origin, first.arrives + nanos(case.sync), c);
-    let then = until.saturating_sub(way * c.of(&[1, 2, 4]) + 1).max(from + 1);
+    let then = until.saturating_sub(way * c.pick(&[1, 2, 4]) + 1).max(from + 1);
     let mut add = |place, kind: Kind| {
         if space.allowed.has(kind.kind()) {
             place_fault(case, place, kind);
@@ -53,7 +53,7 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
     // One other client asks meanwhile. The rest wait, so that they do not get in its way.
     let others = u64::from(case.clients.count.max(2) - 1);
     let passing = (call.client + 1 + c.below(others) as u16) % case.clients.count;
-    let (begin, end) = (in_time(case, from + way), in_time(case, until + 4 * way));
+    let (begin, end) = (clamp_call_time(case, from + way), clamp_call_time(case, until + 4 * way));
     for other in case.calls.iter_mut().filter(|other| other.client != call.client) {
         if other.at >= call.at || nanos(other.at) + 8 * way >= first.at {
             other.at = if other.client == passing { begin } else { other.at.max(end) };
@@ -62,7 +62,7 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
 }
 
 /// The time between two timers that an origin has set by `now`, or from now until the first.
-fn window(run: &Sketch, origin: Origin, now: u64, c: &mut Stream) -> (u64, u64) {
+fn window(run: &Sketch, origin: Origin, now: u64, c: &mut SeededChoices) -> (u64, u64) {
     let set = run.outline.effects.iter().take_while(|acted| acted.at <= now);
     let set = set.filter(|acted| acted.origin == origin).map(|acted| acted.at + acted.after);
     let mut ends: Vec<u64> = set.filter(|end| *end > now).chain([now]).collect();
@@ -73,6 +73,6 @@ fn window(run: &Sketch, origin: Origin, now: u64, c: &mut Stream) -> (u64, u64) 
         let last = ends[ends.len() - 1];
         return (last, last + nanos(run.until(last, c)));
     }
-    let window = c.of(&windows);
+    let window = c.pick(&windows);
     (window[0], window[1])
 }

@@ -9,7 +9,7 @@ use super::space::{Space, place_fault};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::choices::seed_of;
-use crate::generate::{LATEST, Narrow};
+use crate::generate::{MAX_DELAY, Narrow};
 use node::{EffectKind, Set};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -26,28 +26,27 @@ const MOST_EFFECTS: usize = 256;
 /// A second fault is placed at so many effects after the first.
 const NEAR: usize = 64;
 
-/// What a sweep consists of. Its cases are the calm ones, the single faults and the pairs, in this
-/// order.
+/// The size of a sweep. It runs the fault-free cases first, then single faults, then pairs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Swept {
-    /// Calm cases.
+    /// The number of fault-free cases.
     pub calm: u64,
-    /// Their effects at which faults are placed: writes, messages and answers.
+    /// The number of their effects at which faults are placed: writes, messages and answers.
     pub effects: u64,
-    /// Their messages that are lost, copied and delayed.
+    /// The number of their messages that are lost, duplicated and delayed.
     pub messages: u64,
     /// The kinds of faults that are placed.
     pub kinds: Faults,
-    /// Cases with one fault.
+    /// The number of cases with one fault.
     pub singles: u64,
-    /// Cases with two. They are not counted if the campaign ends before them.
+    /// The number of cases with two faults, or `None` if the campaign ends before them.
     pub pairs: Option<u64>,
     /// The first case that was left out, if the sweep was stopped while it ran later ones.
     pub gap: Option<u64>,
 }
 
 impl Swept {
-    /// What so many `cases` have shown, if all of them hold.
+    /// Summarizes what the first `cases` cases show, if all of them passed.
     pub fn shown(&self, cases: u64) -> String {
         let Self { calm, effects, messages, singles, .. } = *self;
         let places = format!("{effects} effects and {messages} messages of {calm} calm cases");
@@ -68,12 +67,12 @@ impl Swept {
         }
     }
 
-    /// What no sweep shows, in a sentence.
+    /// Describes what a sweep does not cover.
     pub fn limits() -> String {
         format!("not tried: other operations, and pairs that are more than {NEAR} effects apart")
     }
 
-    /// How many cases it has.
+    /// Returns the total number of cases.
     pub fn cases(&self) -> u64 {
         self.calm + self.singles + self.pairs.unwrap_or(0)
     }
@@ -223,7 +222,7 @@ fn with(mut case: AnyCase, (_, place, kind): &Placed) -> AnyCase {
 /// Every fault at so many effects from this one on, and on the messages between them.
 fn faults(space: &Space<'_>, run: &Run, from: usize, most: usize) -> Vec<Placed> {
     use EffectKind::{Force, Persist, Reply, Send, Snapshot};
-    let long = (run.case.heal_at / 3).min(LATEST);
+    let long = (run.case.heal_at / 3).min(MAX_DELAY);
     let effects = run.outline.effects.iter().enumerate().skip(from);
     let seen = effects
         .filter(|(_, acted)| matches!(acted.kind, Persist | Force | Snapshot | Send | Reply));

@@ -5,7 +5,7 @@ use super::extreme;
 use super::space::Space;
 use crate::case::erased::{AnyCase, AnyOp};
 use crate::generate::choices::campaign_of;
-use crate::generate::{Choices, Stream, of_seed, some_ops};
+use crate::generate::{Choices, SeededChoices, from_seed, some_ops};
 use std::time::Duration;
 use world::Seed;
 
@@ -21,7 +21,7 @@ struct Drawn {
     key: Option<u64>,
 }
 
-fn drawn(space: &Space<'_>, case: &AnyCase, count: usize, c: &mut Stream) -> Vec<Drawn> {
+fn drawn(space: &Space<'_>, case: &AnyCase, count: usize, c: &mut SeededChoices) -> Vec<Drawn> {
     let tell = |op: AnyOp| {
         let mut text = format!("{op:?}");
         let key = text.split(|c: char| !c.is_ascii_digit()).find_map(|part| part.parse().ok());
@@ -42,7 +42,7 @@ fn edit(space: &Space<'_>, case: &mut AnyCase, change: impl FnOnce(&mut AnyCase)
 
 impl Space<'_> {
     /// So many calls at most, which meet, and nothing goes wrong.
-    pub(super) fn aimed(&self, seed: Seed, calls: u16, c: &mut Stream) -> AnyCase {
+    pub(super) fn aimed(&self, seed: Seed, calls: u16, c: &mut SeededChoices) -> AnyCase {
         let mut case = self.calm(seed, calls);
         self.unorder(&mut case);
         if c.below(2) == 0 {
@@ -53,8 +53,8 @@ impl Space<'_> {
     }
 
     /// A random case whose calls meet. Often a node is lost early, so that all others are needed.
-    pub(super) fn strained(&self, seed: Seed, c: &mut Stream) -> AnyCase {
-        let drawn = of_seed(self.scenario, seed, self.narrow);
+    pub(super) fn strained(&self, seed: Seed, c: &mut SeededChoices) -> AnyCase {
+        let drawn = from_seed(self.scenario, seed, self.narrow);
         let mut case = drawn.clone();
         extreme::configure(self, &mut case, c);
         aim(self, &mut case, c);
@@ -71,16 +71,16 @@ pub(super) fn few_sorts(
     case: &mut AnyCase,
     few: u64,
     one_in: u64,
-    c: &mut Stream,
+    c: &mut SeededChoices,
 ) {
     let mut pool = drawn(space, case, 32 + CHOICE * case.calls.len(), c);
     let mut sorts: Vec<u64> = pool.iter().take(32).map(|one| one.sort).collect();
     sorts.sort_unstable();
     sorts.dedup();
-    let wanted: Vec<u64> = (0..few).map(|_| c.of(&sorts)).collect();
+    let wanted: Vec<u64> = (0..few).map(|_| c.pick(&sorts)).collect();
     edit(space, case, |case| {
         for call in &mut case.calls {
-            let sort = c.of(&wanted);
+            let sort = c.pick(&wanted);
             let found = pool.iter().position(|one| one.sort == sort);
             if let Some(at) = found.filter(|_| c.below(one_in) == 0) {
                 call.op = pool.swap_remove(at).op;
@@ -90,7 +90,7 @@ pub(super) fn few_sorts(
 }
 
 /// Calls go to one key, as far as the scenario draws it again.
-fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
+fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     let pool = drawn(space, case, 1 + 3 * case.calls.len(), c);
     let key = pool[0].key;
     let hot = pool.into_iter().filter(|one| one.key == key || one.key.is_none());
@@ -100,8 +100,8 @@ fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
 }
 
 /// Clients ask as fast as they are answered.
-fn burst(case: &mut AnyCase, c: &mut Stream) {
-    let within = case.network.slowest * c.of(&[1, 8, 64]);
+fn burst(case: &mut AnyCase, c: &mut SeededChoices) {
+    let within = case.network.slowest * c.pick(&[1, 8, 64]);
     let mut times: Vec<Duration> =
         case.calls.iter().map(|_| c.moment(within.min(case.heal_at))).collect();
     times.sort_unstable();
@@ -119,10 +119,10 @@ fn one_entry(space: &Space<'_>, case: &mut AnyCase) {
 }
 
 /// Lets the calls of a case meet, in some of these ways.
-pub(super) fn aim(space: &Space<'_>, case: &mut AnyCase, c: &mut Stream) {
+pub(super) fn aim(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     match c.below(4) {
         0 => {}
-        1 => few_sorts(space, case, c.of(&[1, 2, 3, 8]), c.of(&[1, 1, 2]), c),
+        1 => few_sorts(space, case, c.pick(&[1, 2, 3, 8]), c.pick(&[1, 1, 2]), c),
         _ => hot_key(space, case, c),
     }
     if c.below(3) != 0 {

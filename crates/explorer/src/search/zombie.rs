@@ -4,14 +4,14 @@
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
 use crate::case::erased::AnyCase;
-use crate::generate::{Choices, Stream};
+use crate::generate::{Choices, SeededChoices};
 use node::EffectKind;
 use std::time::Duration;
 use world::parts::nanos;
 use world::{Acted, Address, FaultKind, Kind, Place, Sent};
 
 /// Makes a zombie of one message.
-pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut Stream) {
+pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
     let writes = |acted: &&Acted| matches!(acted.kind, EffectKind::Force | EffectKind::Persist);
     let sent = (0..32).map(|_| run.effect(c)).filter(writes).find_map(|write| {
         let causes = |sent: &&Sent| {
@@ -29,10 +29,10 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
     let patience =
         step.map(|acted| acted.after).find(|after| *after > 0).unwrap_or_else(|| run.timer(c));
     let way = nanos(case.network.slowest + case.sync);
-    let more = c.of(&[8 * way, 16 * way, patience / 4, patience]);
+    let more = c.pick(&[8 * way, 16 * way, patience / 4, patience]);
     let by = Duration::from_nanos(patience + c.below(more + 1));
     // The next messages of the link may be stuck behind it: one that calls it off, say.
-    for nth in (address.nth..).take(c.of(&[1, 2, 2, 3])) {
+    for nth in (address.nth..).take(c.pick(&[1, 2, 2, 3])) {
         place_fault(case, Place::Message(Address { nth, ..address }), Kind::Delay { by });
     }
 }

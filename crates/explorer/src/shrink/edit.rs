@@ -4,11 +4,11 @@ use crate::case::erased::{AnyCase, Erased};
 use node::NodeId;
 use world::{Address, Fault, Kind, Origin, Place};
 
-/// A case without a node, and without the calls and faults that it had.
+/// Returns the case without a node and its calls and faults, if the scenario allows that.
 pub(super) fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) -> Option<AnyCase> {
     let mut case = AnyCase { nodes: scenario.without_node(&case.nodes, node)?, ..case.clone() };
-    case.faults.retain(|fault| !strikes(fault, node));
-    case.faults.iter_mut().for_each(|fault| leave_out(fault, node));
+    case.faults.retain(|fault| !depends_on(fault, node));
+    case.faults.iter_mut().for_each(|fault| remove_from(fault, node));
     case.calls.retain(|call| call.to != node);
     for call in &mut case.calls {
         scenario.fit(&mut call.op, &case.nodes);
@@ -17,7 +17,7 @@ pub(super) fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) 
     Some(case)
 }
 
-/// Leaves calls out, with what struck them.
+/// Removes calls, and the faults placed on them or their consequences.
 pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
     let gone: Vec<u32> = case.calls.drain(range).map(|call| call.id).collect();
     case.faults.retain(|fault| match fault.place {
@@ -28,8 +28,8 @@ pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
     });
 }
 
-/// Whether a fault is about a machine alone and goes with it.
-pub(super) fn strikes(fault: &Fault, machine: NodeId) -> bool {
+/// Returns whether a fault must be removed together with this machine.
+pub(super) fn depends_on(fault: &Fault, machine: NodeId) -> bool {
     let mut kind = fault.kind.clone();
     let nodes = kind.nodes_mut();
     let about = !nodes.is_empty() && nodes.iter().all(|node| **node == machine);
@@ -41,14 +41,14 @@ pub(super) fn strikes(fault: &Fault, machine: NodeId) -> bool {
         }
 }
 
-/// Takes a machine out of the faults that strike several.
-pub(super) fn leave_out(fault: &mut Fault, machine: NodeId) {
+/// Removes a machine from a fault that affects several.
+pub(super) fn remove_from(fault: &mut Fault, machine: NodeId) {
     if let Kind::Cut { nodes, .. } | Kind::PowerLoss { nodes, .. } = &mut fault.kind {
         nodes.retain(|node| *node != machine);
     }
 }
 
-/// Gives every machine that a case names another number.
+/// Maps every machine id in a case's calls and faults.
 pub(super) fn renumber(case: &mut AnyCase, to: impl Fn(NodeId) -> NodeId) {
     for call in &mut case.calls {
         call.to = to(call.to);

@@ -1,25 +1,25 @@
-//! How much is done to make a case small, and who may end it.
+//! The shrinker's time limit and progress.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// How long a case may be made smaller, and what others may watch meanwhile.
+/// The shrinker's time limit, and its progress for another thread to watch.
 #[derive(Debug)]
 pub struct Effort {
-    /// Real time after which the best case so far is taken.
+    /// The wall-clock time after which the shrinker returns its best case so far.
     pub time: Duration,
-    /// Runs so far.
+    /// The number of candidates run so far.
     pub runs: AtomicU64,
-    /// Calls of the smallest case so far.
+    /// The number of calls in the smallest case so far.
     pub calls: AtomicU64,
-    /// Its faults.
+    /// The number of faults in the smallest case so far.
     pub faults: AtomicU64,
-    /// Set it, and the best case so far is taken.
+    /// Set this to make the shrinker return its best case so far.
     pub stop: AtomicBool,
 }
 
 impl Default for Effort {
-    /// A minute, which most cases do not need.
+    /// Returns a limit of one minute, which most cases do not reach.
     fn default() -> Self {
         Self {
             time: Duration::from_secs(60),
@@ -31,31 +31,31 @@ impl Default for Effort {
     }
 }
 
-/// An effort that has begun.
+/// An [`Effort`] with its deadline.
 #[derive(Clone, Copy)]
-pub(crate) struct Begun<'a> {
+pub(crate) struct Deadline<'a> {
     effort: &'a Effort,
     end: Option<Instant>,
 }
 
-impl<'a> Begun<'a> {
-    #[expect(clippy::disallowed_methods, reason = "a budget of real time")]
+impl<'a> Deadline<'a> {
+    #[expect(clippy::disallowed_methods, reason = "the time limit")]
     pub(crate) fn new(effort: &'a Effort) -> Self {
         Self { effort, end: Instant::now().checked_add(effort.time) }
     }
 
-    /// Whether the best case so far has to do.
-    #[expect(clippy::disallowed_methods, reason = "a budget of real time")]
+    /// Returns whether the time is up, or a stop was requested.
+    #[expect(clippy::disallowed_methods, reason = "the time limit")]
     pub(crate) fn is_over(&self) -> bool {
         self.effort.stop.load(Ordering::Relaxed)
             || self.end.is_some_and(|end| Instant::now() >= end)
     }
 
-    pub(super) fn ran(&self) {
+    pub(super) fn count_run(&self) {
         self.effort.runs.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn best(&self, (calls, faults): (usize, usize)) {
+    pub(crate) fn report_best(&self, (calls, faults): (usize, usize)) {
         self.effort.calls.store(calls as u64, Ordering::Relaxed);
         self.effort.faults.store(faults as u64, Ordering::Relaxed);
     }

@@ -1,7 +1,13 @@
-//! The shrinker: works on the case as data, and never takes another case for it, which might have
-//! another bug. What is left is 1-minimal: no call, fault or client can be left out without losing
-//! the signature, nor a node where the scenario says how one is. Unless a bound ended it: then it
-//! is the best case so far.
+//! Shrinks a failing case while its signature stays the same.
+//!
+//! The shrinker first turns random message faults into placed ones. It then removes calls, faults,
+//! nodes and clients, in chunks, singly and in pairs. Last, it moves faults to named effects and
+//! simplifies values. It only edits the given case and never substitutes another, which might have
+//! a different bug with the same signature.
+//!
+//! The result is 1-minimal: removing any call, fault, client or removable node loses the signature.
+//! If a limit is reached first (40,000 runs, 100 million steps, or the time in [`Effort`]), the
+//! result is the best case so far.
 
 mod edit;
 mod effort;
@@ -15,17 +21,17 @@ mod walk;
 pub use effort::Effort;
 
 pub(crate) use edit::drop_call;
-pub(crate) use effort::Begun;
+pub(crate) use effort::Deadline;
 pub(crate) use simpler::simpler;
 
 use crate::case::erased::{AnyCase, erase, typed};
 use crate::case::runner::Runner;
 use crate::run::outcome::Record;
 use crate::run::scenario::{CaseFor, Scenario};
-use edit::{leave_out, renumber, strikes, without_node};
+use edit::{depends_on, remove_from, renumber, without_node};
 use node::{Map, NodeId};
-use places::{beside, struck};
-use ranges::Within;
+use places::{adjacent_places, injection_event};
+use ranges::ValueRanges;
 use simpler::{joined, shorter, vary};
 use std::cell::OnceCell;
 use std::time::Duration;
@@ -33,71 +39,72 @@ use world::case::Profile;
 use world::parts::STEP_LIMIT;
 use world::{Fault, Happening, Kind, Origin, Place};
 
-/// What shrinking came to.
+/// The result of shrinking.
 #[derive(Clone, Debug)]
 pub struct Shrunk<C> {
     /// The smallest case found.
     pub case: C,
-    /// Candidates that were run.
+    /// The number of candidates that were run.
     pub runs: u64,
-    /// Engine steps that they took.
+    /// The total engine steps of those runs.
     pub steps: u64,
-    /// Calls and faults before, random fates counted as faults.
+    /// The number of calls and faults before shrinking, including random message faults.
     pub before: (usize, usize),
-    /// Calls and faults after.
+    /// The number of calls and faults after shrinking.
     pub after: (usize, usize),
-    /// A bound ended it, or somebody did: it may be smaller.
+    /// Whether a limit or an interrupt stopped the shrinker, so that a smaller case may exist.
     pub cut_short: bool,
 }
 
-/// Runs after which the best case so far is taken.
-const MOST_RUNS: u64 = 40_000;
+/// The maximum number of candidates to run.
+const MAX_RUNS: u64 = 40_000;
 
-/// Engine steps after which it is taken, for a run may be a thousand times as long as another one.
-const MOST_STEPS: u64 = 100_000_000;
+/// The maximum total of engine steps. Runs can differ in length by a factor of a thousand.
+const MAX_STEPS: u64 = 100_000_000;
 
-/// A run that takes so many times the steps of the one that is made smaller shows something else,
-/// and one that makes no end is known by such a part of it.
-const LONGER: u64 = 16;
+/// A candidate is abandoned after this multiple of the original run's steps. If the original never
+/// ends, candidates are judged by this fraction of the step limit.
+const STEP_FACTOR: u64 = 16;
 
-/// Makes a case smaller while its signature stays the same. A case that does not show the signature
-/// comes back as it is.
+/// Shrinks a case while its signature stays the same. A case that does not fail with `signature` is
+/// returned unchanged.
+#[doc(alias = "minimize")]
 pub fn shrink<S: Scenario>(scenario: &S, case: CaseFor<S>, signature: &str) -> Shrunk<CaseFor<S>> {
     let (runner, effort) = (Runner::new(scenario, None), Effort::default());
-    let small = shrink_on(runner, erase::<S::Node>(&case), signature, Begun::new(&effort));
+    let small = shrink_case(runner, erase::<S::Node>(&case), signature, Deadline::new(&effort));
     let Shrunk { case, runs, steps, before, after, cut_short } = small;
     Shrunk { case: typed::<S>(&case), runs, steps, before, after, cut_short }
 }
 
-pub(crate) fn shrink_on(
+pub(crate) fn shrink_case(
     runner: Runner<'_>,
     case: AnyCase,
     signature: &str,
-    begun: Begun<'_>,
+    deadline: Deadline<'_>,
 ) -> Shrunk<AnyCase> {
     let (outcome, record) = runner.record(&case);
     let before = (case.calls.len(), case.faults.len() + record.drawn.len());
     let steps = match outcome.steps {
-        STEP_LIMIT.. => STEP_LIMIT / LONGER,
-        steps => steps.saturating_mul(LONGER),
+        STEP_LIMIT.. => STEP_LIMIT / STEP_FACTOR,
+        steps => steps.saturating_mul(STEP_FACTOR),
     };
-    let bounded = runner.within(steps);
+    let bounded = runner.with_step_limit(steps);
     let mut shrinker = Shrinker {
         runner: bounded,
         signature,
-        begun,
+        deadline,
         best: case.clone(),
         runs: 0,
         steps: 0,
-        within: OnceCell::new(),
+        ranges: OnceCell::new(),
     };
     shrinker.run();
-    if !shrinker.shows(runner) {
-        // It is not what the whole run shows.
+    if !shrinker.best_fails(runner) {
+        // The truncated runs were misleading, so start over with full runs.
         (shrinker.runner, shrinker.best) = (runner, case);
         shrinker.run();
     }
-    let cut_short = shrinker.is_spent();
+    let cut_short = shrinker.is_exhausted();
     let Shrinker { best: case, runs, steps, .. } = shrinker;
     let after = (case.calls.len(), case.faults.len());
     Shrunk { case, runs, steps, before, after, cut_short }
@@ -106,19 +113,19 @@ pub(crate) fn shrink_on(
 struct Shrinker<'a> {
     runner: Runner<'a>,
     signature: &'a str,
-    begun: Begun<'a>,
+    deadline: Deadline<'a>,
     best: AnyCase,
     runs: u64,
     steps: u64,
-    within: OnceCell<Within>,
+    ranges: OnceCell<ValueRanges>,
 }
 
 impl Shrinker<'_> {
     fn run(&mut self) {
         let found = self.best.clone();
         self.begin();
-        if self.best.faults.len() > 3 * walk::FEW {
-            self.thin(&found);
+        if self.best.faults.len() > 3 * walk::FEW_FAULTS {
+            self.reduce_fault_rates(&found);
         }
         self.reduce();
         let reduced = self.best.clone();
@@ -140,10 +147,10 @@ impl Shrinker<'_> {
         self.drop_faults();
     }
 
-    /// Leaves out and simplifies, until nothing changes.
+    /// Removes and simplifies parts until nothing changes.
     fn reduce(&mut self) {
         loop {
-            self.begun.best((self.best.calls.len(), self.best.faults.len()));
+            self.deadline.report_best((self.best.calls.len(), self.best.faults.len()));
             let before = self.best.clone();
             self.drop_faults();
             self.pin_calls();
@@ -159,14 +166,14 @@ impl Shrinker<'_> {
                 self.drop_pairs();
                 self.join_calls();
             }
-            if self.best == before || self.is_spent() {
+            if self.best == before || self.is_exhausted() {
                 return;
             }
         }
     }
 
-    /// Lets every call begin at the time at which it really begins, so that the end of a client's
-    /// earlier call no longer matters to it.
+    /// Sets each call's time to its actual start, so that it no longer depends on the client's
+    /// previous call.
     fn pin_calls(&mut self) {
         let (_, record) = self.runner.record(&self.best);
         let begins = record.events.iter().filter_map(|event| match (event.what, event.origin) {
@@ -183,13 +190,14 @@ impl Shrinker<'_> {
         });
     }
 
-    /// Lets faults that strike at an effect strike at its time, so that counting effects no longer
-    /// ties them to calls that have nothing to do with them. They get named places in the end.
+    /// Moves faults from effects to the times of those effects, so that effect counts no longer tie
+    /// them to unrelated calls. `name_places` later moves them back.
     fn pin_faults(&mut self) {
         let (_, record) = self.runner.record(&self.best);
         for index in 0..self.best.faults.len() {
             let fault = &self.best.faults[index];
-            if let (Place::Effect { .. }, Some(at)) = (&fault.place, struck(&record.events, fault))
+            if let (Place::Effect { .. }, Some(at)) =
+                (&fault.place, injection_event(&record.events, fault))
             {
                 let after = Duration::from_nanos(record.events[at].at + 1);
                 self.edit(|case| case.faults[index].place = Place::At(after));
@@ -197,8 +205,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// What cannot be left out alone may be left out in pairs: a call and a fault, two calls, two
-    /// faults.
+    /// Tries to remove every pair of calls and faults, since some can only go together.
     fn drop_pairs(&mut self) {
         let mut first = 0;
         while first < self.best.calls.len() + self.best.faults.len() {
@@ -222,13 +229,15 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Two operations that are lists, transactions say, become one.
+    /// Tries to merge two operations that are lists, such as transactions, into one.
     fn join_calls(&mut self) {
         let (scenario, calls) = (self.runner.scenario(), self.best.calls.clone());
         for (first, second) in (0..calls.len()).flat_map(|b| (0..b).map(move |a| (a, b))) {
-            let (Ok(a), Ok(b)) = (calls[first].op.data(), calls[second].op.data()) else { return };
+            let (Ok(a), Ok(b)) = (calls[first].op.to_value(), calls[second].op.to_value()) else {
+                return;
+            };
             let Some(both) = joined(&a, &b) else { continue };
-            let drawn = self.within.get_or_init(|| Within::of(scenario)).strangers(&both) == 0;
+            let drawn = self.ranges.get_or_init(|| ValueRanges::of(scenario)).outliers(&both) == 0;
             let (true, Ok(mut op)) = (drawn, scenario.read_op(both)) else { continue };
             scenario.fit(&mut op, &self.best.nodes);
             let took = self.edit(|case| {
@@ -241,11 +250,11 @@ impl Shrinker<'_> {
         }
     }
 
-    fn is_spent(&self) -> bool {
-        self.runs >= MOST_RUNS || self.steps >= MOST_STEPS || self.begun.is_over()
+    fn is_exhausted(&self) -> bool {
+        self.runs >= MAX_RUNS || self.steps >= MAX_STEPS || self.deadline.is_over()
     }
 
-    /// Takes a candidate if it still shows the signature.
+    /// Accepts a candidate if it still fails with the signature.
     fn offer(&mut self, candidate: AnyCase) -> bool {
         let same = candidate != self.best && self.fails(self.runner, &candidate).is_some();
         if same {
@@ -254,9 +263,9 @@ impl Shrinker<'_> {
         same
     }
 
-    /// The steps of a candidate's run, if it shows the signature.
+    /// Runs a candidate, and returns its step count if it fails with the signature.
     fn fails(&mut self, runner: Runner<'_>, candidate: &AnyCase) -> Option<u64> {
-        if self.is_spent()
+        if self.is_exhausted()
             || candidate.calls.is_empty()
             || candidate.check().is_err()
             || !runner.scenario().valid(candidate)
@@ -264,14 +273,14 @@ impl Shrinker<'_> {
             return None;
         }
         self.runs += 1;
-        self.begun.ran();
+        self.deadline.count_run();
         let outcome = runner.judge(candidate);
         self.steps += outcome.steps;
         (outcome.verdict.anomaly()?.signature() == self.signature).then_some(outcome.steps)
     }
 
-    /// Whether the best case shows the signature.
-    fn shows(&mut self, runner: Runner<'_>) -> bool {
+    /// Returns whether the best case fails with the signature.
+    fn best_fails(&mut self, runner: Runner<'_>) -> bool {
         let outcome = runner.judge(&self.best);
         self.steps += outcome.steps;
         outcome.verdict.anomaly().is_some_and(|a| a.signature() == self.signature)
@@ -283,8 +292,8 @@ impl Shrinker<'_> {
         self.offer(candidate)
     }
 
-    /// Leaves out runs of a list: halves first, then smaller ones, then single ones.
-    fn drop_runs(
+    /// Removes chunks of a list: halves first, then smaller chunks, then single items.
+    fn drop_chunks(
         &mut self,
         length: impl Fn(&AnyCase) -> usize,
         drop: impl Fn(&mut AnyCase, std::ops::Range<usize>),
@@ -305,14 +314,14 @@ impl Shrinker<'_> {
     }
 
     fn drop_calls(&mut self) {
-        self.drop_runs(|case| case.calls.len(), drop_call);
+        self.drop_chunks(|case| case.calls.len(), drop_call);
     }
 
     fn drop_faults(&mut self) {
-        self.drop_runs(|case| case.faults.len(), |case, range| drop(case.faults.drain(range)));
+        self.drop_chunks(|case| case.faults.len(), |case, range| drop(case.faults.drain(range)));
     }
 
-    /// Turns random fates into placed ones, which can be left out one by one.
+    /// Turns random message faults into placed ones, which can be removed individually.
     fn place_fates(&mut self) {
         if self.best.network.fates().is_empty() {
             return;
@@ -339,7 +348,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Clients without a call go; then calls move to clients with a smaller number.
+    /// Removes clients without calls, and tries to merge each other client into the previous one.
     fn drop_clients(&mut self) {
         for client in (0..self.best.clients.count).rev() {
             let servers = self.best.nodes.len() as u16;
@@ -361,8 +370,8 @@ impl Shrinker<'_> {
                 call.client -= 1;
             }
             if !used {
-                candidate.faults.retain(|fault| !strikes(fault, machine));
-                candidate.faults.iter_mut().for_each(|fault| leave_out(fault, machine));
+                candidate.faults.retain(|fault| !depends_on(fault, machine));
+                candidate.faults.iter_mut().for_each(|fault| remove_from(fault, machine));
             }
             let moved = |n: NodeId| n > machine || n == machine && used;
             renumber(&mut candidate, |n| if moved(n) { NodeId(n.0 - 1) } else { n });
@@ -370,7 +379,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Plainer links and disks.
+    /// Simplifies the network and disk settings.
     fn calm(&mut self) {
         self.edit(|case| case.network.profile = Profile::Datagram);
         self.edit(|case| case.sync = Duration::ZERO);
@@ -391,8 +400,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Places a fault that strikes at a time, or at any effect, on the named effect beside it: a
-    /// repro then reads as a story, and survives other timings.
+    /// Moves each fault that is placed at a time or an unnamed effect to a nearby named effect. The
+    /// repro is then easier to read, and survives changes in timing.
     fn name_places(&mut self) {
         for index in 0..self.best.faults.len() {
             let fault = self.best.faults[index].clone();
@@ -409,7 +418,7 @@ impl Shrinker<'_> {
                 continue;
             }
             let (_, record) = self.runner.record(&self.best);
-            for place in beside(&record.events, &fault) {
+            for place in adjacent_places(&record.events, &fault) {
                 if self.edit(|case| case.faults[index].place = place) {
                     break;
                 }
@@ -435,17 +444,17 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Integers of an operation towards 0, and its lists shorter.
+    /// Shrinks an operation's integers toward zero, and shortens its lists.
     fn simplify_op(&mut self, index: usize) {
         let mut place = 0;
         loop {
-            let Ok(value) = self.best.calls[index].op.data() else { return };
+            let Ok(value) = self.best.calls[index].op.to_value() else { return };
             let mut candidates = Vec::new();
             let mut leaf = 0;
             vary(&value, &mut leaf, place, &mut candidates);
-            let within = self.within.get_or_init(|| Within::of(self.runner.scenario()));
-            let strangers = within.strangers(&value);
-            candidates.retain(|simpler| within.strangers(simpler) <= strangers);
+            let ranges = self.ranges.get_or_init(|| ValueRanges::of(self.runner.scenario()));
+            let outliers = ranges.outliers(&value);
+            candidates.retain(|simpler| ranges.outliers(simpler) <= outliers);
             if place >= leaf {
                 return;
             }

@@ -1,12 +1,13 @@
-//! Small changes to a case, for the walk. Each stays within what random cases of the scenario have.
+//! Random changes to a case, for the walk. Each stays within what the scenario's random cases can
+//! contain.
 
 use super::edit::{drop_call, without_node};
-use super::needs::ENDS;
-use super::places::struck;
+use super::needs::RESTARTS;
+use super::places::injection_event;
 use super::simpler::{simpler, time_mut};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::generate::{LATEST, Narrow, in_time, of_seed};
+use crate::generate::{MAX_DELAY, Narrow, clamp_call_time, from_seed};
 use crate::run::outcome::address;
 use crate::run::shape::Shape;
 use node::{Dice, EffectKind, NodeId};
@@ -21,9 +22,9 @@ pub(super) struct Moves<'a> {
     runner: Runner<'a>,
     shape: Shape,
     dice: Dice,
-    /// Some random cases, for their links, disks and clusters.
+    /// Random cases, as a source of network, disk and cluster settings.
     drawn: Vec<AnyCase>,
-    /// The run of the case that is changed.
+    /// The trace of the case being changed.
     pub(super) events: Vec<TraceEvent>,
 }
 
@@ -34,12 +35,12 @@ impl<'a> Moves<'a> {
             shape = engine.shape(shape);
         }
         let narrow = Narrow { engine: runner.engine(), max_calls: Some(1), ..Narrow::default() };
-        let cases = (0..48).map(|seed| of_seed(runner.scenario(), Seed(seed), &narrow));
+        let cases = (0..48).map(|seed| from_seed(runner.scenario(), Seed(seed), &narrow));
         let drawn = cases.map(|case| AnyCase { network: case.network.calm(), ..case }).collect();
         Self { runner, shape, dice: Dice::new(seed.0), drawn, events }
     }
 
-    /// A case with a few changes. Half of them lack a part as well.
+    /// Returns the case with a few random changes. Half of the time, it also removes a part.
     pub(super) fn near(&mut self, case: &AnyCase) -> AnyCase {
         let mut case = case.clone();
         if (1..=2).contains(&case.faults.len()) && self.below(5) == 0 {
@@ -47,13 +48,13 @@ impl<'a> Moves<'a> {
             return case;
         }
         if case.faults.len() > 2 && self.below(3) == 0 {
-            self.leap(&mut case);
+            self.focus_faults(&mut case);
             return case;
         }
         for _ in 0..[1, 1, 2, 4][self.below(4)] {
             self.change(&mut case);
         }
-        self.leave_out(&mut case);
+        self.remove_part(&mut case);
         case
     }
 
@@ -65,7 +66,7 @@ impl<'a> Moves<'a> {
         (!of.is_empty()).then(|| self.below(of.len()))
     }
 
-    /// Up to a second, short spans as likely as long ones.
+    /// Returns a duration of up to a second, roughly log-uniform.
     fn span(&mut self) -> Duration {
         let most = 1000 >> self.below(9);
         Duration::from_millis(1 + self.below(most) as u64)
@@ -75,8 +76,8 @@ impl<'a> Moves<'a> {
         if self.below(2) == 0 { time + self.span() } else { time.saturating_sub(self.span()) }
     }
 
-    /// `None` if the case has no such part.
-    fn leave_out(&mut self, case: &mut AnyCase) -> Option<()> {
+    /// Sometimes removes a fault, call or node. Returns `None` if the case has no such part.
+    fn remove_part(&mut self, case: &mut AnyCase) -> Option<()> {
         match self.below(14) {
             0..4 => drop(case.faults.remove(self.index(&case.faults)?)),
             4 => self.index(&case.calls).map(|call| drop_call(case, call..call + 1))?,
@@ -84,7 +85,7 @@ impl<'a> Moves<'a> {
                 let node = NodeId(self.index(&case.nodes)? as u16);
                 *case = without_node(self.runner.scenario(), case, node)?;
             }
-            // With less in stock, say, fewer calls may do.
+            // Another configuration, such as a smaller stock, may need fewer calls.
             6 | 7 => {
                 self.index(&case.calls).map(|call| drop_call(case, call..call + 1))?;
                 let from = self.below(self.drawn.len());
@@ -100,7 +101,7 @@ impl<'a> Moves<'a> {
         Some(())
     }
 
-    /// `None` if the change that was drawn does not fit the case.
+    /// Applies one random change. Returns `None` if it does not apply to the case.
     fn change(&mut self, case: &mut AnyCase) -> Option<()> {
         match self.below(16) {
             0 => case.seed = Seed(self.dice.bits()),
@@ -111,7 +112,7 @@ impl<'a> Moves<'a> {
                     _ => case.network = self.drawn[other].network.clone(),
                 }
             }
-            2 | 3 => self.hasten(case),
+            2 | 3 => self.shift_earlier(case),
             4..8 => self.move_call(case)?,
             8..11 => self.index(&case.faults).and_then(|fault| self.partition(case, fault))?,
             _ => self.move_fault(case)?,
@@ -119,9 +120,9 @@ impl<'a> Moves<'a> {
         Some(())
     }
 
-    /// Only two of the faults, on one node and early in the run. The others may only have caused an
-    /// election, and a cluster has one anyway when it starts.
-    fn leap(&mut self, case: &mut AnyCase) {
+    /// Keeps two faults, and moves them to one node early in the run. The others may only have
+    /// caused an election, which a cluster holds at startup anyway.
+    fn focus_faults(&mut self, case: &mut AnyCase) {
         while case.faults.len() > 2 {
             case.faults.remove(self.below(case.faults.len()));
         }
@@ -132,9 +133,9 @@ impl<'a> Moves<'a> {
                     (*nodes, *direction) = (vec![node], self.direction());
                     fault.place = Place::At(self.around(Duration::ZERO).min(case.heal_at));
                 }
-                // Not every node may be lost.
+                // Do not move a permanent loss: the scenario may not allow losing that node.
                 Kind::BitRot { permanent: true, .. } => continue,
-                kind if self.runner.engine().is_none() && ENDS.has(kind.kind()) => {
+                kind if self.runner.engine().is_none() && RESTARTS.has(kind.kind()) => {
                     if let [only] = &mut kind.nodes_mut()[..] {
                         **only = node;
                     }
@@ -151,7 +152,7 @@ impl<'a> Moves<'a> {
         }
     }
 
-    /// No fault: all calls come close together, on links whose messages overtake each other.
+    /// Replaces all faults by a race: concurrent calls on links that reorder messages.
     fn race(&mut self, case: &mut AnyCase) -> Option<()> {
         let spread = |links: &&Network| {
             (links.profile == Profile::Datagram, nanos(links.slowest) / nanos(links.fastest).max(1))
@@ -172,18 +173,18 @@ impl<'a> Moves<'a> {
         Some(())
     }
 
-    /// All that comes after some event comes earlier.
-    fn hasten(&mut self, case: &mut AnyCase) {
+    /// Shifts everything after a random event to an earlier time.
+    fn shift_earlier(&mut self, case: &mut AnyCase) {
         let event = self.below(self.events.len()) * self.below(2);
         let from = Duration::from_nanos(self.events.get(event).map_or(0, |event| event.at));
-        // Timers have round periods, and so keep their place among the rest.
+        // Shift by a round amount, to stay in phase with periodic timers.
         let by = self.span() * [1, 10, 40][self.below(3)];
         let earlier = |at: Duration| at.saturating_sub(by).max(from).min(at);
         case.calls.iter_mut().for_each(|call| call.at = earlier(call.at));
         for fault in &mut case.faults {
-            let Some(began) = self.began(fault) else { continue };
+            let Some(start_time) = self.start_time(fault) else { continue };
             if let Some(time) = time_mut(&mut fault.kind) {
-                *time = (earlier(began + *time) - earlier(began)).max(*time / 100);
+                *time = (earlier(start_time + *time) - earlier(start_time)).max(*time / 100);
             }
             if let Place::At(at) = &mut fault.place {
                 *at = earlier(*at);
@@ -191,7 +192,7 @@ impl<'a> Moves<'a> {
         }
     }
 
-    /// A call goes to another node, at another time, or at once with another call.
+    /// Changes a call's target or time, or aligns it with another call.
     fn move_call(&mut self, case: &mut AnyCase) -> Option<()> {
         let index = self.index(&case.calls)?;
         let (mut call, how) = (case.calls[index].clone(), self.below(4));
@@ -208,18 +209,18 @@ impl<'a> Moves<'a> {
         if how == 0 || !entries.contains(&call.to) {
             call.to = entries[self.index(&entries)?];
         }
-        call.at = in_time(case, nanos(call.at));
+        call.at = clamp_call_time(case, nanos(call.at));
         case.clients.count = case.clients.count.max(call.client + 1);
         case.calls[index] = call;
         Some(())
     }
 
-    /// A fault strikes elsewhere, or for another time.
+    /// Changes a fault's place, kind or duration.
     fn move_fault(&mut self, case: &mut AnyCase) -> Option<()> {
         let machines = case.nodes.len() + usize::from(case.clients.count);
         let index = self.index(&case.faults)?;
         let fault = &mut case.faults[index];
-        let began = self.began(fault);
+        let start_time = self.start_time(fault);
         match (self.below(5), &mut fault.place, &mut fault.kind) {
             (_, Place::Call(_), _) => return None,
             (0, _, Kind::Cut { nodes, direction, .. }) => {
@@ -239,7 +240,8 @@ impl<'a> Moves<'a> {
                 *kind = kinds.swap_remove(self.index(&kinds)?);
             }
             (1 | 2, place, kind) => {
-                let most = if matches!(place, Place::Message(_)) { LATEST } else { case.heal_at };
+                let most =
+                    if matches!(place, Place::Message(_)) { MAX_DELAY } else { case.heal_at };
                 let time = time_mut(kind)?;
                 *time = self.around(*time).min(most).max(Duration::from_millis(1));
             }
@@ -250,7 +252,7 @@ impl<'a> Moves<'a> {
                 *at = address(self.events[event..].iter().find(arrives)?)?;
             }
             (3, Place::Effect { nth, .. }, _) => *nth = 1 + self.below(*nth as usize + 1) as u32,
-            (_, place, _) => *place = Place::At(self.around(began?).min(case.heal_at)),
+            (_, place, _) => *place = Place::At(self.around(start_time?).min(case.heal_at)),
         }
         Some(())
     }
@@ -263,15 +265,16 @@ impl<'a> Moves<'a> {
         [Direction::Both, Direction::Both, Direction::Into, Direction::OutOf][self.below(4)]
     }
 
-    /// A partition or a slow link takes the place of a fault, around the machine that it struck.
+    /// Replaces a fault by a partition or a slow link around the affected machine.
     pub(super) fn partition(&mut self, case: &mut AnyCase, index: usize) -> Option<()> {
         let mut fault = case.faults[index].clone();
-        let at = self.began(&fault)?.saturating_sub(case.network.slowest * self.below(2) as u32);
+        let at =
+            self.start_time(&fault)?.saturating_sub(case.network.slowest * self.below(2) as u32);
         let own = time_mut(&mut fault.kind).copied();
         let other = &case.faults[self.index(&case.faults)?];
         let lasts = match self.below(4) {
             0 => own.unwrap_or(case.heal_at),
-            1 => self.began(other)?.checked_sub(at)? + self.span(),
+            1 => self.start_time(other)?.checked_sub(at)? + self.span(),
             2 => case.heal_at / (1 + self.below(8) as u32),
             _ => self.span(),
         };
@@ -292,8 +295,8 @@ impl<'a> Moves<'a> {
             .then(|| case.faults[index] = Fault { id: fault.id, place: Place::At(at), kind })
     }
 
-    /// When a fault struck. For a message, that is about when it was sent.
-    fn began(&self, fault: &Fault) -> Option<Duration> {
+    /// Returns when a fault was injected. For a message fault, that is roughly the send time.
+    fn start_time(&self, fault: &Fault) -> Option<Duration> {
         let at = |event: &TraceEvent| Duration::from_nanos(event.at);
         match &fault.place {
             Place::At(at) => Some(*at),
@@ -312,7 +315,7 @@ impl<'a> Moves<'a> {
                 };
                 sent.map(at).or(arrival.map(|event| at(event).saturating_sub(late)))
             }
-            _ => struck(&self.events, fault).map(|event| at(&self.events[event])),
+            _ => injection_event(&self.events, fault).map(|event| at(&self.events[event])),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! What a failure needs. A case that fails without it has another bug, whatever its signature says.
+//! The classes of faults that a failure depends on. A candidate that fails without one of them has
+//! a different bug, even if its signature is the same.
 
 use crate::case::erased::AnyCase;
 use world::FaultKind::{
@@ -7,25 +8,25 @@ use world::FaultKind::{
 };
 use world::Faults;
 
-/// Faults that end a process, which then starts again.
-pub(super) const ENDS: Faults = Faults::of(&[
+/// The faults that restart a process.
+pub(super) const RESTARTS: Faults = Faults::of(&[
     Crash, Restart, CrashLoop, PowerLoss, TornWrite, BitRot, FailedSync, FullDisk, Reboot,
 ]);
 
-/// Faults that do more than change when messages arrive: a node starts again, something comes
-/// twice, a wall clock is wrong.
+/// The classes of faults that change more than message timing: restarts, duplicates and wall clock
+/// errors.
 const CAUSES: [Faults; 3] = [
-    ENDS,
+    RESTARTS,
     Faults::of(&[Duplicate, Retry, DuplicateRequest]),
     Faults::of(&[WallOffset, WallDrift, WallJump]),
 ];
 
-/// The causes that a case has.
+/// Returns the classes that a case contains.
 pub(super) fn causes(case: &AnyCase) -> Vec<Faults> {
     CAUSES.into_iter().filter(|cause| !case.drawn().only(*cause).is_empty()).collect()
 }
 
-/// The case without the placed faults of a cause.
+/// Returns the case without the placed faults of one class.
 pub(super) fn without(case: &AnyCase, cause: Faults) -> AnyCase {
     let mut case = case.clone();
     case.faults.retain(|fault| !cause.has(fault.kind.kind()));

@@ -3,15 +3,15 @@
 use node::EffectKind;
 use world::{Edge, EffectPattern, Fault, Happening, Origin, Place, TraceEvent};
 
-/// The event at which a fault struck.
-pub(super) fn struck(events: &[TraceEvent], fault: &Fault) -> Option<usize> {
+/// Returns the index of the event at which a fault was injected.
+pub(super) fn injection_event(events: &[TraceEvent], fault: &Fault) -> Option<usize> {
     let origin = Some(Origin::Fault(fault.id));
     events.iter().position(|event| event.what == Happening::Fault && event.origin == origin)
 }
 
-/// The effects right before and right after a fault struck, as places for it.
-pub(super) fn beside(events: &[TraceEvent], fault: &Fault) -> Vec<Place> {
-    let Some(at) = struck(events, fault) else { return Vec::new() };
+/// Returns the effects just before and after a fault's injection, as places for it.
+pub(super) fn adjacent_places(events: &[TraceEvent], fault: &Fault) -> Vec<Place> {
+    let Some(at) = injection_event(events, fault) else { return Vec::new() };
     let node = events[at].node;
     let effect = |event: &TraceEvent| -> Option<EffectKind> {
         if event.node != node {
@@ -31,7 +31,7 @@ pub(super) fn beside(events: &[TraceEvent], fault: &Fault) -> Vec<Place> {
     let place = |index: usize, edge: Edge| -> Option<Place> {
         let kind = effect(&events[index])?;
         let variant = name(&events[index]);
-        // Within one call the count stays the same whatever other calls do.
+        // Counting within one call makes the place independent of other calls.
         let origin = events[index].origin.filter(|origin| matches!(origin, Origin::Call(_)));
         let same = events[..=index]
             .iter()

@@ -1,22 +1,23 @@
-//! What a scenario's strategy gives. Values are made smaller, and not into what no client asks: an
-//! amount of 0 where amounts begin at 1 would be a bug of the case and not of the protocol.
+//! Estimates which values a scenario's strategy can generate, so that shrinking stays within them.
+//! If amounts start at 1, a failure with an amount of 0 is not a bug in the protocol.
 
 use crate::case::erased::{Erased, test_runner};
 use node::{Map, Set};
 use toml::Value;
 
-/// Operations that are drawn to learn what there are.
-const DRAWN: usize = 512;
+/// The number of operations to sample.
+const SAMPLES: usize = 512;
 
-/// So many of them are made as small as the strategy allows, in so many steps.
+/// How many samples to simplify with proptest, and the maximum steps for each.
 const SIMPLIFIED: (usize, usize) = (32, 64);
 
-/// How often as many numbers as there are must have been drawn for no others to be expected.
-const OFTEN: usize = 8;
+/// If there are this many samples per distinct value, all possible values are assumed to have been
+/// seen.
+const SAMPLES_PER_VALUE: usize = 8;
 
-/// The numbers, and the lengths of lists, that operations have at each of their places.
+/// The integers and list lengths seen at each path within an operation.
 #[derive(Default)]
-pub(super) struct Within(Map<String, Seen>);
+pub(super) struct ValueRanges(Map<String, Seen>);
 
 #[derive(Default)]
 struct Seen {
@@ -24,20 +25,20 @@ struct Seen {
     numbers: Set<i64>,
 }
 
-impl Within {
+impl ValueRanges {
     pub(super) fn of(scenario: &dyn Erased) -> Self {
-        let mut within = Self::default();
+        let mut ranges = Self::default();
         let mut runner = test_runner(0);
         let (few, steps) = SIMPLIFIED;
-        for drawn in 0..DRAWN {
+        for drawn in 0..SAMPLES {
             let steps = if drawn < few { steps } else { 0 };
             scenario.simple_ops(&mut runner, steps, &mut |op| {
-                if let Ok(value) = op.data() {
-                    each(&value, String::new(), &mut |place, number| within.see(place, number));
+                if let Ok(value) = op.to_value() {
+                    each(&value, String::new(), &mut |place, number| ranges.see(place, number));
                 }
             });
         }
-        within
+        ranges
     }
 
     fn see(&mut self, place: String, number: i64) {
@@ -46,37 +47,39 @@ impl Within {
         seen.numbers.insert(number);
     }
 
-    /// How many numbers of an operation are none that the strategy gives.
-    pub(super) fn strangers(&self, op: &Value) -> usize {
-        let mut strangers = 0;
+    /// Counts the integers and list lengths in an operation that the strategy does not seem to
+    /// generate.
+    pub(super) fn outliers(&self, op: &Value) -> usize {
+        let mut outliers = 0;
         each(op, String::new(), &mut |place, number| {
-            let gives = self.0.get(&place).is_none_or(|seen| seen.gives(number));
-            strangers += usize::from(!gives);
+            let contains = self.0.get(&place).is_none_or(|seen| seen.contains(number));
+            outliers += usize::from(!contains);
         });
-        strangers
+        outliers
     }
 }
 
 impl Seen {
-    /// Of many numbers, not all are seen: then all in between count too.
-    fn gives(&self, number: i64) -> bool {
-        let all = self.numbers.len() * OFTEN <= self.times;
+    /// Returns whether a number is plausible. If there are too many values to have seen all, any
+    /// number within their range is.
+    fn contains(&self, number: i64) -> bool {
+        let all = self.numbers.len() * SAMPLES_PER_VALUE <= self.times;
         let (first, last) = (self.numbers.iter().next(), self.numbers.iter().next_back());
         let between = first <= Some(&number) && Some(&number) <= last;
         if all { self.numbers.contains(&number) } else { between }
     }
 }
 
-/// Every number of an operation, and the length of every list, with its place.
-fn each(value: &Value, place: String, tell: &mut impl FnMut(String, i64)) {
+/// Visits every integer and list length in a value, with its path.
+fn each(value: &Value, place: String, visit: &mut impl FnMut(String, i64)) {
     match value {
-        Value::Integer(number) => tell(place, *number),
+        Value::Integer(number) => visit(place, *number),
         Value::Array(items) => {
-            tell(format!("{place}#"), items.len() as i64);
-            items.iter().for_each(|item| each(item, format!("{place}[]"), tell));
+            visit(format!("{place}#"), items.len() as i64);
+            items.iter().for_each(|item| each(item, format!("{place}[]"), visit));
         }
         Value::Table(table) => {
-            table.iter().for_each(|(key, value)| each(value, format!("{place}.{key}"), tell));
+            table.iter().for_each(|(key, value)| each(value, format!("{place}.{key}"), visit));
         }
         _ => {}
     }

@@ -1,4 +1,4 @@
-//! Simpler times, faults and values in place of a case's own.
+//! Proposes simpler times, faults and values.
 
 use std::time::Duration;
 use world::Kind;
@@ -12,7 +12,7 @@ pub(super) fn shorter(time: Duration) -> Vec<Duration> {
     candidates
 }
 
-/// Simpler faults in the place of one.
+/// Returns simpler alternatives to a fault.
 pub(crate) fn simpler(kind: &Kind) -> Vec<Kind> {
     let mut found = Vec::new();
     match kind {
@@ -56,7 +56,7 @@ pub(crate) fn simpler(kind: &Kind) -> Vec<Kind> {
     found
 }
 
-/// The same fault with round times.
+/// Returns variants of a fault with its duration rounded down.
 fn rounded(kind: &Kind) -> Vec<Kind> {
     let mut found = Vec::new();
     for unit in [1_000, 100, 10, 1] {
@@ -70,7 +70,7 @@ fn rounded(kind: &Kind) -> Vec<Kind> {
     found
 }
 
-/// How long a fault lasts, or how late it makes something.
+/// Returns a fault's duration or delay, if it has one.
 pub(super) fn time_mut(kind: &mut Kind) -> Option<&mut Duration> {
     match kind {
         Kind::Duplicate { takes: time }
@@ -90,7 +90,7 @@ pub(super) fn time_mut(kind: &mut Kind) -> Option<&mut Duration> {
     }
 }
 
-/// Two values that are each nothing but a list, as one with both lists.
+/// Concatenates two values that each consist of only a list.
 pub(super) fn joined(a: &toml::Value, b: &toml::Value) -> Option<toml::Value> {
     match (a, b) {
         (toml::Value::Array(a), toml::Value::Array(b)) => Some([&a[..], b].concat().into()),
@@ -102,7 +102,8 @@ pub(super) fn joined(a: &toml::Value, b: &toml::Value) -> Option<toml::Value> {
     }
 }
 
-/// Simpler values in the place of leaf number `wanted`, and of the list that begins there.
+/// Adds to `found` the copies of `value` in which the integer or list number `wanted` is simpler.
+/// `leaf` counts those visited so far.
 pub(super) fn vary(
     value: &toml::Value,
     leaf: &mut usize,

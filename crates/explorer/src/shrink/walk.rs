@@ -1,29 +1,31 @@
-//! The way out of a case from which nothing can be left out. Many of its faults only make the
-//! timing right. With a call a little earlier, or one partition for ten lost messages, they can go.
+//! A random walk that escapes local minima. In a case from which nothing can be removed, many
+//! faults often only fix the timing. They become removable once a call starts a little earlier, or
+//! one partition replaces ten lost messages.
 //!
-//! The walk changes the case a little at a time, and goes on from each one that still fails. It
-//! adds no operation and no fault. It moves them, and puts plainer faults in place of others.
+//! The walk makes small changes, and continues from each case that still fails. It moves calls and
+//! faults and replaces faults by simpler ones, but never adds any.
 
 use super::moves::Moves;
 use super::needs::{causes, without};
-use super::{LONGER, Shrinker};
+use super::{STEP_FACTOR, Shrinker};
 use crate::case::erased::AnyCase;
 use node::Dice;
 use world::parts::STEP_LIMIT;
 use world::{Faults, Kind, Seed};
 
-/// Tries in a row that may bring nothing, for each fault or call that might go.
-const PATIENCE: usize = 1_500;
+/// The number of consecutive tries without progress to allow, for each fault or call that might be
+/// removable.
+const MAX_IDLE_TRIES: usize = 1_500;
 
-/// Of more faults than these, most are there by chance: they say nothing about the bug.
-pub(super) const FEW: usize = 3;
+/// Beyond this many faults, most are incidental and say nothing about the bug.
+pub(super) const FEW_FAULTS: usize = 3;
 
-/// What is to become small, the most important first.
+/// Returns the size to minimize, most important component first.
 fn size(case: &AnyCase) -> (usize, usize) {
     (case.faults.len(), case.calls.len() + case.nodes.len())
 }
 
-/// How much in a case makes its story longer: slow syncs, uneven links, faults of many lines.
+/// Scores the features that lengthen a story: slow syncs, varying latency and verbose faults.
 fn clutter(case: &AnyCase) -> usize {
     let long = |kind: &Kind| matches!(kind, Kind::CrashLoop { .. } | Kind::FullDisk { .. });
     let uneven = case.network.fastest != case.network.slowest;
@@ -32,34 +34,35 @@ fn clutter(case: &AnyCase) -> usize {
 }
 
 impl Shrinker<'_> {
-    /// How many tries this engine can afford. Where a run is a process, it costs a hundred others.
+    /// Scales a number of tries to the engine. A run that starts a process costs a hundred times
+    /// more.
     fn tries(&self, tries: usize) -> usize {
-        let dear = self.runner.engine().is_some_and(|engine| !engine.sees_effects());
-        if dear { tries / 100 } else { tries }
+        let expensive = self.runner.engine().is_some_and(|engine| !engine.sees_effects());
+        if expensive { tries / 100 } else { tries }
     }
 
-    /// Looks for a smaller case nearby, or one whose run is shorter.
+    /// Searches nearby for a smaller case, or one with a shorter run.
     pub(super) fn walk(&mut self) {
         let (outcome, record) = self.runner.record(&self.best);
         let fails = outcome.verdict.anomaly().is_some_and(|a| a.signature() == self.signature);
-        if !fails || outcome.steps >= STEP_LIMIT / LONGER {
+        if !fails || outcome.steps >= STEP_LIMIT / STEP_FACTOR {
             return;
         }
         let mut moves = Moves::new(self.runner, self.best.seed, record.events);
         let mut needs = self.needs(&mut moves);
         let (mut here, mut steps, mut idle) = (self.best.clone(), outcome.steps, 0);
-        while !self.is_spent() {
+        while !self.is_exhausted() {
             let faults = self.best.faults.len().saturating_sub(needs.len());
             let spare = (faults + self.best.calls.len().saturating_sub(4)).min(4);
-            // A run of a few dozen steps costs next to nothing.
+            // Very short runs are cheap, so try more of them.
             let spare = if steps < 64 { 3 * spare } else { spare };
-            if idle >= self.tries(PATIENCE / 3 + PATIENCE * spare) {
+            if idle >= self.tries(MAX_IDLE_TRIES / 3 + MAX_IDLE_TRIES * spare) {
                 return;
             }
             idle += 1;
             let next = moves.near(&here);
-            // Most runs hold, and would go on long after the time of the failure.
-            let runner = self.runner.within(steps + steps / 2 + 50);
+            // Most candidates pass, so stop them soon after the step at which the failure occurred.
+            let runner = self.runner.with_step_limit(steps + steps / 2 + 50);
             let lacks = needs.iter().any(|cause| !causes(&next).contains(cause));
             if lacks || next == here || size(&next) > size(&here) {
                 continue;
@@ -78,16 +81,16 @@ impl Shrinker<'_> {
                     needs = self.needs(&mut moves);
                 }
                 (here, steps, idle) = (self.best.clone(), took, 0);
-                self.begun.best((here.calls.len(), here.faults.len()));
+                self.deadline.report_best((here.calls.len(), here.faults.len()));
             }
             moves.events = self.runner.record(&here).1.events;
         }
     }
 
-    /// The causes that the best case needs. A crash that only keeps a node away is none:
-    /// a partition takes its place.
+    /// Returns the fault classes that the best case needs. First replaces by a partition each fault
+    /// that only keeps a node unreachable.
     fn needs(&mut self, moves: &mut Moves<'_>) -> Vec<Faults> {
-        if self.best.faults.len() > FEW {
+        if self.best.faults.len() > FEW_FAULTS {
             return Vec::new();
         }
         for index in 0..self.best.faults.len() {
@@ -105,12 +108,12 @@ impl Shrinker<'_> {
         causes(&self.best)
     }
 
-    /// Where every random fate changes all that follows, hardly one can be left out. This tries the
-    /// calls and faults of `found` with fewer fates instead, drawn anew.
-    pub(super) fn thin(&mut self, found: &AnyCase) {
+    /// Retries `found` with new seeds and lower message fault rates. This helps when each message
+    /// fault changes everything after it, so that none can be removed individually.
+    pub(super) fn reduce_fault_rates(&mut self, found: &AnyCase) {
         let (mut dice, stuck) = (Dice::new(found.seed.0), self.best.clone());
         let (mut here, mut fewest) = (found.clone(), usize::MAX);
-        for _ in 0..self.tries(PATIENCE) {
+        for _ in 0..self.tries(MAX_IDLE_TRIES) {
             let mut next = AnyCase { seed: Seed(dice.bits()), ..here.clone() };
             let links = &mut next.network;
             let late = [&mut links.delay, &mut links.reorder, &mut links.duplicate];
@@ -124,7 +127,7 @@ impl Shrinker<'_> {
                     (here, fewest) = (next, faults);
                 }
             }
-            if fewest <= 4 * FEW {
+            if fewest <= 4 * FEW_FAULTS {
                 break;
             }
         }

@@ -1,4 +1,4 @@
-//! What the story says of each kind of fault, held against `stories.txt`; and why a case fails.
+//! Compares the story of each kind of fault with `stories.txt`.
 
 mod pair;
 mod search;
@@ -22,7 +22,7 @@ use world::{
 const PRIMARY: NodeId = NodeId(0);
 const BACKUP: NodeId = NodeId(1);
 
-/// Two writes and a read behind them. Every message takes 1 ms.
+/// Returns a case with two writes and a later read. Every message takes 1 ms.
 fn case(faults: Vec<(Place, Kind)>) -> CaseOf<Pair> {
     let call = |id: u32, at, client, to, op| Call { id, at: ms(at), client, to, op };
     CaseOf::<Pair> {
@@ -76,7 +76,7 @@ fn effect(edge: Edge, node: NodeId, kind: EffectKind) -> Place {
     Place::Effect { edge, node, effect, origin: None, nth: 1 }
 }
 
-/// Cases in which a fault of that kind does something.
+/// Returns faults of this kind that have an effect on the case.
 fn faults(kind: FaultKind) -> Vec<(Place, Kind)> {
     let (primary, backup) = (PRIMARY, BACKUP);
     let after_write = effect(Edge::After, primary, EffectKind::Force);
@@ -163,7 +163,7 @@ fn the_story_of_each_kind_of_fault() {
     assert!(stories == expected, "{differs:?}: the stories of today are in {}", told.display());
 }
 
-/// "Force" stands in a story when it begins, and would read as if it had been kept.
+/// A force appears in the story when it starts, and would otherwise look durable.
 #[test]
 fn a_power_loss_amid_a_force_says_so() {
     let told = |edge| {
@@ -171,6 +171,6 @@ fn a_power_loss_amid_a_force_says_so() {
         let (_, story) = tell(&case(vec![(effect(edge, PRIMARY, EffectKind::Force), kind)]));
         story.into_iter().find(|line| line.contains("FAULT power loss")).expect("the fault")
     };
-    assert!(told(Edge::During).ends_with(", before that was done"));
+    assert!(told(Edge::During).ends_with(", during that write"));
     assert!(told(Edge::After).ends_with("down for 30ms"));
 }

@@ -1,5 +1,5 @@
-//! What a guided search is worth: a bug that shows in small cases alone, and takes a fault at the
-//! right moment. A backup that does not force forgets what somebody has read there.
+//! Tests the search strategies on a bug that needs a small case and a precisely timed fault: a
+//! backup that does not force loses a value that a client has read.
 
 use super::pair::{Op, Pair};
 use checkers::Verdict;
@@ -14,7 +14,7 @@ use world::{Faults, Kind};
 
 struct Forgets;
 
-/// With more operations somebody has added again what is gone.
+/// With more operations, later writes would hide the loss.
 const FEW: usize = 4;
 
 impl Scenario for Forgets {
@@ -70,11 +70,11 @@ fn guided_finds_sooner_what_takes_a_small_case() {
     assert!(guided >= 2 * random.max(2), "in 12 campaigns: random {random}, guided {guided}");
 }
 
-/// What one case teaches the next does not depend on who runs it.
+/// What a strategy learns does not depend on which thread runs a block.
 #[test]
 fn a_guided_campaign_is_the_same_on_any_number_of_threads() {
     let with = |strategy, jobs| {
-        // A little more than one block that learns.
+        // Slightly more than one learning block.
         let seeds = if strategy == Search::Portfolio { 4_200 } else { 2_150 };
         explore(&Budget { strategy, jobs: NonZero::new(jobs), ..Budget::seeds(seeds) }).digest
     };
@@ -84,7 +84,7 @@ fn a_guided_campaign_is_the_same_on_any_number_of_threads() {
     assert_ne!(with(Search::Guided, 2), with(Search::Random, 2));
 }
 
-/// Takes a message or a call that is too late for a bug.
+/// A scenario that fails if a message or a call is too late.
 struct InTime;
 
 impl Scenario for InTime {
@@ -135,8 +135,8 @@ impl Scenario for InTime {
     }
 }
 
-/// Protocols may forget after a while, and need one to answer: no strategy makes messages or calls
-/// later than random cases do.
+/// Protocols may expire state and need time to answer, so no strategy may delay messages or calls
+/// more than random cases do.
 #[test]
 fn no_strategy_makes_anything_too_late() {
     for strategy in [Search::Guided, Search::Aimed, Search::Reacting, Search::Lanes, Search::Sweep]
@@ -147,7 +147,7 @@ fn no_strategy_makes_anything_too_late() {
     }
 }
 
-/// What green means: three times as many cases bear out a failure three times as rare.
+/// Three times as many passing cases give a bound that is three times as tight.
 #[test]
 fn a_campaign_that_holds_bounds_what_it_has_not_seen() {
     let of = |cases, max_calls, strategy| {
@@ -161,9 +161,9 @@ fn a_campaign_that_holds_bounds_what_it_has_not_seen() {
     assert_eq!(of(3_000, Some(4), Search::Random), None, "{past}");
 }
 
-/// Cases that a strategy chose are no sample.
+/// Cases that a strategy chose are not a random sample.
 #[test]
-fn only_cases_at_random_bound_anything() {
+fn only_random_cases_give_a_bound() {
     let drawn = |strategy: Search| strategy.drawn_at_random(4_048);
     assert_eq!(Search::ALL.map(drawn), [2_548, 4_048, 0, 0, 0, 0, 0]);
 }

@@ -43,7 +43,7 @@ impl Node for Job {
     fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
 }
 
-/// It is a bug if a job is interrupted so many times.
+/// A scenario that fails if a job is interrupted this many times.
 struct Interrupted(usize);
 
 impl Scenario for Interrupted {

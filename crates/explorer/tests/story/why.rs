@@ -1,5 +1,5 @@
-//! Why a case fails, and what nodes had written on the way: a power loss takes what a backup has
-//! not forced, and then somebody reads.
+//! Tests explanations and state snapshots, on a case in which a power loss discards a backup's
+//! unforced writes before a read.
 
 use super::pair::{Op, Pair};
 use super::{at, case};
@@ -22,7 +22,7 @@ impl Scenario for Pairs {
     }
 
     fn shape(&self) -> Shape {
-        // Other futures are calm: they all go on alike.
+        // Without faults, all random continuations behave the same.
         Shape { faults: Faults::NONE, ..Shape::default() }
     }
 
@@ -67,11 +67,11 @@ fn power_loss() -> CaseOf<Pair> {
 }
 
 #[test]
-fn what_is_needed_what_passes_and_when_it_is_sealed() {
+fn why_finds_required_parts_and_the_decisive_step() {
     let why = Pairs.why(Path::new("pair"), &text(&power_loss())).expect("a repro");
     let why = why.expect("it fails");
     let without = |part: &Part| part.without.clone();
-    // Of two additions one is enough.
+    // Either addition alone is enough.
     let expected = [Without::Same, Without::Same, Without::Passes, Without::Passes];
     assert_eq!(why.parts.iter().map(without).collect::<Vec<_>>(), expected, "{:?}", why.parts);
 

@@ -1,4 +1,4 @@
-//! A document of somebody else's on trial: replicas are edited alone and end up the same.
+//! Tests a third-party replicated document, whose replicas are edited independently and converge.
 
 use super::no_wall_clocks;
 use checkers::{Anomaly, Verdict};
@@ -13,41 +13,77 @@ use std::marker::PhantomData;
 use std::time::Duration;
 use world::Scene;
 
-/// A crate whose replicas are edited alone and converge, as one of them runs it.
+/// One replica of a convergent document.
+///
+/// # Examples
+///
+/// A register that keeps the largest value:
+///
+/// ```
+/// use tribunal::foreign::document::{Document, DocumentScenario};
+/// use tribunal::prelude::*;
+///
+/// struct Largest(u8);
+///
+/// impl Document for Largest {
+///     type Edit = u8;
+///     type Update = u8;
+///
+///     fn edits() -> impl Strategy<Value = u8> {
+///         any::<u8>()
+///     }
+///     fn new(_: NodeId) -> Self {
+///         Self(0)
+///     }
+///     fn edit(&mut self, value: u8) -> u8 {
+///         self.merge(&value);
+///         value
+///     }
+///     fn merge(&mut self, value: &u8) {
+///         self.0 = self.0.max(*value);
+///     }
+///     fn content(&self) -> String {
+///         self.0.to_string()
+///     }
+/// }
+///
+/// let scenario = DocumentScenario::<Largest>::new("largest");
+/// ```
+#[doc(alias = "CRDT")]
 pub trait Document: Sized + 'static {
-    /// What clients do to it. Places in it are best taken modulo what is there.
+    /// An edit made by a client. Take any positions in it modulo the current length.
     type Edit: Data;
-    /// What one replica tells the others of an edit.
+    /// The update that a replica sends to the others after an edit.
     type Update: Data;
 
-    /// What the crate demands of the transport.
+    /// The delivery guarantee that the crate needs.
     const DELIVERY: Delivery = Delivery::Any;
 
-    /// The edits that are tried.
+    /// Returns the strategy that generates edits.
     fn edits() -> impl Strategy<Value = Self::Edit>;
 
-    /// A replica before anything happened.
+    /// Creates an empty replica.
     fn new(me: NodeId) -> Self;
 
-    /// Does it, and says what others must be told. After a crash a new replica is given all edits
-    /// and updates again, in their order: no crate has to merge its own updates.
+    /// Applies a local edit, and returns the update for the other replicas. After a crash, a new
+    /// replica replays all edits and updates in order, so it never has to merge its own updates.
     fn edit(&mut self, edit: Self::Edit) -> Self::Update;
 
-    /// Takes what another replica told.
+    /// Merges another replica's update.
     fn merge(&mut self, update: &Self::Update);
 
-    /// All that must be the same on replicas that know the same.
+    /// Returns the content that must be equal on replicas that have seen the same updates.
     fn content(&self) -> String;
 
-    /// What is odd about this replica, in a few fixed words: "an update waits". If replicas differ,
-    /// it becomes part of the signature. So bugs with different symptoms are shrunk, saved and set
-    /// aside each by itself.
+    /// Describes anything unusual about this replica in a few fixed words, such as "an update
+    /// waits". If replicas differ, it becomes part of the signature, so that bugs with different
+    /// symptoms are shrunk, saved and ignored separately.
     fn symptom(&self) -> Option<&'static str> {
         None
     }
 }
 
-/// How updates reach [`Document::merge`]. Each one arrives in the end.
+/// How updates reach [`Document::merge`]. Every update arrives eventually.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Delivery {
     /// In any order, and some more than once.
@@ -231,13 +267,9 @@ fn compare<D: Document>(scene: &dyn Scene<Replica<D>>) -> Option<Verdict> {
     verdict
 }
 
-/// A document on trial. `replicas differ`: two that have the same edits differ in their
-/// [`content`](Document::content). They are compared at the end, and whenever all replicas have all
-/// edits: a later edit or a restart may cover a difference up.
-///
-/// ```ignore
-/// DocumentScenario::<Notes>::new("notes")
-/// ```
+/// The scenario for a [`Document`]. It reports `replicas differ` if two replicas with the same
+/// edits have different [`content`](Document::content). They are compared at the end, and whenever
+/// all replicas have all edits, because a later edit or a restart may hide a difference.
 pub struct DocumentScenario<D> {
     /// Its name.
     pub name: String,

@@ -9,17 +9,19 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-/// The storage calls of one handler, in their order. A crate calls its storage while it runs, and a
-/// node answers with effects when it has run: the storage writes down here what it is asked, and
-/// [`apply`](Journal::apply) makes one effect of each call. So a crash can fall between any two.
+/// Records the storage calls of one handler, in order.
 ///
-/// Clones are the same journal: give one to the storage and keep one in the node.
+/// A crate calls its storage during a handler, but a node's effects are applied after it. So the
+/// storage records each call here, and [`apply`](Journal::apply) turns each into one effect. A
+/// crash can then fall between any two.
+///
+/// Clones share one journal: give one to the storage and keep one in the node.
 pub struct Journal<Call>(Rc<RefCell<Calls<Call>>>);
 
 struct Calls<Call> {
-    /// Those of this handler, and whether each is forced.
+    /// The calls of this handler, and whether each is forced.
     new: Vec<(Stored<Call>, bool)>,
-    /// Something was written since the last sync, in this handler or an earlier one.
+    /// Whether anything was written since the last sync, in this handler or an earlier one.
     unsynced: bool,
 }
 
@@ -36,20 +38,20 @@ impl<Call> Default for Journal<Call> {
 }
 
 impl<Call> Journal<Call> {
-    /// A call whose result is durable when it returns.
+    /// Records a call that is durable when it returns.
     pub fn force(&self, call: Call) {
         self.write(call);
         self.sync();
     }
 
-    /// A call whose result is durable after the next [`sync`](Journal::sync).
+    /// Records a call that is durable after the next [`sync`](Journal::sync).
     pub fn write(&self, call: Call) {
         let mut calls = self.0.borrow_mut();
         calls.new.push((Stored::Call(call), false));
         calls.unsynced = true;
     }
 
-    /// All that was written is durable from now on, also what earlier handlers wrote.
+    /// Makes all earlier calls durable, including those of earlier handlers.
     pub fn sync(&self) {
         let mut calls = self.0.borrow_mut();
         if std::mem::take(&mut calls.unsynced) {
@@ -60,7 +62,7 @@ impl<Call> Journal<Call> {
         }
     }
 
-    /// Asks for the calls so far, and forgets them.
+    /// Turns the recorded calls into effects, and clears the journal.
     ///
     /// # Panics
     /// If a sync comes in a later handler than its write, and the node's records are not
@@ -80,18 +82,18 @@ impl<Call> Journal<Call> {
 pub enum Stored<Call> {
     /// A call that changes something.
     Call(Call),
-    /// Says nothing. It is forced, and so syncs what was written before it.
+    /// An empty record, forced only to sync the records before it.
     Sync,
 }
 
 impl<Call: Clone> Stored<Call> {
-    /// The calls among these records.
+    /// Returns the calls among these records.
     pub fn calls(records: &[Self]) -> Vec<Call> {
         records.iter().cloned().filter_map(<Call as Records<Call>>::of).collect()
     }
 }
 
-// A call keeps its own hash and text: digests and the places of faults are made of them.
+// Hash and print like the call itself, because digests and fault places depend on both.
 impl<Call: Hash> Hash for Stored<Call> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         if let Self::Call(call) = self {
@@ -111,7 +113,7 @@ impl<Call: Debug> Debug for Stored<Call> {
 
 /// The records that a [`Journal`] can write: [`Stored`] calls, or the calls themselves.
 pub trait Records<Call>: Sized {
-    /// The record that says this, if there is one.
+    /// Converts a journal entry to a record, if this type can represent it.
     fn of(stored: Stored<Call>) -> Option<Self>;
 }
 
@@ -130,8 +132,8 @@ impl<Call> Records<Call> for Stored<Call> {
     }
 }
 
-/// A storage call as a record: what was called, and all that the storage holds since. The last one
-/// that survives is what a server starts with, and no call need be played again.
+/// A record of a storage call and the storage's whole state after it. A server starts from the last
+/// one that survived, so no call needs replaying.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(crate = "serde", bound = "State: Debug + Serialize + DeserializeOwned")]
 pub struct Wrote<State: Debug + Serialize + DeserializeOwned> {
@@ -139,7 +141,7 @@ pub struct Wrote<State: Debug + Serialize + DeserializeOwned> {
     state: Foreign<State>,
 }
 
-// Derived, these would ask the crate's types for what `Foreign` does without.
+// Deriving these would put bounds on `State` that `Foreign` does not need.
 impl<State: Debug + Serialize + DeserializeOwned> PartialEq for Wrote<State> {
     fn eq(&self, other: &Self) -> bool {
         self.call == other.call && self.state == other.state
@@ -155,12 +157,13 @@ impl<State: Debug + Serialize + DeserializeOwned> Hash for Wrote<State> {
 }
 
 impl<State: Clone + Debug + Serialize + DeserializeOwned> Wrote<State> {
-    /// A call, whose first word faults are placed by, and what the storage holds after it.
+    /// Creates a record of a call and the state after it. Faults are placed by the call's first
+    /// word.
     pub fn new(call: impl Debug, state: &State) -> Self {
         Self { call: format!("{call:?}"), state: Foreign::new(state.clone()) }
     }
 
-    /// What the storage holds after these calls; `None` if there are none.
+    /// Returns the state after these calls, or `None` if there are none.
     pub fn last(calls: &[Self]) -> Option<State> {
         calls.last().map(|wrote| wrote.state.0.clone())
     }

@@ -1,5 +1,4 @@
-//! A replicated log of somebody else's on trial: [`ReplicatedLog`] is what to implement,
-//! [`LogScenario`] what must hold of it.
+//! Tests a third-party replicated log. Implement [`ReplicatedLog`], and run a [`LogScenario`].
 
 mod scenario;
 mod server;
@@ -15,94 +14,139 @@ use explorer::serde::{self, Deserialize, Serialize};
 use node::{Data, NodeId, RequestId};
 use std::fmt;
 
-/// A crate that keeps one log on many servers, as one of them runs it.
+/// One server of a replicated log.
 ///
-/// The crate is handed what happens and asked what it wants, always in this order: one event, its
-/// storage calls (through the [`Journal`]), its messages, its decided entries.
+/// The kit passes in one event at a time. It then collects, in this order, the storage calls
+/// (through the [`Journal`]), the messages and the decided entries.
+///
+/// # Examples
+///
+/// A skeleton in which only server 0 keeps a log. A real adapter forwards each method to its crate;
+/// see `examples/crates`.
+///
+/// ```
+/// use tribunal::foreign::Journal;
+/// use tribunal::foreign::log::{Boot, Command, Entry, LogScenario, Refused, ReplicatedLog};
+/// use tribunal::node::NodeId;
+///
+/// struct Primary {
+///     me: NodeId,
+///     log: Vec<Command>,
+///     storage: Journal<Command>,
+/// }
+///
+/// impl ReplicatedLog for Primary {
+///     type Msg = ();
+///     type Call = Command;
+///
+///     fn start(boot: Boot<'_, Command>) -> Self {
+///         Self { me: boot.me, log: boot.calls.to_vec(), storage: boot.journal }
+///     }
+///     fn tick(&mut self) {}
+///     fn receive(&mut self, _: NodeId, _: ()) {}
+///     fn propose(&mut self, command: Command) -> Result<(), Refused> {
+///         if self.me != NodeId(0) {
+///             return Err(Refused::NotLeader(Some(NodeId(0))));
+///         }
+///         self.storage.force(command.clone());
+///         self.log.push(command);
+///         Ok(())
+///     }
+///     fn messages(&mut self) -> Vec<(NodeId, ())> {
+///         Vec::new()
+///     }
+///     fn decided(&self) -> Vec<Entry> {
+///         self.log.iter().cloned().map(Entry::Command).collect()
+///     }
+/// }
+///
+/// let scenario = LogScenario::<Primary>::new("primary");
+/// ```
+#[doc(alias("consensus", "Raft", "Paxos"))]
 pub trait ReplicatedLog: Sized + 'static {
-    /// What servers say to each other: [`Foreign`](super::Foreign) makes data of the crate's type.
+    /// The messages between servers. [`Foreign`](super::Foreign) can wrap the crate's own type.
     type Msg: Data;
     /// A storage call that changes something.
     type Call: Data;
 
     /// Whether servers can leave and come back: [`change`](Self::change) is only called then.
     const CHANGES: bool = false;
-    /// The first words of messages that say little, such as heartbeats.
+    /// The names of unimportant messages, such as heartbeats.
     const NOISE: &'static [&'static str] = &[];
-    /// Replacements that make the texts of messages and storage calls fit a story's line. They are
-    /// made in this order, behind the first word. One `*` stands for any text:
-    /// `("seq: *,", "")` leaves a field out.
+    /// Replacements that shorten the text of messages and storage calls in stories. They are
+    /// applied in order, after the first word. One `*` matches any text, so `("seq: *,", "")`
+    /// removes a field.
     const SHORT: &'static [(&'static str, &'static str)] = &[];
 
-    /// A server starts, for the first time or after a crash.
+    /// Starts a server, for the first time or after a crash.
     fn start(boot: Boot<'_, Self::Call>) -> Self;
 
-    /// Time goes on by one tick.
+    /// Advances time by one tick.
     fn tick(&mut self);
 
-    /// A message arrives.
+    /// Handles a message.
     fn receive(&mut self, from: NodeId, message: Self::Msg);
 
-    /// A client wants this in the log. What may be lost on its way is proposed again.
+    /// Proposes a client's command. The kit proposes it again if it may have been lost.
     ///
     /// # Errors
-    /// If this server does not take it.
+    /// If this server refuses it.
     fn propose(&mut self, command: Command) -> Result<(), Refused>;
 
-    /// A server shall leave or come back.
+    /// Proposes a membership change.
     ///
     /// # Errors
-    /// If this server does not take it.
+    /// If this server refuses it.
     fn change(&mut self, _change: Change) -> Result<(), Refused> {
         Err(Refused::Never("this crate's members stay"))
     }
 
-    /// The messages since the last time. One to a server that does not exist is a finding.
+    /// Takes the messages sent since the last call. One to a nonexistent server is a violation.
     fn messages(&mut self) -> Vec<(NodeId, Self::Msg)>;
 
-    /// All that is decided, from the first entry on.
+    /// Returns all decided entries, from the first.
     fn decided(&self) -> Vec<Entry>;
 
-    /// Whom this server takes for the leader. With it stories tell who leads, and a leader in
-    /// office must [get on](super::progress::leader_gets_on).
+    /// Returns the leader known to this server. Stories then show who leads, and an established
+    /// leader must [make progress](super::progress::leader_gets_on).
     fn leader(&self) -> Option<NodeId> {
         None
     }
 }
 
-/// What a starting server is told.
+/// The parameters of a starting server.
 pub struct Boot<'a, Call> {
-    /// Who it is.
+    /// The server's id.
     pub me: NodeId,
     /// The cluster.
     pub setup: Setup,
-    /// For whatever the crate draws at random.
+    /// A seed for the crate's RNG.
     pub seed: u64,
-    /// The storage calls of earlier lives, as far as they survived: none at the first start.
+    /// The storage calls that survived from earlier incarnations. Empty at the first start.
     pub calls: &'a [Call],
-    /// Where the storage writes new ones down.
+    /// The journal in which the storage must record new calls.
     pub journal: Journal<Call>,
 }
 
-/// A cluster, the same for each of its servers.
+/// The cluster's settings, which all servers share.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(crate = "serde", deny_unknown_fields)]
 pub struct Setup {
-    /// How many servers.
+    /// The number of servers.
     pub servers: u16,
     /// The time between two ticks.
     pub tick_ms: u16,
 }
 
-/// What clients ask: a register stands on the log.
+/// A client's operation on the register that the log replicates.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "serde")]
 pub enum Op {
-    /// Its value.
+    /// Reads the value.
     Read,
-    /// Take this one.
+    /// Writes this value.
     Write(u32),
-    /// Change the members.
+    /// Changes the membership.
     Change(Change),
 }
 
@@ -116,7 +160,7 @@ pub enum Change {
     Add(NodeId),
 }
 
-/// What clients are told.
+/// The result of an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "serde")]
 pub enum Ret {
@@ -126,13 +170,13 @@ pub enum Ret {
     Begun,
 }
 
-/// What a client wants in the log. It can stand there twice, and takes effect once.
+/// A client's command. It may appear in the log twice, but takes effect once.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(crate = "serde")]
 pub struct Command {
-    /// Whose.
+    /// The request that it belongs to.
     pub request: RequestId,
-    /// `None` to read.
+    /// The value to write, or `None` for a read.
     pub write: Option<u32>,
 }
 
@@ -146,24 +190,24 @@ impl fmt::Debug for Command {
 }
 
 impl Command {
-    /// For crates whose log holds bytes.
+    /// Encodes the command, for crates whose log holds bytes.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// The command again; `None` if these are not its bytes.
+    /// Decodes a command. Returns `None` if the bytes are invalid.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         codec::decode(bytes).ok()
     }
 }
 
-/// What stands in the log.
+/// An entry in the log.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Entry {
-    /// A client's.
+    /// A client's command.
     Command(Command),
-    /// The crate's own: a change of members, a leader's first entry. Two are the same if their
-    /// texts are.
+    /// An internal entry, such as a membership change or a leader's first entry, compared by its
+    /// text.
     Own(String),
 }
 
@@ -176,11 +220,11 @@ impl fmt::Debug for Entry {
     }
 }
 
-/// Why a server does not take a command.
+/// The reason why a server refuses a command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Refused {
-    /// Another one may: this one, if it is known.
+    /// Another server may accept it. The value is the leader, if known.
     NotLeader(Option<NodeId>),
-    /// It will never take effect.
+    /// The command will never take effect, for this reason.
     Never(&'static str),
 }

@@ -1,4 +1,4 @@
-//! Somebody else's list of a cluster's members on trial: gossip and failure detectors.
+//! Tests a third-party membership protocol, such as gossip or a failure detector.
 
 use super::progress::{patience, settled_at};
 use super::{Stray, no_wall_clocks};
@@ -10,53 +10,95 @@ use proptest::prelude::{Just, Strategy};
 use std::marker::PhantomData;
 use std::time::Duration;
 
-/// A crate that knows which members of a cluster are alive, as one member runs it.
+/// One member of a protocol that tracks which members are alive.
+///
+/// # Examples
+///
+/// Members send a heartbeat on every tick, and suspect a peer after five silent ticks:
+///
+/// ```
+/// use std::collections::BTreeMap;
+/// use std::time::Duration;
+/// use tribunal::foreign::membership::{Boot, Membership, MembershipScenario, Out};
+/// use tribunal::node::NodeId;
+///
+/// /// The number of ticks since each peer's last heartbeat.
+/// struct Heartbeats(BTreeMap<NodeId, u32>);
+///
+/// impl Membership for Heartbeats {
+///     type Msg = ();
+///     type Timer = ();
+///     const TICK: Duration = Duration::from_millis(100);
+///     const PATIENCE: Duration = Duration::from_millis(700);
+///
+///     fn start(boot: Boot) -> Self {
+///         Self(boot.others.iter().map(|peer| (*peer, 0)).collect())
+///     }
+///     fn tick(&mut self, out: &mut Out<'_, Self>) {
+///         for (peer, silent) in &mut self.0 {
+///             *silent += 1;
+///             out.send(*peer, ());
+///         }
+///     }
+///     fn receive(&mut self, from: NodeId, _: (), _: &mut Out<'_, Self>) {
+///         self.0.insert(from, 0);
+///     }
+///     fn alive(&self) -> Vec<NodeId> {
+///         self.0.iter().filter(|(_, silent)| **silent < 5).map(|(peer, _)| *peer).collect()
+///     }
+/// }
+///
+/// let scenario = MembershipScenario::<Heartbeats>::new("heartbeats");
+/// ```
+#[doc(alias("gossip", "SWIM"))]
 pub trait Membership: Sized + 'static {
-    /// What members say to each other.
+    /// The messages between members.
     type Msg: Data;
     /// The crate's own timers; `()` if ticks are enough.
     type Timer: Data;
 
     /// The time between two ticks.
     const TICK: Duration;
-    /// How long the crate's timeouts may take to get every list right, once all faults are over.
+    /// How long the crate may take, after the faults end, until every member's list is correct.
+    #[doc(alias = "timeout")]
     const PATIENCE: Duration;
     /// Whether members publish keys and values: [`publish`](Self::publish) is only called then.
     const PUBLISHES: bool = false;
-    /// The first words of messages that say little, such as pings.
+    /// The names of unimportant messages, such as pings.
     const NOISE: &'static [&'static str] = &[];
 
-    /// A member starts, for the first time or after a crash. It remembers nothing.
+    /// Starts a member, for the first time or after a crash. No state survives a crash.
     fn start(boot: Boot) -> Self;
 
     /// Called right after the start, and then once in every [`TICK`](Self::TICK).
     fn tick(&mut self, out: &mut Out<'_, Self>);
 
-    /// A message arrives.
+    /// Handles a message.
     fn receive(&mut self, from: NodeId, message: Self::Msg, out: &mut Out<'_, Self>);
 
-    /// A timer of [`Out::after`] runs out.
+    /// Handles a timer that was set with [`Out::after`].
     fn timer(&mut self, _timer: Self::Timer, _out: &mut Out<'_, Self>) {}
 
-    /// The member sets one of its keys, or deletes it. False sends the client to another member.
+    /// Sets or deletes one of this member's keys. Returning false redirects the client to another
+    /// member.
     fn publish(&mut self, _key: u8, _value: Option<u8>) -> bool {
         false
     }
 
-    /// The members that this one takes for alive. It need not name itself.
+    /// Returns the members that this one considers alive. It may omit itself.
     fn alive(&self) -> Vec<NodeId>;
 }
 
-/// What a starting member is told.
+/// The parameters of a starting member.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Boot {
-    /// Who it is.
+    /// The member's id.
     pub me: NodeId,
     /// All other members.
     pub others: Vec<NodeId>,
-    /// Which start this is, from 1.
+    /// The incarnation, from 1.
     pub life: Incarnation,
-    /// For whatever the crate draws at random.
+    /// A seed for the crate's RNG.
     pub seed: u64,
 }
 

@@ -1,17 +1,16 @@
-//! Published crates on trial: somebody else's code as a [`Node`], with scenarios that are ready.
+//! Kits that wrap a third-party crate as a [`Node`], with ready-made scenarios.
 //!
-//! - [`log`]: a crate that keeps one log on many servers (Paxos, Raft). Implement
-//!   [`ReplicatedLog`](log::ReplicatedLog), and put it on trial with a
-//!   [`LogScenario`](log::LogScenario).
-//! - [`document`]: a crate whose replicas are edited alone and converge (CRDTs). Implement
-//!   [`Document`](document::Document), and take a [`DocumentScenario`](document::DocumentScenario).
-//! - [`membership`]: a crate that knows who is alive (gossip, SWIM). Implement
-//!   [`Membership`](membership::Membership), and take a
+//! - [`log`]: replicated logs (Paxos, Raft). Implement [`ReplicatedLog`](log::ReplicatedLog), and
+//!   test it with a [`LogScenario`](log::LogScenario).
+//! - [`document`]: replicas that are edited independently and converge (CRDTs). Implement
+//!   [`Document`](document::Document), and use a [`DocumentScenario`](document::DocumentScenario).
+//! - [`membership`]: failure detectors (gossip, SWIM). Implement
+//!   [`Membership`](membership::Membership), and use a
 //!   [`MembershipScenario`](membership::MembershipScenario).
 //!
-//! Their parts also serve a `Node` of your own. [`Foreign`] makes data of a type that you did not
-//! write, a [`Journal`] makes effects of synchronous storage calls, and [`progress`] says how long
-//! a check must wait.
+//! Their parts also work in a `Node` of your own. [`Foreign`] makes a third-party type usable as a
+//! message or record, a [`Journal`] turns synchronous storage calls into effects, and [`progress`]
+//! computes how long a check must wait.
 //!
 //! `examples/crates` has adapters for published crates, and `docs/your-crate.md` shows how one is
 //! made.
@@ -35,14 +34,14 @@ use explorer::serde;
 use node::{Cx, Node, NodeId};
 use world::{FaultKind, Faults};
 
-/// The kit gives a crate no wall clock, so a wrong one could change nothing.
+/// Returns all faults except those of wall clocks, which the kits do not expose.
 fn no_wall_clocks() -> Faults {
     let wall = [FaultKind::WallOffset, FaultKind::WallDrift, FaultKind::WallJump];
     Faults::ALL.without(Faults::of(&wall))
 }
 
 /// A node's first message to a node that does not exist. The engine would end the run there. The
-/// kit reports it after all other checks, so that it hides nothing when it is set aside.
+/// kit instead reports it after all other checks, so that ignoring this failure hides no others.
 #[derive(Default)]
 struct Stray(Option<String>);
 
@@ -64,25 +63,48 @@ impl Stray {
     }
 }
 
-/// How a foreign type becomes bytes and text.
+/// Encodes and describes a third-party type, for [`Foreign`].
+///
+/// # Examples
+///
+/// A codec for a type that has its own text format:
+///
+/// ```
+/// use std::net::IpAddr;
+/// use tribunal::foreign::{Codec, Foreign};
+///
+/// struct AsText;
+///
+/// impl Codec<IpAddr> for AsText {
+///     fn encode(value: &IpAddr) -> Vec<u8> {
+///         value.to_string().into_bytes()
+///     }
+///     fn decode(bytes: &[u8]) -> Option<IpAddr> {
+///         str::from_utf8(bytes).ok()?.parse().ok()
+///     }
+/// }
+///
+/// type Msg = Foreign<IpAddr, AsText>;
+/// ```
 pub trait Codec<M: Debug>: 'static {
-    /// Its bytes. Equal values have equal ones.
+    /// Encodes `value` deterministically: equal values must give equal bytes.
     fn encode(value: &M) -> Vec<u8>;
-    /// The value again; `None` if these are not its bytes.
+    /// Decodes a value. Returns `None` if the bytes are invalid.
     fn decode(bytes: &[u8]) -> Option<M>;
-    /// What stories say. Faults are placed by its first word: "Send(Prepare)". By itself the
-    /// `Debug` text, without an envelope whose last field is `msg`.
+    /// Describes a value for stories. Faults are placed by its first word, as in `Send(Prepare)`.
+    /// The default is the `Debug` text, without an envelope whose last field is `msg`.
     fn text(value: &M) -> String {
         text(value)
     }
 }
 
-/// What [`Codec::text`] says by itself.
+/// The default implementation of [`Codec::text`].
 pub fn text(value: &impl Debug) -> String {
     inside(&format!("{value:?}")).to_owned()
 }
 
-/// `Paxos(Letter { from: 1, msg: Vote(Vote { n: 3 }) })` without what is around `Vote { n: 3 }`.
+/// Strips the envelope: `Paxos(Letter { from: 1, msg: Vote(Vote { n: 3 }) })` gives `Vote { n: 3
+/// }`.
 fn inside(mut text: &str) -> &str {
     if let Some(at) = text.find(" msg: ") {
         let (envelope, inner) = text.split_at(at + " msg: ".len());
@@ -113,7 +135,7 @@ fn envelopes_are_left_out() {
     }
 }
 
-/// The [`Codec`] of types that serde knows: postcard.
+/// The [`Codec`] for types that implement serde's traits. It uses postcard.
 pub struct Serde;
 
 impl<M: Debug + Serialize + DeserializeOwned> Codec<M> for Serde {
@@ -126,12 +148,12 @@ impl<M: Debug + Serialize + DeserializeOwned> Codec<M> for Serde {
     }
 }
 
-/// A value of somebody else's type, as the data that messages and records must be: compared, hashed
-/// and saved by its bytes, shown by its text.
+/// Wraps a third-party value as a message or record. It is compared, hashed and saved by its
+/// encoding.
 pub struct Foreign<M, C = Serde>(pub M, PhantomData<fn() -> C>);
 
 impl<M, C> Foreign<M, C> {
-    /// The value as data.
+    /// Wraps a value.
     pub fn new(value: M) -> Self {
         Self(value, PhantomData)
     }

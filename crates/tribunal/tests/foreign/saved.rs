@@ -110,7 +110,7 @@ fn a_case_replays_after_the_configuration_has_grown() {
     let (text, nodes) = (forgotten().repro, "[[case.nodes]]\nbatch = 4\ncache = true\n");
     let replay = |text: String| Cell::<1>::default().replay(Path::new("old"), &text);
     for (old, note) in [
-        (text.replace("cache = true\n", ""), "as: cache = false"),
+        (text.replace("cache = true\n", ""), "set to: cache = false"),
         (
             text.replace(nodes, "").replace("[case]\n", "[case]\nnodes = 1\n"),
             "batch = 2, cache = false",

@@ -99,5 +99,5 @@ fn a_time_on_disk_outlives_its_clock() {
     with(&crashes).assert_holds();
     let all = [&crashes[..], &[FaultKind::Reboot]].concat();
     let story = with(&all).assert_violated().story.join("\n");
-    assert!(story.contains("then the clock begins at 0"), "{story}");
+    assert!(story.contains("the monotonic clock resets"), "{story}");
 }

@@ -15,13 +15,13 @@ use std::time::Duration;
 /// The version of the case format that this code writes, and the only one that it reads.
 pub const CASE_VERSION: u32 = 1;
 
-/// The most nodes, clients' machines apart, that a case may have.
+/// The maximum number of nodes in a case, not counting clients.
 pub const MAX_NODES: usize = 64;
 
-/// The most clients that a case may have: links are counted in pairs of machines.
+/// The maximum number of clients in a case. Stream links take memory for each pair of machines.
 pub const MAX_CLIENTS: u16 = 1000;
 
-/// The number that fixes every draw of a run. Written in hexadecimal: `0x29`.
+/// The seed of all random choices in a run. Written in hexadecimal, such as `0x29`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Seed(pub u64);
@@ -67,18 +67,20 @@ impl From<Seed> for String {
     }
 }
 
-/// The kind of link.
+/// The delivery semantics of the links.
+#[doc(alias = "transport")]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Profile {
     /// Messages are independent: each may be lost, duplicated or overtaken.
     #[default]
     Datagram,
-    /// Connections: in order, no duplicates; a break loses a suffix.
+    /// Connections deliver in order and without duplicates. A broken connection loses its
+    /// undelivered messages.
     Stream,
 }
 
-/// The network: how long messages take, and how often (per mille) a random fault hits one.
+/// The network's latencies, and the probabilities of random message faults.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Network {
@@ -88,24 +90,25 @@ pub struct Network {
     #[serde(with = "humantime_serde")]
     pub fastest: Duration,
     /// The longest delay without a fault.
+    #[doc(alias = "latency")]
     #[serde(with = "humantime_serde")]
     pub slowest: Duration,
-    /// The most that a `delay` fate adds; a `reorder` fate adds up to a tenth of it.
+    /// The maximum extra delay of a `delay` fault. A `reorder` fault adds up to a tenth of it.
     #[serde(with = "humantime_serde")]
     pub tail: Duration,
-    /// Per mille of messages.
+    /// Lost messages, per thousand.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub loss: u16,
-    /// Per mille of messages.
+    /// Duplicated messages, per thousand.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub duplicate: u16,
-    /// Per mille of messages.
+    /// Delayed messages, per thousand.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub delay: u16,
-    /// Per mille of messages.
+    /// Reordered messages, per thousand.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub reorder: u16,
-    /// Per mille of messages.
+    /// Corrupted messages, per thousand.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub corrupt: u16,
 }
@@ -115,7 +118,7 @@ fn is_zero(n: &u16) -> bool {
 }
 
 impl Default for Network {
-    /// Datagrams that take 1 to 5 ms; nothing happens to any.
+    /// Returns a fault-free datagram network with a latency of 1 to 5 ms.
     fn default() -> Self {
         Self {
             profile: Profile::Datagram,
@@ -132,7 +135,7 @@ impl Default for Network {
 }
 
 impl Network {
-    /// The kinds whose fates are drawn at random.
+    /// Returns the message faults that have a nonzero probability.
     pub fn fates(&self) -> Faults {
         let mut kinds = Faults::NONE;
         for (chance, kind) in [
@@ -149,45 +152,48 @@ impl Network {
         kinds
     }
 
-    /// The same links with no random fate.
+    /// Returns this network without random message faults.
     #[must_use]
     pub fn calm(&self) -> Self {
         Self { loss: 0, duplicate: 0, delay: 0, reorder: 0, corrupt: 0, ..self.clone() }
     }
 }
 
-/// The clients: how many, and how patient.
+/// The clients' settings.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Clients {
-    /// How many.
+    /// The number of clients.
     pub count: u16,
-    /// A call that has no answer by then is recorded as info.
+    /// The timeout of a call. After it, the outcome is recorded as unknown.
+    #[doc(alias = "timeout")]
     #[serde(with = "humantime_serde")]
     pub give_up: Duration,
-    /// The scenario declares that the servers deduplicate requests: a Fail is final even while
-    /// other copies of the request are under way.
+    /// Whether the servers deduplicate requests. If so, a `Fail` is final even while other copies
+    /// of the request are in flight.
     pub deduplicated: bool,
 }
 
-/// A client's operation: when, by whom, to whom.
+/// One operation of a client.
+#[doc(alias("request", "operation"))]
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Call<Op> {
-    /// Unique in the case, increasing for each client; it names the request.
+    /// The request id. It is unique in the case, and increases for each client.
     pub id: u32,
-    /// The earliest begin; a client that is still busy begins later.
+    /// The earliest start. A client that is still busy starts later.
     #[serde(with = "humantime_serde")]
     pub at: Duration,
-    /// Which client.
+    /// The client that makes the call.
     pub client: u16,
-    /// The node that is asked first.
+    /// The node that receives the first attempt.
     pub to: NodeId,
-    /// What is asked.
+    /// The operation.
     pub op: Op,
 }
 
-/// One fully spelled-out attempt.
+/// The complete input of one run.
+#[doc(alias = "schedule")]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -204,15 +210,15 @@ pub struct Case<Op, Config> {
     /// The planted bug, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<Mutant>,
-    /// Fixes every draw.
+    /// The seed of all random choices.
     pub seed: Seed,
-    /// The end of all faults.
+    /// When all faults end.
     #[serde(with = "humantime_serde")]
     pub heal_at: Duration,
-    /// The end of the run: what the scenario promises must have come true by then.
+    /// When the run ends. The scenario's progress check must hold by then.
     #[serde(with = "humantime_serde")]
     pub end_at: Duration,
-    /// How long a sync takes.
+    /// How long a disk sync takes.
     #[serde(with = "humantime_serde")]
     pub sync: Duration,
     /// The clients.
@@ -222,25 +228,26 @@ pub struct Case<Op, Config> {
     /// One configuration per node.
     #[serde(default = "Vec::new", with = "nodes")]
     pub nodes: Vec<Config>,
-    /// What clients do.
+    /// The clients' operations.
     #[serde(default = "Vec::new")]
     pub calls: Vec<Call<Op>>,
-    /// What goes wrong.
+    /// The faults to inject.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
 }
 
 /// Serializes nodes, for `#[serde(with = "…")]`. Nodes without configuration are written as a
 /// count, because TOML has no `()`.
+#[doc(hidden)]
 pub mod nodes {
     use serde::de::Error;
     use serde::de::value::{MapDeserializer, UnitDeserializer};
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    /// All nodes, or how many there are.
+    /// Writes a list of configurations, or their count if they are empty.
     ///
     /// # Errors
-    /// The serializer's.
+    /// If the serializer fails.
     pub fn serialize<C: Serialize, S: Serializer>(
         nodes: &[C],
         serializer: S,
@@ -254,11 +261,11 @@ pub mod nodes {
     /// Reads a list of nodes, or a count.
     ///
     /// # Errors
-    /// The deserializer's.
+    /// If the input is neither.
     pub fn deserialize<'de, C: Deserialize<'de>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Vec<C>, D::Error> {
-        // Known when it is compiled, so no code is made for the other way.
+        // A constant condition, so the other branch generates no code.
         if const { size_of::<C>() > 0 } {
             return Vec::deserialize(deserializer);
         }
@@ -274,7 +281,8 @@ pub mod nodes {
     }
 }
 
-/// An empty configuration. `None` if the type needs values.
+/// Returns the only value of an empty configuration type, or `None` for any other type.
+#[doc(hidden)]
 pub fn plain<C: for<'de> Deserialize<'de>>() -> Option<C> {
     if const { size_of::<C>() == 0 } {
         nodes::plain::<C, serde::de::value::Error>().ok()
@@ -287,12 +295,12 @@ pub fn plain<C: for<'de> Deserialize<'de>>() -> Option<C> {
 pub type CaseOf<N> = Case<<N as Node>::Op, <N as Node>::Config>;
 
 impl<Op, Config> Case<Op, Config> {
-    /// The machine of client `client`.
+    /// Returns the node id of a client. Clients are numbered after the servers.
     pub fn client_node(&self, client: u16) -> NodeId {
         NodeId(self.nodes.len() as u16 + client)
     }
 
-    /// The nodes that are lost for good, one for each fault that loses it.
+    /// Returns the permanently lost nodes, one for each fault that loses a node.
     pub fn lost(&self) -> impl Iterator<Item = NodeId> {
         self.faults.iter().filter_map(|fault| match fault.kind {
             Kind::Retire { node } | Kind::BitRot { node, permanent: true } => Some(node),
@@ -300,7 +308,7 @@ impl<Op, Config> Case<Op, Config> {
         })
     }
 
-    /// The kinds that are drawn in this case, placed or at random.
+    /// Returns the fault kinds that the case contains, placed or random.
     pub fn drawn(&self) -> Faults {
         let mut kinds = self.network.fates();
         for fault in &self.faults {
@@ -309,10 +317,11 @@ impl<Op, Config> Case<Op, Config> {
         kinds
     }
 
-    /// Whether the case makes sense to the engine.
+    /// Checks that the engine can run this case.
     ///
     /// # Errors
-    /// Names the field and what was expected.
+    /// If it cannot. The message names the field and the expected value.
+    #[doc(alias = "validate")]
     pub fn check(&self) -> Result<(), String> {
         let expect = |ok: bool, what: String| if ok { Ok(()) } else { Err(what) };
         expect(
@@ -321,7 +330,7 @@ impl<Op, Config> Case<Op, Config> {
         )?;
         expect(
             (1..=MAX_NODES).contains(&self.nodes.len()),
-            format!("nodes: {} of them: expected 1 to {MAX_NODES}", self.nodes.len()),
+            format!("nodes: found {}, expected 1 to {MAX_NODES}", self.nodes.len()),
         )?;
         expect(self.heal_at <= self.end_at, "heal_at: expected at most end_at".to_owned())?;
         expect(
@@ -344,18 +353,18 @@ impl<Op, Config> Case<Op, Config> {
         let mut ids = BTreeSet::new();
         let mut latest = vec![None; usize::from(self.clients.count)];
         for call in &self.calls {
-            let refuse = |what: String| Err(format!("calls: id {}: {what}", call.id));
+            let reject = |what: String| Err(format!("calls: id {}: {what}", call.id));
             if !ids.insert(call.id) {
-                return refuse("there twice".to_owned());
+                return reject("duplicate id".to_owned());
             }
             let Some(latest) = latest.get_mut(usize::from(call.client)) else {
-                return refuse("no such client".to_owned());
+                return reject("no such client".to_owned());
             };
             if latest.replace(call.id) > Some(call.id) {
-                return refuse("expected increasing ids of each client's calls".to_owned());
+                return reject("each client's ids must increase".to_owned());
             }
             if call.to.index() >= self.nodes.len() {
-                return refuse(format!("no node {}", call.to));
+                return reject(format!("no node {}", call.to));
             }
         }
         Ok(())
@@ -367,7 +376,7 @@ impl<Op, Config> Case<Op, Config> {
         for fault in &self.faults {
             let place = format!("faults: id {} ({})", fault.id, fault.kind.kind());
             if !ids.insert(fault.id) {
-                return Err(format!("{place}: there twice"));
+                return Err(format!("{place}: duplicate id"));
             }
             let limit = match fault.kind {
                 Kind::Cut { .. } | Kind::SlowLink { .. } => machines,
@@ -404,7 +413,7 @@ impl<Op, Config> Case<Op, Config> {
 mod tests {
     use super::*;
 
-    fn there_and_back<C>(config: &C) -> String
+    fn round_trip<C>(config: &C) -> String
     where
         C: Clone + PartialEq + fmt::Debug + Serialize + for<'de> Deserialize<'de>,
     {
@@ -422,7 +431,7 @@ mod tests {
             calls: vec![Call { id: 0, at: Duration::ZERO, client: 0, to: NodeId(2), op: 7u8 }],
             faults: Vec::new(),
         };
-        let text = toml::to_string(&case).expect("TOML can say it");
+        let text = toml::to_string(&case).expect("a serializable case");
         assert_eq!(toml::from_str::<Case<u8, C>>(&text), Ok(case), "{text}");
         text
     }
@@ -433,9 +442,9 @@ mod tests {
         struct Unit;
         #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
         struct Empty {}
-        assert!(there_and_back(&()).contains("nodes = 3\n"));
-        there_and_back(&Unit);
-        there_and_back(&Empty {});
-        assert!(there_and_back(&1u8).contains("nodes = [1, 1, 1]\n"));
+        assert!(round_trip(&()).contains("nodes = 3\n"));
+        round_trip(&Unit);
+        round_trip(&Empty {});
+        assert!(round_trip(&1u8).contains("nodes = [1, 1, 1]\n"));
     }
 }

@@ -5,8 +5,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// A planted bug. Its text is a generic one's, such as `drop_force(Commit)`, or an id of the
-/// scenario's own, such as `A1`.
+/// A planted bug. It is written as a generic mutation, such as `drop_force(Commit)`, or as the id
+/// of one of the scenario's own bugs, such as `A1`.
+#[doc(alias = "mutation")]
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Mutant {
@@ -17,7 +18,7 @@ pub enum Mutant {
 }
 
 impl Mutant {
-    /// What the engine has to do for it.
+    /// Returns the mutation that the engine must apply, if the bug is generic.
     pub fn generic(&self) -> Option<&Mutation> {
         match self {
             Self::Generic(mutation) => Some(mutation),
@@ -50,7 +51,7 @@ impl fmt::Display for Mutant {
 impl FromStr for Mutant {
     type Err = UnknownMutation;
 
-    /// Any plain word that names no generic bug may be a scenario's own.
+    /// Parses a generic mutation. Any other identifier is taken as a scenario's own bug.
     fn from_str(text: &str) -> Result<Self, UnknownMutation> {
         let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
         match text.parse() {

@@ -9,22 +9,23 @@ use std::time::Duration;
 
 macro_rules! fault_kinds {
     ($($variant:ident $name:literal $doc:literal,)*) => {
-        /// The kinds of faults: one list of names for cases, `--faults`, tables and reports.
+        /// A kind of fault, without parameters. Cases, `--faults` and reports share its name.
+        #[doc(alias = "nemesis")]
         #[derive(
             Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize,
         )]
         pub enum FaultKind { $(#[doc = $doc] #[serde(rename = $name)] $variant,)* }
 
         impl FaultKind {
-            /// Every kind, in the order of tables.
+            /// Every kind, in the order in which reports list them.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
-            /// The name in cases, flags and tables.
+            /// Returns the name used in cases, flags and reports.
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
 
-            /// What it does, in one line.
+            /// Returns a one-line description.
             pub const fn describe(self) -> &'static str {
                 match self { $(Self::$variant => $doc,)* }
             }
@@ -37,27 +38,27 @@ fault_kinds! {
     Loss "loss" "a message is lost",
     Duplicate "duplicate" "a message arrives twice",
     Reorder "reorder" "a message is overtaken by later ones",
-    Corrupt "corrupt" "a message's bits flip: the codec must refuse it",
-    Cut "cut" "a partition: some links carry nothing, one way or both ways",
-    SlowLink "slow_link" "every message of one link takes longer for a while",
-    Crash "crash" "a process ends; what it wrote stays; it starts again later",
-    Restart "restart" "a process ends and starts again at once",
-    CrashLoop "crash_loop" "a process ends again and again, each time soon after its start",
-    Pause "pause" "a process stops for a while; its clocks go on",
-    Retire "retire" "a node is lost for good",
-    PowerLoss "power_loss" "nodes lose power: records that were not synced may be lost",
-    TornWrite "torn_write" "a power loss in the middle of a write: the torn record is refused",
-    BitRot "bit_rot" "a read at start meets bad data: it is read again, or the node stays down",
+    Corrupt "corrupt" "a bit of a message flips, and the codec must reject it",
+    Cut "cut" "a partition drops messages in one or both directions",
+    SlowLink "slow_link" "one link is slower for a while",
+    Crash "crash" "a process crashes and restarts later; its writes survive",
+    Restart "restart" "a process crashes and restarts at once",
+    CrashLoop "crash_loop" "a process crashes repeatedly, soon after each start",
+    Pause "pause" "a process is paused while its clocks keep running",
+    Retire "retire" "a node is permanently lost",
+    PowerLoss "power_loss" "nodes lose power, and may lose unsynced records",
+    TornWrite "torn_write" "a power loss tears a write, and recovery discards the torn record",
+    BitRot "bit_rot" "a starting node reads corrupt data, and retries or stays down",
     FailedSync "failed_sync" "a sync fails, which crashes the node",
-    FullDisk "full_disk" "nothing more can be written until heal",
+    FullDisk "full_disk" "the disk is full until the heal",
     SlowSync "slow_sync" "syncs take longer for a while",
     WallOffset "wall_offset" "a wall clock is off from the start",
     WallDrift "wall_drift" "a wall clock runs fast or slow",
     WallJump "wall_jump" "a wall clock jumps, forward or back",
     Rate "rate" "a monotonic clock runs fast or slow, within the scenario's bound",
-    Retry "retry" "a client sends its request again after a time-out",
+    Retry "retry" "a client resends its request after a timeout",
     DuplicateRequest "duplicate_request" "a client's request is sent twice",
-    ClientCrash "client_crash" "a client ends in a call, whose outcome stays unknown",
+    ClientCrash "client_crash" "a client crashes during a call, whose outcome stays unknown",
     Reboot "reboot" "a machine loses power, and its monotonic clock restarts from 0",
 }
 
@@ -79,7 +80,7 @@ impl FromStr for FaultKind {
     }
 }
 
-/// Which links of a group of nodes a cut silences.
+/// The direction in which a partition drops messages.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
@@ -91,20 +92,20 @@ pub enum Direction {
     OutOf,
 }
 
-/// What a failed sync leaves behind.
+/// What happens to the unsynced data when a sync fails.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SyncFailure {
-    /// What was not synced is gone.
+    /// The data is lost.
     Lost,
-    /// It reached the disk all the same.
+    /// The data reached the disk anyway.
     Kept,
-    /// It is read back after the crash and gone after the next power loss, unless it is written
-    /// again, which this engine does at every boot.
+    /// The data survives the crash in the page cache, but not the next power loss unless it is
+    /// rewritten. The heap engine rewrites it at every boot.
     Vanishing,
 }
 
-/// What a fault does.
+/// A fault's kind and parameters.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Kind {
@@ -131,171 +132,172 @@ pub enum Kind {
         by: Duration,
     },
     /// See [`FaultKind::Cut`].
+    #[doc(alias = "partition")]
     Cut {
-        /// One side: nodes, and clients too. All others are on the other one.
+        /// The nodes and clients on one side. All other machines are on the other side.
         nodes: Vec<NodeId>,
-        /// Which way.
+        /// The direction in which messages are dropped.
         direction: Direction,
-        /// How long.
+        /// The duration of the fault.
         #[serde(with = "humantime_serde")]
         lasts: Duration,
     },
     /// See [`FaultKind::SlowLink`].
     SlowLink {
-        /// Sender.
+        /// The sender.
         from: NodeId,
-        /// Receiver.
+        /// The receiver.
         to: NodeId,
         /// The extra delay.
         #[serde(with = "humantime_serde")]
         by: Duration,
-        /// How long.
+        /// The duration of the fault.
         #[serde(with = "humantime_serde")]
         lasts: Duration,
     },
     /// See [`FaultKind::Crash`].
     Crash {
-        /// Whose process.
+        /// The affected node.
         node: NodeId,
-        /// Until it starts again.
+        /// The time until the node restarts.
         #[serde(with = "humantime_serde")]
         down: Duration,
     },
     /// See [`FaultKind::Restart`].
     Restart {
-        /// Whose process.
+        /// The affected node.
         node: NodeId,
     },
     /// See [`FaultKind::CrashLoop`].
     CrashLoop {
-        /// Whose process.
+        /// The affected node.
         node: NodeId,
-        /// How often.
+        /// The number of crashes.
         times: u32,
-        /// How long it is down, and up, each time.
+        /// The length of each downtime, and of each uptime in between.
         #[serde(with = "humantime_serde")]
         every: Duration,
     },
     /// See [`FaultKind::Pause`].
     Pause {
-        /// Whose process.
+        /// The affected node.
         node: NodeId,
-        /// How long.
+        /// The duration of the fault.
         #[serde(with = "humantime_serde")]
         lasts: Duration,
     },
     /// See [`FaultKind::Retire`].
     Retire {
-        /// Which node.
+        /// The affected node.
         node: NodeId,
     },
     /// See [`FaultKind::PowerLoss`].
     PowerLoss {
-        /// All that lose power at once.
+        /// The nodes that lose power together.
         nodes: Vec<NodeId>,
-        /// Until they start again.
+        /// The time until the nodes restart.
         #[serde(with = "humantime_serde")]
         down: Duration,
     },
     /// See [`FaultKind::TornWrite`].
     TornWrite {
-        /// Which node.
+        /// The affected node.
         node: NodeId,
-        /// Until it starts again.
+        /// The time until the node restarts.
         #[serde(with = "humantime_serde")]
         down: Duration,
     },
     /// See [`FaultKind::BitRot`].
     BitRot {
-        /// Whose disk.
+        /// The affected node.
         node: NodeId,
-        /// The node finds it at start and stays down for good.
+        /// Whether the damage is permanent, which keeps the node down.
         permanent: bool,
     },
     /// See [`FaultKind::FailedSync`].
     FailedSync {
-        /// Whose disk: its next sync fails.
+        /// The node whose next sync fails.
         node: NodeId,
-        /// What is left.
+        /// What happens to the unsynced data.
         leaves: SyncFailure,
-        /// Until it starts again.
+        /// The time until the node restarts.
         #[serde(with = "humantime_serde")]
         down: Duration,
     },
     /// See [`FaultKind::FullDisk`].
     FullDisk {
-        /// Whose disk.
+        /// The affected node.
         node: NodeId,
     },
     /// See [`FaultKind::SlowSync`].
     SlowSync {
-        /// Whose disk.
+        /// The affected node.
         node: NodeId,
         /// The extra time per sync.
         #[serde(with = "humantime_serde")]
         by: Duration,
-        /// How long.
+        /// The duration of the fault.
         #[serde(with = "humantime_serde")]
         lasts: Duration,
     },
     /// See [`FaultKind::WallOffset`].
     WallOffset {
-        /// Whose clock.
+        /// The affected node.
         node: NodeId,
-        /// Milliseconds; negative: behind.
+        /// The offset in milliseconds. A negative one puts the clock behind.
         millis: i64,
     },
     /// See [`FaultKind::WallDrift`].
     WallDrift {
-        /// Whose clock.
+        /// The affected node.
         node: NodeId,
-        /// Parts per million; negative: slow.
+        /// The rate error in parts per million. A negative one slows the clock.
         ppm: i64,
     },
     /// See [`FaultKind::WallJump`].
     WallJump {
-        /// Whose clock.
+        /// The affected node.
         node: NodeId,
-        /// Milliseconds; negative: back.
+        /// The jump in milliseconds. A negative one goes backward.
         millis: i64,
     },
     /// See [`FaultKind::Rate`].
     Rate {
-        /// Whose clock; for the whole run.
+        /// The affected node. The rate applies for the whole run.
         node: NodeId,
-        /// Parts per million; negative: slow.
+        /// The rate error in parts per million. A negative one slows the clock.
         ppm: i64,
     },
     /// See [`FaultKind::Retry`].
     Retry {
-        /// After the first attempt.
+        /// The time since the first attempt.
         #[serde(with = "humantime_serde")]
         after: Duration,
     },
     /// See [`FaultKind::DuplicateRequest`].
     DuplicateRequest {
-        /// After the first copy.
+        /// The time since the first copy was sent.
         #[serde(with = "humantime_serde")]
         after: Duration,
     },
     /// See [`FaultKind::ClientCrash`].
     ClientCrash {
-        /// After the call began.
+        /// The time since the call started.
         #[serde(with = "humantime_serde")]
         after: Duration,
     },
     /// See [`FaultKind::Reboot`].
     Reboot {
-        /// Which machine.
+        /// The affected node.
         node: NodeId,
-        /// Until it starts again.
+        /// The time until the node restarts.
         #[serde(with = "humantime_serde")]
         down: Duration,
     },
 }
 
 impl Kind {
-    /// Its kind.
+    /// Returns the kind, without the parameters.
     pub fn kind(&self) -> FaultKind {
         match self {
             Self::Loss => FaultKind::Loss,
@@ -327,7 +329,7 @@ impl Kind {
         }
     }
 
-    /// The nodes that it strikes, mutable so that they can be renumbered.
+    /// Returns the affected nodes, mutably so that they can be renumbered.
     pub fn nodes_mut(&mut self) -> Vec<&mut NodeId> {
         match self {
             Self::Loss
@@ -359,21 +361,21 @@ impl Kind {
     }
 }
 
-/// One fault of a plan. Its id is its own: removing another fault does not change it.
+/// A fault to inject, and where to inject it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
-    /// Unique in its plan.
+    /// An id that is unique in the case, and does not change when other faults are removed.
     pub id: u32,
-    /// Where it strikes.
+    /// Where the fault is injected.
     pub place: Place,
-    /// What it does.
+    /// What the fault does.
     pub kind: Kind,
 }
 
 impl Fault {
-    /// Message fates sit on messages, client faults on calls, clocks are wrong from the start, and the
-    /// rest strikes at a time or at an effect.
+    /// Returns whether the place suits the kind. Message faults go on messages, client faults on
+    /// calls, lasting clock errors at time zero, and the rest at a time or an effect.
     pub(crate) fn has_valid_place(&self) -> bool {
         let place = &self.place;
         match self.kind {

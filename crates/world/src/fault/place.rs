@@ -5,23 +5,24 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
-/// What caused an event: the client operation, boot, fault or heal that its chain of messages and
-/// timers goes back to.
+/// The root cause of an event: the call, boot, fault or heal that started its chain of messages and
+/// timers.
+#[doc(alias = "cause")]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Origin {
-    /// The call of that id.
+    /// The call with this id.
     Call(u32),
     /// The first boot of a node, and its background timers.
     Boot(u16),
-    /// The fault of that id: what follows from a restart.
+    /// The fault with this id, which is the cause of the restart that follows it.
     Fault(u32),
     /// The end of all faults.
     Heal,
 }
 
 impl Origin {
-    /// The origin as a key for random draws.
+    /// Returns the origin as a key for random draws.
     pub fn code(self) -> u64 {
         match self {
             Self::Call(id) => 1 << 32 | u64::from(id),
@@ -66,22 +67,22 @@ impl From<Origin> for String {
     }
 }
 
-/// A message, named by what it is and not by when it is sent: the `nth` (from 1) that `origin`
-/// caused on the link. What another origin causes never changes it.
+/// Identifies a message by its link and cause, not by its send time. Messages with other origins
+/// never change it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Address {
-    /// Sender.
+    /// The sender.
     pub from: NodeId,
-    /// Receiver.
+    /// The receiver.
     pub to: NodeId,
-    /// What caused it.
+    /// The cause of the message.
     pub origin: Origin,
-    /// Counted from 1.
+    /// Its position among the messages of this origin on this link, from 1.
     pub nth: u32,
 }
 
-/// Which side of an effect.
+/// When a fault is injected, relative to an effect.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Edge {
@@ -94,18 +95,20 @@ pub enum Edge {
     After,
 }
 
-/// Effects of one kind, or of one kind and variant: `any`, `Force`, `Send(Prepare)`.
+/// A pattern that matches effects: `any`, a kind such as `Force`, or a kind and variant such as
+/// `Send(Prepare)`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct EffectPattern {
-    /// The kind; every kind if absent.
+    /// The kind to match, or `None` for any.
     pub kind: Option<EffectKind>,
-    /// The variant name of the record, message, timer or operation; any if absent.
+    /// The variant name of the record, message, timer or operation to match, or `None` for any.
     pub variant: Option<String>,
 }
 
 impl EffectPattern {
-    /// Whether an effect is one of these.
+    /// Returns whether the pattern matches an effect.
+    #[doc(alias = "matches")]
     pub fn fits<N: Node>(&self, effect: &Effect<N>) -> bool {
         self.kind.is_none_or(|kind| kind == effect.kind())
             && self.variant.as_ref().is_none_or(|variant| *variant == effect.variant())
@@ -164,28 +167,29 @@ impl From<EffectPattern> for String {
     }
 }
 
-/// Where a fault strikes.
+/// Where a fault is injected.
+#[doc(alias = "trigger")]
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Place {
     /// At a virtual time.
     At(#[serde(with = "humantime_serde")] Duration),
-    /// At the `nth` (from 1) effect of a node that fits.
+    /// At a node's `nth` matching effect.
     Effect {
-        /// Before, during or after it.
+        /// Before, during or after the effect.
         edge: Edge,
-        /// Whose effect.
+        /// The node whose effects are counted.
         node: NodeId,
-        /// Which effects count.
+        /// The effects to count.
         effect: EffectPattern,
-        /// Only those with this origin, if one is given.
+        /// If set, only effects with this origin are counted.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         origin: Option<Origin>,
-        /// Counted from 1.
+        /// The position among the counted effects, from 1.
         nth: u32,
     },
     /// On one message.
     Message(Address),
-    /// On the client's call of that id.
+    /// On the call with this id.
     Call(u32),
 }

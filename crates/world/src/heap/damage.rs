@@ -10,7 +10,7 @@ use crate::trace::{Happening, debug, texts};
 use node::{Answer, Effect, Node, NodeId};
 
 impl<N: Node> World<N> {
-    /// Records are gone from a node's log.
+    /// Traces the records that a fault removed from a node's log.
     pub(super) fn trace_lost_records(
         &mut self,
         node: NodeId,
@@ -23,14 +23,14 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// A process has ended before this effect. What ended it is the cause of its next boot.
+    /// Traces an effect that a crash prevented. The crash is the origin of the node's next boot.
     pub(super) fn trace_prevented(&mut self, node: NodeId, effect: &Effect<N>) {
         let (what, peer) = match effect {
             _ if self.env.trace.events.is_none() => return,
             Effect::Persist(_) | Effect::Force(_) | Effect::Snapshot(_) => ("written", None),
             Effect::Send(to, _) => ("sent", Some(*to)),
             Effect::Reply(request, _) => ("sent", Some(request.client)),
-            // A new life knows nothing of these.
+            // These would not have outlived the process anyway.
             Effect::SetTimer { .. }
             | Effect::CancelTimer(_)
             | Effect::Invoke(..)
@@ -44,7 +44,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// A process has ended before it was told this.
+    /// Traces an input that was still queued when the process ended.
     pub(super) fn trace_unhandled(&mut self, node: NodeId, fault: OriginId, waiting: &Waiting<N>) {
         self.env.trace_damage(node, fault, || {
             let text = match waiting {
@@ -57,7 +57,8 @@ impl<N: Node> World<N> {
         });
     }
 
-    /// An answer reaches its client late, or once more. Any other one is told by what it ends.
+    /// Traces an answer that arrives late or as a duplicate. Other answers appear only as the end
+    /// of their call.
     pub(super) fn trace_faulty_answer(&mut self, header: Header, answer: &Answer<N::Ret>) {
         let (address, counts) = (self.env.address(&header), header.counts);
         let fated = self.env.drawn.iter().flatten().find(|drawn| {
@@ -65,9 +66,9 @@ impl<N: Node> World<N> {
             late && drawn.address == address
         });
         let fate = match fated {
-            _ if counts.has(FaultKind::Duplicate) => "once more".to_owned(),
+            _ if counts.has(FaultKind::Duplicate) => "duplicated".to_owned(),
             Some(drawn) => describe(&drawn.kind),
-            None if counts.has(FaultKind::SlowLink) => "late".to_owned(),
+            None if counts.has(FaultKind::SlowLink) => "delayed".to_owned(),
             None => return,
         };
         if let Some(event) = self.env.event(Happening::Receive, header.to, header.origin) {

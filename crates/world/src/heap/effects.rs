@@ -13,7 +13,8 @@ use node::{Effect, Node, NodeId};
 use std::panic::Location;
 
 impl<N: Node> World<N> {
-    /// Whether a node's effects are recorded, or a fault waits for one of them.
+    /// Returns whether a node's effects need the slow path, to be recorded or matched against
+    /// faults.
     #[inline(always)]
     pub(super) fn is_watched(&self, id: NodeId) -> bool {
         self.env.trace.events.is_some()
@@ -40,8 +41,8 @@ impl<N: Node> World<N> {
         self.apply_due(id, effect, place, origin, due)
     }
 
-    /// Applies an effect when what was due before it has struck, unless the process has ended or
-    /// must wait by now.
+    /// Applies an effect after the faults on its `Before` edge, unless they killed or blocked the
+    /// node.
     pub(super) fn apply_due(
         &mut self,
         id: NodeId,
@@ -120,13 +121,13 @@ impl<N: Node> World<N> {
         self.machine(id).flow()
     }
 
-    /// A node did what no shell could do for it.
+    /// Ends the run because a node requested an invalid effect.
     #[cold]
     pub(super) fn misuse(&mut self, id: NodeId, what: Misuse) {
         (self.end, self.misuse) = (End::Misuse(id), Some(what));
     }
 
-    /// Arms a timer for so many nanoseconds of the node's own clock; an equal one is void.
+    /// Sets a timer for `after` nanoseconds of the node's own clock. It replaces an equal timer.
     fn set_timer(&mut self, id: NodeId, timer: N::Timer, after: u64, origin: OriginId) {
         self.timers += 1;
         let key = self.timers;
@@ -141,7 +142,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Begins the sync of a force or snapshot. While it is slow, the node waits.
+    /// Starts the sync of a force or snapshot. The node is blocked until it completes.
     fn sync(&mut self, id: NodeId, due: &[(Edge, usize)]) -> Flow {
         self.env.uses.disk = true;
         self.strike_all(due, Edge::During);
@@ -153,7 +154,7 @@ impl<N: Node> World<N> {
             return self.fail_full_disk(id, fault);
         }
         if let Some(failing) = machine.host.failing.take() {
-            return self.fail_disk(id, failing, "the sync fails: the process ends");
+            return self.fail_disk(id, failing, "the sync fails: the node crashes");
         }
         if machine.host.slow > 0 {
             self.env.plan.count(Faults::of(&[FaultKind::SlowSync]));
@@ -174,7 +175,7 @@ impl<N: Node> World<N> {
         Flow::Blocked
     }
 
-    /// A sync is done: what waited behind it goes on.
+    /// Completes a sync, and resumes the work that waited for it.
     pub(super) fn finish_sync(&mut self, id: NodeId, token: u32) {
         let machine = self.machine(id);
         if !machine.syncing || machine.syncs != token {
@@ -194,10 +195,10 @@ impl<N: Node> World<N> {
     fn fail_full_disk(&mut self, id: NodeId, fault: usize) -> Flow {
         let leaves = SyncFailure::Lost;
         let failing = Failing { leaves, fault, down: DOWN_WHEN_FULL };
-        self.fail_disk(id, failing, "the disk is full: the process ends")
+        self.fail_disk(id, failing, "the disk is full: the node crashes")
     }
 
-    /// There is no error to handle: a node whose disk fails ends.
+    /// Crashes a node whose disk failed. Protocols never see disk errors.
     fn fail_disk(&mut self, id: NodeId, failing: Failing, why: &str) -> Flow {
         let Failing { leaves, fault, down } = failing;
         let origin = self.env.plan.origin(fault);

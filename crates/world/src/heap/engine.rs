@@ -16,11 +16,10 @@ use history::What;
 use node::{Cx, Node};
 
 impl<N: Node> World<N> {
-    /// A cluster before anything has happened.
+    /// Creates the cluster of a case, at time zero.
     ///
     /// # Panics
-    /// Here or in a later step, if the case is one that [`Case::check`](crate::Case::check)
-    /// refuses: check it first.
+    /// Here or in a later step, if [`Case::check`](crate::Case::check) rejects the case.
     pub fn new(case: &CaseOf<N>) -> Self {
         Self::made_by(case, N::new)
     }
@@ -64,7 +63,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Keeps every event of the trace, and every fate that is drawn. The digest stays the same.
+    /// Records every trace event and message fault from now on. This does not change the digest.
     pub fn record(&mut self) {
         self.env.record();
     }
@@ -75,8 +74,8 @@ impl<N: Node> World<N> {
         self.env.links.reseed(seed);
     }
 
-    /// Continues the run with a new seed, new link settings, and these faults instead of those that
-    /// have not struck yet. Messages in flight keep their arrival times.
+    /// Continues the run with a new seed, new link settings, and these faults instead of the
+    /// pending ones. Messages in flight keep their arrival times.
     pub fn diverge(&mut self, seed: u64, links: &Links, faults: &[Fault]) {
         self.env.seed = seed;
         if self.env.healed {
@@ -91,12 +90,12 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Ends the run after so many steps, as a livelock; 2,000,000 unless set.
+    /// Sets the number of steps after which the run ends as a livelock. The default is 2,000,000.
     pub fn limit_steps(&mut self, limit: u64) {
         self.step_limit = limit;
     }
 
-    /// Takes the next event and follows it to its end; false when the run is over.
+    /// Processes the next event. Returns false when the run is over.
     pub fn step(&mut self) -> bool {
         self.changed = None;
         if self.end != End::Running {
@@ -144,7 +143,7 @@ impl<N: Node> World<N> {
         true
     }
 
-    /// Runs to the end.
+    /// Runs to the end, and returns how the run ended.
     pub fn run(&mut self) -> End {
         while self.step() {}
         self.end

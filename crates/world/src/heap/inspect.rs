@@ -58,68 +58,67 @@ impl<N: Node> Scene<N> for World<N> {
 }
 
 impl<N: Node> World<N> {
-    /// How the run ended.
+    /// Returns how the run ended.
     pub fn end(&self) -> End {
         self.end
     }
 
-    /// What the node did, if the run ended with [`End::Misuse`].
+    /// Returns the invalid effect, if the run ended with [`End::Misuse`].
     pub fn misused(&self) -> Option<Misuse> {
         self.misuse
     }
 
-    /// The recorded events; none unless [`World::record`] was called.
+    /// Returns the recorded events. Empty unless [`World::record`] was called.
     pub fn events(&self) -> &[TraceEvent] {
         self.env.trace.events.as_deref().unwrap_or_default()
     }
 
-    /// The fates drawn so far, as placed faults; none unless [`World::record`] was called.
+    /// Returns the message faults so far. Empty unless [`World::record`] was called.
     pub fn drawn(&self) -> &[Drawn] {
         self.env.drawn.as_deref().unwrap_or_default()
     }
 
-    /// The marks that were reached, with their counts.
+    /// Returns the marks that were reached, with their counts.
     pub fn marks(&self) -> &[(&'static str, u32)] {
         &self.env.marks
     }
 
-    /// The kinds of faults that changed what happened.
+    /// Returns the kinds of faults that had an effect.
     pub fn effective(&self) -> Faults {
         self.env.plan.effects()
     }
 
-    /// The placed faults that found nothing to strike.
+    /// Returns the placed faults that were never injected.
     pub fn missed(&self) -> Vec<Fault> {
         self.env.plan.missed().cloned().collect()
     }
 
-    /// What nodes made use of.
+    /// Returns the resources that nodes used.
     pub fn uses(&self) -> Uses {
         self.env.uses
     }
 
-    /// Steps taken.
+    /// Returns the number of events processed.
     pub fn steps(&self) -> u64 {
         self.steps
     }
 
-    /// Messages that reached a machine.
+    /// Returns the number of messages that reached a machine.
     pub fn deliveries(&self) -> u64 {
         self.env.deliveries
     }
 
-    /// The node in whose handler the run is, after a panic in it.
+    /// Returns the node whose handler was running, after a panic in it.
     pub fn running(&self) -> Option<NodeId> {
         self.running
     }
 
-    /// The digest of everything so far.
+    /// Returns the digest of the run so far.
     pub fn digest(&self) -> u64 {
         self.env.trace.digest.value()
     }
 
-    /// The kinds of clock faults that changed what happened: a node read the clock that they made
-    /// wrong. They are among the effective ones.
+    /// Returns the clock faults among [`World::effective`]: those whose clock a node read.
     pub fn clock_effects(&self) -> Faults {
         self.env.plan.effects().only(WALL.and(MONOTONIC))
     }

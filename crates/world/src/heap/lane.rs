@@ -1,5 +1,6 @@
-//! Lanes: messages that share a fate for a while, because they take one link or are of one kind.
-//! Each fate becomes a placed fault, so the case runs the same without the lanes.
+//! Lanes: rules that apply one fault to many messages, selected by link or message type.
+//!
+//! Each affected message gets a placed fault, so the case replays identically without the lanes.
 
 use crate::fault::{Address, FaultKind, Kind};
 use crate::trace::Acted;
@@ -7,30 +8,30 @@ use node::{Dice, EffectKind, NodeId};
 use std::ops::Range;
 use std::time::Duration;
 
-/// Some messages, and what happens to them.
+/// A filter for messages, and the fault to apply to them.
 #[derive(Clone, Debug)]
 pub struct Lane {
-    /// Only those that effects of this kind and variant send.
+    /// If set, matches only messages sent by effects of this kind and variant.
     pub effect: Option<(EffectKind, u64)>,
-    /// Only those from this machine.
+    /// If set, matches only messages from this machine.
     pub from: Option<NodeId>,
-    /// Only those to this machine.
+    /// If set, matches only messages to this machine.
     pub to: Option<NodeId>,
-    /// When they are sent, in virtual nanoseconds.
+    /// The send times to match, in virtual nanoseconds.
     pub during: Range<u64>,
-    /// How many in a thousand meet the fate.
+    /// The probability that a matching message is affected, per thousand.
     pub per_mille: u16,
-    /// How many more may meet it.
+    /// How many more messages may be affected.
     pub left: u32,
     /// [`FaultKind::Delay`], [`FaultKind::Duplicate`] or [`FaultKind::Loss`].
     pub fate: FaultKind,
-    /// How late a message or its copy is, in nanoseconds.
+    /// The range of the delay of a message or its duplicate, in nanoseconds.
     pub late: Range<u64>,
-    /// What decides for each message.
+    /// The RNG for these choices.
     pub dice: Dice,
 }
 
-/// The fate of a message in the first lane that has one for it. `last` is the latest effect.
+/// Returns the fault of the first lane that affects a message. `last` is the latest effect.
 pub(super) fn fate(
     lanes: &mut [Lane],
     now: u64,

@@ -13,7 +13,7 @@ impl<N: Node> World<N> {
         &mut self.machines[id.index()]
     }
 
-    /// Tells a node something, or lets it wait behind a slow sync or a pause.
+    /// Passes an input to a node, or queues it if the node is syncing or paused.
     #[inline(always)]
     pub(super) fn dispatch(&mut self, id: NodeId, input: Input<N>, origin: OriginId) {
         match self.machine(id).flow() {
@@ -23,7 +23,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// A timer runs out, unless it was cancelled or set again.
+    /// Fires a timer, unless it was canceled or reset.
     pub(super) fn fire_timer(&mut self, id: NodeId, key: u64) {
         let machine = self.machine(id);
         let Some(at) = machine.timers.iter().position(|armed| armed.key == key) else { return };
@@ -56,14 +56,14 @@ impl<N: Node> World<N> {
         self.apply_effects(id, origin);
     }
 
-    /// After a handler: does what it asked for.
+    /// Applies the effects that a handler requested.
     #[inline]
     fn apply_effects(&mut self, id: NodeId, origin: OriginId) {
         self.running = None;
         let machine = &mut self.machines[id.index()];
         machine.steps = self.cx.context.next_step;
         self.env.count_clock_reads(&machine.host, &self.cx.context);
-        // The next one last, as where they wait.
+        // Reverse the buffer, so that `pop` yields the effects in order.
         if self.cx.buffer().len() > 1 {
             self.cx.buffer().reverse();
         }
@@ -82,10 +82,10 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// The rest of a handler's effects wait, or end with the process.
+    /// Queues a handler's remaining effects, or discards them if the process has ended.
     #[inline(never)]
     fn defer_effects(&mut self, id: NodeId, flow: Flow, origin: OriginId) {
-        // One that was itself held up comes before them.
+        // The effect that blocked may be queued already, and must stay first.
         let behind = self.machine(id).effects.len().saturating_sub(1);
         while let Some((effect, place)) = self.cx.buffer().pop() {
             if flow == Flow::Dead {
@@ -97,7 +97,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// A node can go on: first with the effects that waited, then with what arrived meanwhile.
+    /// Resumes a blocked node: first its deferred effects, then its queued inputs.
     pub(super) fn resume_work(&mut self, id: NodeId) {
         while self.machine(id).flow() == Flow::Running {
             if let Some(queued) = self.machine(id).effects.pop() {
@@ -116,13 +116,13 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// A process starts, if its disk lets it.
+    /// Starts a node's process, unless a disk fault prevents it.
     pub(super) fn start(&mut self, id: NodeId) {
         let machine = &mut self.machines[id.index()];
-        // The incarnation is forced at boot, which a full disk does not allow.
+        // A start must sync its incarnation number, which fails on a full disk.
         if let Some(fault) = machine.host.full {
             self.env.plan.effective(fault);
-            let text = "the disk is full: it cannot start";
+            let text = "the disk is full: the node cannot start";
             return self.tell_harm(id, self.env.plan.origin(fault), text);
         }
         if let Some((permanent, fault)) = machine.host.rot.take()
@@ -150,15 +150,15 @@ impl<N: Node> World<N> {
         self.apply_effects(id, origin);
     }
 
-    /// A start meets bad data: read again, it is good; or the node stays down.
+    /// Handles corrupt data at start: the node retries, or stays down if the damage is permanent.
     fn fail_start(&mut self, id: NodeId, permanent: bool, fault: usize) {
         self.env.plan.effective(fault);
         let origin = self.env.plan.origin(fault);
         if permanent {
-            self.tell_harm(id, origin, "its log cannot be read: it stays down");
+            self.tell_harm(id, origin, "corrupt log: the node stays down");
             self.machine(id).host.retired = true;
         } else {
-            self.tell_harm(id, origin, "a record cannot be read: it tries again");
+            self.tell_harm(id, origin, "corrupt record: the node retries the read");
             adversary::boot_later(self, id, READ_AGAIN);
         }
     }

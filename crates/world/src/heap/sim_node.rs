@@ -8,7 +8,7 @@ use node::{Context, Dice, Effect, Incarnation, Node, NodeId, RequestId};
 use std::collections::VecDeque;
 use std::panic::Location;
 
-/// What a node is told.
+/// An event for one of a node's handlers.
 #[repr(u64)] // aligns the message, which is then copied in whole words
 pub(super) enum Input<N: Node> {
     Request(RequestId, N::Op),
@@ -16,10 +16,10 @@ pub(super) enum Input<N: Node> {
     Timer(N::Timer),
 }
 
-/// What waits for a node that cannot go on.
+/// An event that is queued while its node is blocked.
 pub(super) enum Waiting<N: Node> {
     Input(Input<N>, OriginId),
-    /// A timer has run out. What waits before it may still cancel it.
+    /// An expired timer. An event queued before it may still cancel it.
     Timer(u64),
 }
 
@@ -29,48 +29,48 @@ pub(super) struct ArmedTimer<T> {
     pub(super) origin: OriginId,
 }
 
-/// An effect behind a slow sync or a pause.
+/// An effect that is waiting for a slow sync or the end of a pause.
 pub(super) struct Queued<N: Node> {
     pub(super) effect: Effect<N>,
     pub(super) place: &'static Location<'static>,
     pub(super) origin: OriginId,
-    /// The faults that are placed on it, if what was due before it has struck.
+    /// The faults placed on the effect. Set once those on its `Before` edge have been injected.
     pub(super) due: Option<Vec<(Edge, usize)>>,
 }
 
-/// One machine of the cluster.
+/// A node with its disk, timers and pending work.
 pub(super) struct SimNode<N: Node> {
-    /// The process; none while it is down.
+    /// The process, or `None` while it is down.
     pub(super) node: Option<N>,
     pub(super) incarnation: Incarnation,
     pub(super) disk: Disk<N::Record>,
     pub(super) host: Host,
     pub(super) timers: Vec<ArmedTimer<N::Timer>>,
-    /// Effects that wait, the next one last.
+    /// Deferred effects, in reverse order.
     pub(super) effects: Vec<Queued<N>>,
     pub(super) inputs: VecDeque<Waiting<N>>,
     pub(super) syncing: bool,
-    /// Grows with every sync: the end of an earlier one is void.
+    /// The number of syncs started, which invalidates the completion of earlier ones.
     pub(super) syncs: u32,
-    /// Faults that strike when the sync is done.
+    /// Faults to inject when the sync completes.
     pub(super) after_sync: Vec<usize>,
     pub(super) steps: u32,
-    /// When and for what it ran last, and how often in a row.
+    /// The time and origin of the last handler call, and how many calls in a row shared both.
     last: (u64, u64, u64),
 }
 
-/// What becomes of a node's remaining effects.
+/// Whether a node can apply its remaining effects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Flow {
-    /// They go on.
+    /// It can.
     Running,
-    /// They wait, with what arrives meanwhile.
+    /// It is syncing or paused, so effects and inputs are queued.
     Blocked,
-    /// The process has ended, and they with it.
+    /// Its process has ended, so they are discarded.
     Dead,
 }
 
-const NODE_DICE: u64 = 0x6e6f_6465_6469_6365;
+const NODE_KEY: u64 = 0x6e6f_6465_6469_6365;
 
 impl<N: Node> SimNode<N> {
     pub(super) fn new(boot: OriginId) -> Self {
@@ -101,23 +101,23 @@ impl<N: Node> SimNode<N> {
         }
     }
 
-    /// A handler's context. Its dice are keyed by the life, the cause and the time, so that other
-    /// causes' draws stay as they are; calls that have all three in common are counted.
+    /// Creates a handler's context. The RNG is keyed by incarnation, origin and time, so unrelated
+    /// events never change its draws. A counter separates calls that share all three.
     #[inline(always)]
     pub(super) fn context(&mut self, me: NodeId, now: u64, seed: u64, origin: u64) -> Context {
         self.last = match self.last {
             (at, cause, calls) if (at, cause) == (now, origin) => (at, cause, calls + 1),
             _ => (now, origin, 0),
         };
-        let life = u64::from(me.0) << 32 | u64::from(self.incarnation);
-        let key = seed ^ NODE_DICE ^ origin.rotate_left(17);
-        let (now_nanos, wall_nanos) = self.host.clock.both(now);
+        let incarnation = u64::from(me.0) << 32 | u64::from(self.incarnation);
+        let key = seed ^ NODE_KEY ^ origin.rotate_left(17);
+        let (now_nanos, wall_nanos) = self.host.clock.read_both(now);
         Context {
             me,
             incarnation: self.incarnation,
             now_nanos,
             wall_nanos,
-            dice: Dice::at(key, [life ^ self.last.2 << 48, now]),
+            dice: Dice::at(key, [incarnation ^ self.last.2 << 48, now]),
             next_step: self.steps,
             read_now: false,
             read_wall: false,

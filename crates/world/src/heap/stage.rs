@@ -11,24 +11,24 @@ use crate::trace::Acted;
 use node::{EffectKind, NodeId};
 use std::time::Duration;
 
-/// A run between two steps, as an observer controls it.
+/// A run between two steps, as a search strategy controls it.
 pub trait Stage {
-    /// Virtual nanoseconds.
+    /// Returns the virtual time, in nanoseconds.
     fn now(&self) -> u64;
 
-    /// Whether all faults have ended: nothing strikes any more.
+    /// Returns whether all faults have ended. No fault can be injected after that.
     fn is_healed(&self) -> bool;
 
-    /// What nodes have done so far.
+    /// Returns the nodes' effects so far.
     fn effects(&self) -> &[Acted];
 
-    /// The messages that were kept back so far.
+    /// Returns the messages that were held back so far.
     fn kept(&self) -> &[Kept];
 
-    /// Whom a client asks next and when at the earliest, if it has anything left to ask.
+    /// Returns the target and earliest start of a client's next call, if it has one.
     fn next_call(&self, client: u16) -> Option<(NodeId, u64)>;
 
-    /// Whether a client waits for an answer: its next call begins no sooner than it has that.
+    /// Returns whether a client is waiting for an answer, which delays its next call.
     fn is_busy(&self, client: u16) -> bool;
 
     /// Schedules a fault at a future time, and returns its index.
@@ -37,50 +37,52 @@ pub trait Stage {
     /// Holds back a future message. This does nothing on streams.
     fn keep(&mut self, order: Order);
 
-    /// Messages to come meet the fate of this lane.
+    /// Applies a lane to future messages.
     fn lane(&mut self, lane: Lane);
 
-    /// No message to come will be kept back.
+    /// Cancels all pending orders to hold back messages.
     fn keep_no_more(&mut self);
 
     /// Ends a lasting fault, or releases a held message, at a future time.
     fn end(&mut self, fault: usize, at: u64);
 
-    /// A client's next call begins then and asks that node, if it would begin later.
+    /// Moves a client's next call forward to `at`, and sends it to `to`. Does nothing if the call
+    /// would start by then anyway.
     fn call(&mut self, client: u16, at: u64, to: NodeId);
 }
 
-/// A message that shall be kept back.
+/// An order to hold back a future message.
 #[derive(Clone, Debug)]
 pub struct Order {
-    /// The kind and variant of the effects that send such messages.
+    /// The kind and variant of the effect that sends the message.
     pub effect: (EffectKind, u64),
-    /// Which of them, from 1 and from now on.
+    /// Its position among the matching messages from now on, from 1.
     pub nth: u32,
-    /// [`Kind::Delay`], or [`Kind::Duplicate`] where only a copy is kept back; for so long at most.
+    /// [`Kind::Delay`] to hold the message, or [`Kind::Duplicate`] to hold a copy. Its duration is
+    /// the longest hold.
     pub kind: Kind,
 }
 
-/// A message that is kept back, or was.
+/// A message that is or was held back.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Kept {
-    /// The fault that it became.
+    /// The index of the fault that represents the hold.
     pub fault: usize,
-    /// Which one.
+    /// The message's address.
     pub address: Address,
 }
 
-/// The changes that an observer made to a case.
+/// The changes that a strategy made to a case while steering its run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Went {
     pub(super) faults: Vec<Fault>,
     pub(super) calls: Vec<Duration>,
-    /// Calls that ask another node first, by their indices.
+    /// The index and new target of each redirected call.
     pub(super) sent: Vec<(u32, NodeId)>,
 }
 
 impl<Op, Config> Case<Op, Config> {
-    /// Applies an observer's changes, so that the case replays without the observer.
+    /// Applies a strategy's changes, so that the case replays without the strategy.
     pub fn take_in(&mut self, went: &Went) {
         self.faults.clone_from(&went.faults);
         for (call, at) in self.calls.iter_mut().zip(&went.calls) {

@@ -13,7 +13,7 @@ use crate::trace::{Outline, Recorder};
 use derive_where::derive_where;
 use node::{Answer, Cx, Mutation, Node, NodeId};
 
-/// What makes a node at every boot, as [`Node::new`] does.
+/// A function that creates a node at every boot, like [`Node::new`].
 pub type Make<N> = fn(NodeId, &<N as Node>::Config) -> N;
 
 /// A simulated cluster that runs one case.
@@ -45,7 +45,7 @@ pub struct World<N: Node> {
     pub(super) cx: Cx<N>,
 }
 
-/// What is still to happen.
+/// A scheduled event.
 pub(super) enum Event<N: Node> {
     Deliver(Envelope<N>),
     Timer {
@@ -60,11 +60,11 @@ pub(super) enum Event<N: Node> {
     Begin {
         client: u16,
     },
-    /// A Retry answer sends the request on.
+    /// Resends a request after a `Retry` answer.
     Redirect {
         call: u32,
     },
-    /// A client's fault sends it again.
+    /// Resends a request because of a client fault.
     RepeatRequest {
         call: u32,
         fault: usize,
@@ -76,7 +76,7 @@ pub(super) enum Event<N: Node> {
         call: u32,
         fault: usize,
     },
-    /// A message that was kept back.
+    /// Delivers a message that a strategy held back.
     Release {
         kept: usize,
     },

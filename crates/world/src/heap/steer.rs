@@ -47,13 +47,13 @@ impl<N: Node> World<N> {
         outline.effects.push(acted);
     }
 
-    /// Lets somebody act as a [`Stage`] allows it.
+    /// Enables steering through [`Stage`].
     pub fn watch(&mut self) {
         self.sketch();
         self.steering = Some(Steering::default());
     }
 
-    /// What became of the case.
+    /// Returns the changes made through [`Stage`].
     pub fn went(&self) -> Went {
         let faults =
             (0..self.env.plan.len()).map(|fault| self.env.plan.fault(fault).clone()).collect();
@@ -69,7 +69,8 @@ impl<N: Node> World<N> {
         self.env.plan.len() - 1
     }
 
-    /// Whether a message is to be kept back: then that is its fate.
+    /// Applies lanes and hold orders to a message's fate. Returns the new fault's index if the
+    /// message must be held.
     #[cold]
     pub(super) fn intercept(&mut self, address: Address, fate: &mut Fate) -> Option<usize> {
         let steering = self.steering.as_mut().filter(|_| !self.env.healed)?;
@@ -99,7 +100,7 @@ impl<N: Node> World<N> {
         fault
     }
 
-    /// Keeps a message back until then, or until it is let go.
+    /// Holds a message until `at`, or until it is released.
     #[cold]
     pub(super) fn hold(&mut self, fault: usize, at: u64, envelope: Envelope<N>) {
         let Some(steering) = &mut self.steering else { return };
@@ -109,7 +110,7 @@ impl<N: Node> World<N> {
         steering.held.push((at, Some(envelope)));
     }
 
-    /// A message that was kept back arrives, unless it has.
+    /// Delivers a held message, unless it was already delivered.
     pub(super) fn release(&mut self, kept: usize) {
         let envelope = self.steering.as_mut().and_then(|steering| steering.held[kept].1.take());
         if let Some(envelope) = envelope {
@@ -117,7 +118,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// A message comes sooner than at the latest.
+    /// Moves the release of a held message forward to `at`, and shortens its fault to match.
     fn release_earlier(&mut self, kept: usize, at: u64) {
         let Some(steering) = &mut self.steering else { return };
         let (latest, envelope) = &mut steering.held[kept];
@@ -190,7 +191,7 @@ impl<N: Node> Stage for World<N> {
             return self.release_earlier(kept, at);
         }
         let Some(since) = self.env.plan.time(fault).filter(|since| *since < at) else { return };
-        let (struck, after) = (self.env.plan.has_struck(fault), Duration::from_nanos(at - since));
+        let (struck, after) = (self.env.plan.was_injected(fault), Duration::from_nanos(at - since));
         let mut at = at;
         let act = match self.env.plan.kind_mut(fault) {
             Kind::Cut { lasts, .. } | Kind::SlowLink { lasts, .. } => {

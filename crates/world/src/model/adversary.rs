@@ -1,4 +1,8 @@
-//! The adversary applies faults and ends them at heal. It sees every engine as a [`Cluster`].
+//! The adversary, which injects faults and ends them at the heal.
+//!
+//! It acts on an engine through [`Cluster`], so a fault means the same on every simulated engine.
+//! Each fault reports whether it had an effect: a campaign in which a kind never has one is
+//! inconclusive.
 
 use super::clock::{Clock, nanos};
 use super::network::Network;
@@ -9,30 +13,31 @@ use crate::trace::Happening;
 use node::{Dice, NodeId, mix};
 use std::time::Duration;
 
-/// What faults act on: machines with processes, disks and clocks, and the links between them.
+/// The interface through which the adversary controls an engine's processes, disks, clocks and
+/// links.
 pub trait Cluster {
-    /// Nanoseconds since the start of the run.
+    /// Returns the nanoseconds since the start of the run.
     fn now(&self) -> u64;
 
-    /// How many machines faults can strike.
+    /// Returns the number of nodes that faults can affect.
     fn size(&self) -> usize;
 
-    /// The faults.
+    /// Returns the fault plan.
     fn plan(&mut self) -> &mut Plan;
 
-    /// The network, with its cut and slow links.
+    /// Returns the network.
     fn links(&mut self) -> &mut Network;
 
-    /// A machine's fault state.
+    /// Returns a node's fault state.
     fn host(&mut self, node: NodeId) -> &mut Host;
 
-    /// Whether its process runs, or is paused.
+    /// Returns whether a node's process exists, running or paused.
     fn is_up(&self, node: NodeId) -> bool;
 
-    /// Schedules a call of [`act`] at that time.
+    /// Schedules a call of [`act`] at the time `at`.
     fn later(&mut self, at: u64, act: Act);
 
-    /// A process starts.
+    /// Starts a node's process.
     fn boot(&mut self, node: NodeId);
 
     /// Kills a process, which loses its memory. `origin` is the cause of what follows.
@@ -41,7 +46,7 @@ pub trait Cluster {
     /// Applies a crash or power loss to the unsynced writes. Returns whether any were lost.
     fn strike_disk(&mut self, node: NodeId, fault: usize, end: Ending) -> bool;
 
-    /// Whether the pause that ends now has delayed any event.
+    /// Returns whether the pause that ends now has delayed any event.
     fn was_held_up(&mut self, node: NodeId) -> bool;
 
     /// Resumes a process that this fault paused.
@@ -50,50 +55,50 @@ pub trait Cluster {
     /// Reports a change of the fault state, for engines that cache it.
     fn changed(&mut self, _: Change) {}
 
-    /// Notes that a fault strikes, or is over.
+    /// Records that a fault starts or ends.
     fn note_fault(&mut self, what: Happening, node: NodeId, fault: usize);
 
-    /// Says in words what a fault has done.
+    /// Describes the damage done by a fault, for the trace.
     fn tell_harm(&mut self, node: NodeId, fault: OriginId, text: &str);
 
     /// Ends all faults, and returns the origin that stands for the heal.
     fn end_faults(&mut self) -> OriginId;
 
-    /// Whether all faults have ended.
+    /// Returns whether all faults have ended.
     fn is_healed(&self) -> bool;
 }
 
-/// What the adversary does at some time.
+/// A scheduled action of the adversary.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Act {
-    /// The fault of that index strikes.
+    /// Injects the fault with this index.
     Strike(usize),
-    /// A lasting fault ends.
+    /// Ends the lasting fault with this index.
     Lift(usize),
     /// The next crash of a crash loop.
     CrashAgain {
-        /// The fault.
+        /// The fault's index.
         fault: usize,
         /// How many crashes remain.
         left: u32,
     },
-    /// A process starts, unless another start has made this one void.
+    /// Starts a process, unless another start has superseded this one.
     Boot {
         /// The node.
         node: NodeId,
         /// The machine's token when this start was scheduled.
         token: u32,
     },
-    /// A pause may be over.
+    /// Resumes a node, unless a longer pause is active.
     Resume(NodeId),
-    /// All faults end.
+    /// Ends all faults.
     Heal,
 }
 
 /// How a disk is interrupted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
-    /// The end of the process: all that was written stays.
+    /// A process crash, which keeps all written data.
     Crash,
     /// A power loss.
     PowerLoss,
@@ -104,11 +109,11 @@ pub enum Ending {
 /// The part of the fault state that has changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Change {
-    /// Which links carry nothing, or how slow they are.
+    /// The partitions or slow links.
     Links,
     /// A machine's clocks.
     Clock(NodeId),
-    /// What a machine's disk does next, or how slow it is.
+    /// A machine's pending disk fault or sync delay.
     Disk(NodeId),
     /// A machine's process has been paused.
     Pause(NodeId),
@@ -117,46 +122,47 @@ pub enum Change {
 /// A machine's fault state, on any engine.
 #[derive(Debug)]
 pub struct Host {
-    /// Its clocks.
+    /// The machine's clocks.
     pub clock: Clock,
-    /// The kinds of clock faults that have struck it.
+    /// The kinds of clock faults injected so far.
     pub wrong: Faults,
     /// The fault that has filled its disk.
     pub full: Option<usize>,
-    /// What becomes of its next sync.
+    /// Set if its next sync will fail.
     pub failing: Option<Failing>,
-    /// Bad data that its next start will read: whether it is permanent, and the fault.
+    /// Set if its next start will read corrupt data: whether permanently, and the fault's index.
     pub rot: Option<(bool, usize)>,
     /// The extra time that each sync takes.
     pub slow: u64,
-    /// Its process is stopped.
+    /// Set while its process is paused.
     pub paused: Option<Pause>,
-    /// It is lost for good.
+    /// Whether it is permanently lost.
     pub retired: bool,
-    /// Its process has handled an event since it started, so a crash would have an effect.
+    /// Whether its process has handled an event since it started. If so, a crash counts as
+    /// effective.
     pub busy: bool,
-    /// The fault that counts when a message finds it down.
+    /// The fault to count as effective when a message finds the machine down.
     pub downed_by: Option<usize>,
-    /// The cause of its next start, and then of what belongs to that.
+    /// The origin of its next start, and afterwards of its background timers.
     pub boot: OriginId,
-    /// When it starts next.
+    /// The time of its next start.
     pub boot_at: u64,
-    /// Grows with every start that is scheduled or happens: an earlier one is void.
+    /// A counter that invalidates a scheduled start when another one is scheduled or happens.
     pub token: u32,
 }
 
 /// A sync that is going to fail.
 #[derive(Clone, Copy, Debug)]
 pub struct Failing {
-    /// What becomes of what it was to sync.
+    /// What happens to the unsynced data.
     pub leaves: SyncFailure,
     /// The fault's index.
     pub fault: usize,
-    /// How long the node is down then.
+    /// How long the node stays down afterwards.
     pub down: Duration,
 }
 
-/// A stopped process.
+/// An active pause.
 #[derive(Clone, Copy, Debug)]
 pub struct Pause {
     /// The fault's index.
@@ -166,7 +172,7 @@ pub struct Pause {
 }
 
 impl Host {
-    /// A machine without faults. `boot` is the origin of its first start.
+    /// Creates a machine without faults. `boot` is the origin of its first start.
     pub fn new(boot: OriginId) -> Self {
         Self {
             clock: Clock::default(),
@@ -185,7 +191,7 @@ impl Host {
         }
     }
 
-    /// Its process starts.
+    /// Records that the process has started.
     pub fn start(&mut self) {
         self.busy = false;
         self.downed_by = None;
@@ -193,17 +199,17 @@ impl Host {
     }
 }
 
-const DISK_DICE: u64 = 0x6469_736b_6469_6365;
+const DISK_KEY: u64 = 0x6469_736b_6469_6365;
 
-/// A process takes a moment to start even when nothing keeps it down.
+/// The minimum time between the end of a process and its next start.
 pub const START: Duration = Duration::from_millis(1);
 
-/// What a fault's own dice decide about a disk.
+/// Returns the RNG that decides what this fault does to a node's disk.
 pub fn disk_dice(seed: u64, fault: &Fault, node: NodeId) -> Dice {
-    Dice::new(mix(seed ^ DISK_DICE, u64::from(fault.id) << 16 | u64::from(node.0)))
+    Dice::new(mix(seed ^ DISK_KEY, u64::from(fault.id) << 16 | u64::from(node.0)))
 }
 
-/// Does what is due.
+/// Performs a scheduled action.
 pub fn act(cluster: &mut dyn Cluster, act: Act) {
     match act {
         Act::Strike(fault) => strike(cluster, fault),
@@ -220,7 +226,7 @@ pub fn act(cluster: &mut dyn Cluster, act: Act) {
     }
 }
 
-/// Applies a fault whose time or event has come.
+/// Injects a fault whose time or event has come.
 pub fn strike(cluster: &mut dyn Cluster, index: usize) {
     if cluster.is_healed() || cluster.plan().is_called_off(index) {
         return;
@@ -254,7 +260,7 @@ pub fn strike(cluster: &mut dyn Cluster, index: usize) {
             set_clock(cluster, node, index, 1, |clock| clock.reboots.push(now));
             lose_power(cluster, node, index, down);
         }
-        Kind::TornWrite { node, down } => tear(cluster, node, index, down),
+        Kind::TornWrite { node, down } => tear_write(cluster, node, index, down),
         Kind::BitRot { node, permanent } => {
             cluster.host(node).rot = Some((permanent, index));
             end_process(cluster, node, index, Duration::ZERO);
@@ -285,7 +291,8 @@ pub fn strike(cluster: &mut dyn Cluster, index: usize) {
         Kind::Rate { node, ppm } => {
             set_clock(cluster, node, index, ppm, |clock| clock.rate_ppm = ppm);
         }
-        // Fates are decided when their message is sent, clients' faults when their call begins.
+        // Message faults are applied when the message is sent, and client faults when the call
+        // starts.
         Kind::Loss
         | Kind::Corrupt
         | Kind::Duplicate { .. }
@@ -297,7 +304,8 @@ pub fn strike(cluster: &mut dyn Cluster, index: usize) {
     }
 }
 
-/// A clock is wrong by so much: whoever reads it sees the effect.
+/// Changes a clock. If the error `by` is nonzero, the fault counts as effective once a node reads
+/// the clock.
 fn set_clock(
     cluster: &mut dyn Cluster,
     node: NodeId,
@@ -320,7 +328,7 @@ fn note(cluster: &mut dyn Cluster, what: Happening, index: usize) {
     cluster.note_fault(what, node, index);
 }
 
-/// A fault that lasts is over.
+/// Ends a lasting fault.
 fn lift(cluster: &mut dyn Cluster, index: usize) {
     if cluster.is_healed() {
         return;
@@ -335,14 +343,14 @@ fn lift(cluster: &mut dyn Cluster, index: usize) {
     note(cluster, Happening::Lifted, index);
 }
 
-/// A process ends and starts again later. One that does not run cannot end.
+/// Crashes a running process, and schedules its restart.
 fn crash(cluster: &mut dyn Cluster, node: NodeId, index: usize, down: Duration) {
     let place = &cluster.plan().fault(index).place;
-    let amid = matches!(place, Place::Effect { node: at, .. } if *at == node);
+    let mid_handler = matches!(place, Place::Effect { node: at, .. } if *at == node);
     if cluster.is_up(node) {
         let host = cluster.host(node);
         host.downed_by = Some(index);
-        if host.busy || amid {
+        if host.busy || mid_handler {
             cluster.plan().effective(index);
         }
         end_process(cluster, node, index, down);
@@ -357,7 +365,7 @@ fn end_process(cluster: &mut dyn Cluster, node: NodeId, index: usize, down: Dura
     }
 }
 
-/// Power is gone, of a running process as of a machine that is down.
+/// Cuts a machine's power, whether or not its process is running.
 fn lose_power(cluster: &mut dyn Cluster, node: NodeId, index: usize, down: Duration) {
     if cluster.host(node).retired {
         return;
@@ -366,11 +374,11 @@ fn lose_power(cluster: &mut dyn Cluster, node: NodeId, index: usize, down: Durat
         cluster.plan().effective(index);
     }
     crash(cluster, node, index, down);
-    boot_no_sooner(cluster, node, index, down);
+    postpone_boot(cluster, node, index, down);
 }
 
-/// Power is gone amid a write, if one was under way: only that counts.
-fn tear(cluster: &mut dyn Cluster, node: NodeId, index: usize, down: Duration) {
+/// Cuts the power during a write. This counts as effective only if there was unsynced data to tear.
+fn tear_write(cluster: &mut dyn Cluster, node: NodeId, index: usize, down: Duration) {
     if cluster.host(node).retired {
         return;
     }
@@ -378,7 +386,7 @@ fn tear(cluster: &mut dyn Cluster, node: NodeId, index: usize, down: Duration) {
         cluster.plan().effective(index);
     }
     end_process(cluster, node, index, down);
-    boot_no_sooner(cluster, node, index, down);
+    postpone_boot(cluster, node, index, down);
 }
 
 fn crash_again(cluster: &mut dyn Cluster, fault: usize, left: u32) {
@@ -395,7 +403,8 @@ fn crash_again(cluster: &mut dyn Cluster, fault: usize, left: u32) {
     cluster.later(at, Act::CrashAgain { fault, left: left - 1 });
 }
 
-/// A node is lost; what counts is that it had done something, or that somebody misses it.
+/// Removes a node permanently. This counts as effective if it had handled an event, or a message is
+/// later sent to it.
 fn retire(cluster: &mut dyn Cluster, node: NodeId, index: usize) {
     let host = cluster.host(node);
     if host.retired {
@@ -409,7 +418,7 @@ fn retire(cluster: &mut dyn Cluster, node: NodeId, index: usize) {
     stop(cluster, node, index);
 }
 
-/// Ends a process. What follows from its next start goes back to the fault.
+/// Kills a process. The fault becomes the origin of its next start.
 pub fn stop(cluster: &mut dyn Cluster, node: NodeId, fault: usize) {
     end_pause(cluster, node);
     let origin = cluster.plan().origin(fault);
@@ -421,7 +430,7 @@ pub fn stop(cluster: &mut dyn Cluster, node: NodeId, fault: usize) {
     cluster.kill(node, origin);
 }
 
-/// Schedules a start, and makes void what was scheduled before.
+/// Schedules a start, and cancels any that was scheduled before.
 pub fn boot_later(cluster: &mut dyn Cluster, node: NodeId, down: Duration) {
     let at = cluster.now() + nanos(down.max(START));
     let host = cluster.host(node);
@@ -431,8 +440,8 @@ pub fn boot_later(cluster: &mut dyn Cluster, node: NodeId, down: Duration) {
     cluster.later(at, Act::Boot { node, token });
 }
 
-/// Power comes back after so long: a machine that is down stays down until then.
-fn boot_no_sooner(cluster: &mut dyn Cluster, node: NodeId, fault: usize, down: Duration) {
+/// Postpones a machine's next start until the power returns.
+fn postpone_boot(cluster: &mut dyn Cluster, node: NodeId, fault: usize, down: Duration) {
     if cluster.now() + nanos(down.max(START)) > cluster.host(node).boot_at {
         let origin = cluster.plan().origin(fault);
         let host = cluster.host(node);
@@ -453,7 +462,7 @@ fn pause(cluster: &mut dyn Cluster, node: NodeId, fault: usize, lasts: Duration)
     cluster.later(until, Act::Resume(node));
 }
 
-/// A paused process goes on, if no longer pause is under way.
+/// Resumes a paused process, unless a longer pause is active.
 fn resume(cluster: &mut dyn Cluster, node: NodeId) {
     let now = cluster.now();
     if let Some(pause) = cluster.host(node).paused.filter(|pause| pause.until <= now) {
@@ -462,7 +471,7 @@ fn resume(cluster: &mut dyn Cluster, node: NodeId) {
     }
 }
 
-/// A pause is over. It has had an effect if something has waited for that.
+/// Clears a pause. It counts as effective if it delayed an event.
 fn end_pause(cluster: &mut dyn Cluster, node: NodeId) {
     let held_up = cluster.was_held_up(node);
     if let Some(pause) = cluster.host(node).paused.take()
@@ -472,8 +481,8 @@ fn end_pause(cluster: &mut dyn Cluster, node: NodeId) {
     }
 }
 
-/// The end of all faults: links work, nodes that are down start, paused ones go on. Running nodes
-/// keep their state, and clocks their rates.
+/// Ends all faults: repairs links, starts crashed nodes and resumes paused ones. Running nodes keep
+/// their state, and clocks keep their rates.
 fn heal(cluster: &mut dyn Cluster) {
     let origin = cluster.end_faults();
     cluster.links().heal();

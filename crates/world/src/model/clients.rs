@@ -4,19 +4,17 @@ use super::clock::nanos;
 use crate::case::{Call, Clients as Config};
 use node::{NodeId, RequestId};
 
-/// The copies of one request, and which of them have been answered: what decides whether a Fail is
-/// final.
+/// Counts the copies of one request and their replies, to decide whether a `Fail` is final.
 ///
-/// A Fail means "never takes effect, over all attempts". While another copy of the request is in
-/// flight, or was swallowed unanswered, or its answer has not reached the client, that copy may
-/// still take effect, so the outcome is unknown.
+/// `Fail` means that no attempt ever takes effect. A copy that is in flight, was lost, or has an
+/// undelivered reply may still take effect, so the outcome is unknown until every copy is answered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Attempts {
-    /// Copies that ever left the client or were made by the network, the lost ones included.
+    /// The copies sent by the client or made by the network, including lost ones.
     copies: u32,
-    /// Answers that nodes have sent.
+    /// The replies that nodes have sent.
     replies: u32,
-    /// Which of the first 64 answers have reached the client.
+    /// A bit for each of the first 64 replies that has reached the client.
     arrived: u64,
 }
 
@@ -26,13 +24,13 @@ impl Attempts {
         self.copies += copies;
     }
 
-    /// A node answers; the number names the answer, however often the network copies it.
+    /// Counts a reply and returns its number, which its network duplicates share.
     pub fn reply(&mut self) -> u32 {
         self.replies += 1;
         self.replies - 1
     }
 
-    /// An answer reaches the client; false if a copy of it did before.
+    /// Records the arrival of a reply. Returns false if it is a duplicate.
     pub fn arrive(&mut self, reply: u32) -> bool {
         let bit = 1u64.checked_shl(reply).unwrap_or(0);
         let first = self.arrived & bit == 0;
@@ -40,7 +38,7 @@ impl Attempts {
         first
     }
 
-    /// Every copy of the request has been answered, and the client has seen every answer.
+    /// Returns whether the client has received a reply for every copy.
     pub fn all_answered(&self) -> bool {
         self.arrived.count_ones() >= self.copies
     }
@@ -207,8 +205,7 @@ impl Calls {
 mod tests {
     use super::*;
 
-    /// The three schedules of the oracle's `bank.py` in which a Fail must not be recorded. Each is
-    /// a list of steps; the last arrival carries the Fail.
+    /// Returns whether a `Fail` that arrives last in these steps is final.
     fn fail_is_final(steps: &str) -> bool {
         let mut attempts = Attempts::default();
         for step in steps.split_whitespace() {
@@ -231,12 +228,12 @@ mod tests {
     }
 
     #[test]
-    fn r7_a_retry_is_still_open() {
+    fn a_retry_is_still_open() {
         assert!(!fail_is_final("copy copy reply arrive0"));
     }
 
     #[test]
-    fn r7n_the_networks_own_copy_counts() {
+    fn a_network_duplicate_counts() {
         // One send by the client; the second `copy` is the network's duplicate of it.
         assert!(!fail_is_final("copy copy reply arrive0"));
         // A duplicate of the answer is not a second answer.
@@ -244,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn r7a_an_answer_that_never_arrived_is_no_answer() {
+    fn a_lost_answer_does_not_count() {
         assert!(!fail_is_final("copy copy reply reply arrive1"));
     }
 }

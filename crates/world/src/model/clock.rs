@@ -1,82 +1,84 @@
-//! A node's clocks: a monotonic one with its own rate, and a wall clock that nobody can trust.
+//! A node's clocks: a monotonic clock with its own rate, and a wall clock that can drift and jump.
 
 use crate::fault::{FaultKind, Faults};
 use std::time::Duration;
 
-/// Kinds that make a wall clock wrong.
+/// The faults that affect a wall clock.
 pub const WALL: Faults =
     Faults::of(&[FaultKind::WallOffset, FaultKind::WallDrift, FaultKind::WallJump]);
 
-/// Kinds that make a monotonic clock wrong.
+/// The faults that affect a monotonic clock.
 pub const MONOTONIC: Faults = Faults::of(&[FaultKind::Rate, FaultKind::Reboot]);
 
 /// Where wall clocks start: 2026-01-01T00:00:00Z, in nanoseconds.
 const EPOCH: u64 = 1_767_225_600_000_000_000;
 const MILLION: i128 = 1_000_000;
 
-/// The clocks of one node. Rates are parts per million off true time.
+/// The monotonic and wall clocks of one node.
 #[derive(Clone, Debug, Default)]
 pub struct Clock {
-    /// The monotonic clock's.
+    /// The monotonic clock's rate error, in parts per million.
     pub rate_ppm: i64,
-    /// The wall clock's.
+    /// The wall clock's rate error, in parts per million.
     pub wall_ppm: i64,
-    /// How far the wall clock is off besides.
+    /// The wall clock's offset, in addition to its drift.
+    #[doc(alias = "skew")]
     pub wall_offset_nanos: i64,
-    /// When the monotonic clock began anew, in nanoseconds of virtual time: at each reboot.
+    /// The virtual times, in nanoseconds, at which a reboot reset the monotonic clock to zero.
     pub reboots: Vec<u64>,
 }
 
 impl Clock {
-    /// When the monotonic clock that runs at the virtual time `now` began.
+    /// Returns the time of the last reboot up to the virtual time `now`, or 0.
     #[inline]
-    fn since(&self, now: u64) -> u64 {
-        self.reboots.iter().rev().find(|since| **since <= now).copied().unwrap_or(0)
+    fn epoch(&self, now: u64) -> u64 {
+        self.reboots.iter().rev().find(|epoch| **epoch <= now).copied().unwrap_or(0)
     }
 
-    /// The monotonic clock at the virtual time `now`; both in nanoseconds.
+    /// Returns the monotonic clock's reading at the virtual time `now`. Both are in nanoseconds.
     #[inline]
     pub fn local(&self, now: u64) -> u64 {
-        let now = now.saturating_sub(self.since(now));
+        let now = now.saturating_sub(self.epoch(now));
         if self.rate_ppm == 0 { now } else { scale(now, self.rate_ppm) }
     }
 
-    /// The virtual time at which the monotonic clock first shows at least `local`.
+    /// Returns the virtual time at which the monotonic clock first reads at least `local`.
     #[inline]
     pub fn global(&self, local: u64) -> u64 {
         self.global_of(local, u64::MAX)
     }
 
-    /// Like [`Clock::global`], for a reading that a node reported at the virtual time `told`. It
-    /// uses the clock that ran then, even if the machine has rebooted since.
+    /// Like [`Clock::global`], for a reading that a node reported at the virtual time
+    /// `reported_at`. It uses the clock that ran then, even if the machine has rebooted since.
     #[inline]
-    pub fn global_of(&self, local: u64, told: u64) -> u64 {
-        let since = self.since(told.saturating_sub(1));
+    pub fn global_of(&self, local: u64, reported_at: u64) -> u64 {
+        let epoch = self.epoch(reported_at.saturating_sub(1));
         if self.rate_ppm == 0 {
-            return local.saturating_add(since);
+            return local.saturating_add(epoch);
         }
         let rate = MILLION + i128::from(self.rate_ppm);
         let passed = ((i128::from(local) * MILLION + rate - 1) / rate).min(u64::MAX.into()) as u64;
-        passed.saturating_add(since)
+        passed.saturating_add(epoch)
     }
 
-    /// The monotonic and the wall clock at the virtual time `now`.
+    /// Returns the monotonic and wall readings at the virtual time `now`.
     #[inline(always)]
-    pub(crate) fn both(&self, now: u64) -> (u64, u64) {
-        let right = self.rate_ppm | self.wall_ppm | self.wall_offset_nanos == 0;
-        if right && self.reboots.is_empty() { (now, EPOCH + now) } else { self.both_wrong(now) }
+    pub(crate) fn read_both(&self, now: u64) -> (u64, u64) {
+        let exact = self.rate_ppm | self.wall_ppm | self.wall_offset_nanos == 0;
+        if exact && self.reboots.is_empty() { (now, EPOCH + now) } else { self.read_skewed(now) }
     }
 
     #[inline(never)]
-    fn both_wrong(&self, now: u64) -> (u64, u64) {
+    fn read_skewed(&self, now: u64) -> (u64, u64) {
         (self.local(now), self.wall(now))
     }
 
-    /// The wall clock at the virtual time `now`, since the Unix epoch.
+    /// Returns the wall clock's reading at the virtual time `now`, in nanoseconds since the Unix
+    /// epoch.
     #[inline]
     pub fn wall(&self, now: u64) -> u64 {
-        let since = if self.wall_ppm == 0 { now } else { scale(now, self.wall_ppm) };
-        (EPOCH + since).saturating_add_signed(self.wall_offset_nanos)
+        let epoch = if self.wall_ppm == 0 { now } else { scale(now, self.wall_ppm) };
+        (EPOCH + epoch).saturating_add_signed(self.wall_offset_nanos)
     }
 }
 
@@ -84,7 +86,7 @@ fn scale(now: u64, ppm: i64) -> u64 {
     (i128::from(now) * (MILLION + i128::from(ppm)) / MILLION) as u64
 }
 
-/// Nanoseconds, bounded so that a few of them can be added.
+/// Converts a duration to nanoseconds, capped so that adding a few cannot overflow.
 pub fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4).min(u64::MAX / 4)
 }
@@ -106,15 +108,16 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_begins_anew() {
+    fn a_reboot_resets_the_monotonic_clock() {
         let clock = Clock { reboots: vec![5_000], ..Clock::default() };
         assert_eq!(
             (clock.local(5_000), clock.local(6_000), clock.global(1_000)),
             (0, 1_000, 6_000)
         );
         assert_eq!(clock.local(4_000), 4_000, "before");
-        let told = [4_000, 5_000, 5_001].map(|told| clock.global_of(6_000, told));
-        assert_eq!(told, [6_000, 6_000, 11_000]);
+        let reported_at =
+            [4_000, 5_000, 5_001].map(|reported_at| clock.global_of(6_000, reported_at));
+        assert_eq!(reported_at, [6_000, 6_000, 11_000]);
         let slow = Clock { rate_ppm: -100_000, ..clock };
         assert_eq!((slow.local(15_000), slow.global(9_000)), (9_000, 15_000));
     }

@@ -1,4 +1,4 @@
-//! A node's log on a disk that can lose what was not synced, tear a write, fail a sync or be full.
+//! A node's log on a simulated disk, which can lose unsynced records, tear a write or fail a sync.
 
 use crate::fault::SyncFailure;
 use node::Dice;
@@ -10,22 +10,22 @@ pub const DOWN_WHEN_FULL: Duration = Duration::from_millis(50);
 /// How long a starting node waits before it retries a failed read.
 pub const READ_AGAIN: Duration = Duration::from_millis(10);
 
-/// The log as the disk has it: a synced prefix, and a suffix that a power loss may take.
+/// A log with a synced prefix, and a suffix that a power loss may discard.
 pub(crate) struct Disk<R> {
     log: Vec<R>,
     synced: usize,
-    /// A snapshot that is written beside the log and not yet in its place.
-    beside: Option<Vec<R>>,
-    /// How many snapshots have taken the log's place.
+    /// A snapshot that has been written but has not replaced the log yet.
+    snapshot: Option<Vec<R>>,
+    /// The number of snapshots that have replaced the log.
     pub(crate) rewrites: u32,
 }
 
 impl<R> Disk<R> {
     pub(crate) fn new() -> Self {
-        Self { log: Vec::new(), synced: 0, beside: None, rewrites: 0 }
+        Self { log: Vec::new(), synced: 0, snapshot: None, rewrites: 0 }
     }
 
-    /// What no power loss can take.
+    /// Returns the synced records.
     pub(crate) fn durable(&self) -> &[R] {
         &self.log[..self.synced]
     }
@@ -39,20 +39,21 @@ impl<R> Disk<R> {
     }
 
     pub(crate) fn replace(&mut self, records: Vec<R>) {
-        self.beside = Some(records);
+        self.snapshot = Some(records);
     }
 
     pub(crate) fn sync(&mut self) {
-        if let Some(records) = self.beside.take() {
+        if let Some(records) = self.snapshot.take() {
             self.log = records;
             self.rewrites += 1;
         }
         self.synced = self.log.len();
     }
 
-    /// The process ends: what was written stays. A snapshot under way has taken its place or not.
+    /// Simulates a process crash. Written records stay, and a pending snapshot may or may not
+    /// replace the log.
     pub(crate) fn crash(&mut self, dice: &mut Dice) {
-        if let Some(records) = self.beside.take()
+        if let Some(records) = self.snapshot.take()
             && dice.below(2) == 0
         {
             self.log = records;
@@ -61,18 +62,18 @@ impl<R> Disk<R> {
         }
     }
 
-    /// Power is gone: a suffix of what was not synced is gone with it. Says which records.
+    /// Simulates a power loss. Removes and returns a suffix of the unsynced records.
     pub(crate) fn lose_power(&mut self, dice: &mut Dice) -> Vec<R> {
         self.crash(dice);
         let unsynced = self.log.len() - self.synced;
         let lost = dice.below(unsynced as u64 + 1) as usize;
-        // Losing everything is the likeliest and the most telling outcome.
+        // Favor losing everything: it is the most common outcome, and finds the most bugs.
         let lost = if dice.below(2) == 0 { unsynced } else { lost };
         self.log.split_off(self.log.len() - lost)
     }
 
-    /// Power is gone in the middle of a write: one unsynced record is torn, its checksum tells at
-    /// the next start, and nothing behind it is read. Says which records are gone.
+    /// Simulates a power loss during a write. One unsynced record is torn, so recovery stops at its
+    /// checksum. Removes and returns that record and all later ones.
     pub(crate) fn tear(&mut self, dice: &mut Dice) -> Vec<R> {
         self.crash(dice);
         let unsynced = (self.log.len() - self.synced) as u64;
@@ -80,14 +81,14 @@ impl<R> Disk<R> {
         self.log.split_off(kept)
     }
 
-    /// A sync fails. Says which records are gone.
+    /// Simulates a failed sync, and returns the lost records.
     pub(crate) fn fail(&mut self, leaves: SyncFailure) -> Vec<R> {
         match leaves {
             SyncFailure::Lost => {
-                self.beside = None;
+                self.snapshot = None;
                 self.log.split_off(self.synced)
             }
-            // The boot that follows writes what it reads again, so what would vanish stays.
+            // The next boot rewrites the records that it reads, so none of them vanishes.
             SyncFailure::Kept | SyncFailure::Vanishing => {
                 self.sync();
                 Vec::new()
@@ -115,8 +116,8 @@ mod tests {
             let mut disk = log(&[1, 2], &[3, 4]);
             disk.crash(&mut Dice::new(key));
             assert_eq!(disk.written(), [1, 2, 3, 4]);
-            let gone = disk.lose_power(&mut Dice::new(key));
-            assert_eq!([disk.written(), &gone].concat(), [1, 2, 3, 4]);
+            let lost_records = disk.lose_power(&mut Dice::new(key));
+            assert_eq!([disk.written(), &lost_records].concat(), [1, 2, 3, 4]);
             assert!(disk.written().len() >= 2);
             lost[4 - disk.written().len()] = true;
         }
@@ -127,9 +128,9 @@ mod tests {
     fn a_torn_write_never_leaves_the_whole_suffix() {
         for key in 0..50 {
             let mut disk = log(&[1], &[2, 3]);
-            let gone = disk.tear(&mut Dice::new(key));
-            assert!(!gone.is_empty());
-            assert_eq!([disk.written(), &gone].concat(), [1, 2, 3]);
+            let lost_records = disk.tear(&mut Dice::new(key));
+            assert!(!lost_records.is_empty());
+            assert_eq!([disk.written(), &lost_records].concat(), [1, 2, 3]);
             let mut disk = log(&[1], &[]);
             assert!(disk.tear(&mut Dice::new(key)).is_empty());
             assert_eq!(disk.written(), [1]);

@@ -3,7 +3,7 @@
 use node::{NodeId, RequestId};
 use std::fmt;
 
-/// Steps after which a run counts as a livelock.
+/// The number of steps after which a run counts as a livelock.
 pub const STEP_LIMIT: u64 = 2_000_000;
 
 /// The number of waiting events at which a run counts as a message storm.
@@ -12,11 +12,11 @@ pub const QUEUE_LIMIT: usize = 1 << 20;
 /// How a run ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum End {
-    /// Not yet.
+    /// The run has not ended.
     Running,
-    /// Nothing more can happen.
+    /// No events are left.
     Quiet,
-    /// The case's end was reached.
+    /// The case's `end_at` was reached.
     Time,
     /// The limit on steps or waiting events was exceeded: a livelock or a message storm.
     Steps,
@@ -24,12 +24,12 @@ pub enum End {
     Misuse(NodeId),
 }
 
-/// An effect that no real server could carry out.
+/// An invalid effect, which no real server could perform.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Misuse {
-    /// It sent a message to a node that does not exist.
+    /// The node sent a message to a node that does not exist.
     Send(NodeId),
-    /// It answered a request that no client has sent.
+    /// The node answered a request that no client has sent.
     Reply(RequestId),
 }
 

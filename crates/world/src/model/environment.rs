@@ -17,11 +17,11 @@ use std::hash::Hash;
 /// Which resources the nodes used. A fault of an unused clock or disk cannot have an effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Uses {
-    /// Somebody read a wall clock.
+    /// A node read its wall clock.
     pub wall: bool,
-    /// Somebody read a monotonic clock or set a timer.
+    /// A node read its monotonic clock or set a timer.
     pub clock: bool,
-    /// Somebody wrote to a log.
+    /// A node wrote to its log.
     pub disk: bool,
 }
 

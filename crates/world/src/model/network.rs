@@ -1,4 +1,4 @@
-//! The links: how long a message takes, what fate strikes it, and which links carry nothing.
+//! The links between machines: latency, random message faults, partitions and connections.
 
 use super::clock::nanos;
 use crate::case::{Network as Config, Profile};
@@ -10,24 +10,24 @@ use std::time::Duration;
 /// What happens to one message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Fate {
-    /// How long it takes.
+    /// The normal latency, in nanoseconds.
     pub delay: u64,
-    /// Why it takes longer.
+    /// An extra delay caused by a fault.
     pub late: Option<Late>,
-    /// It does not arrive.
+    /// Whether the message is lost.
     pub lost: bool,
-    /// One of its bits flips.
+    /// Whether one of its bits is flipped.
     pub corrupt: bool,
     /// The delay of a duplicate, if there is one.
     pub copy: Option<u64>,
 }
 
-/// Why a message takes longer than drawn, and by how much.
+/// An extra delay in nanoseconds, and the fault that causes it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Late {
-    /// By much.
+    /// A long delay.
     Delay(u64),
-    /// By enough for others to overtake it.
+    /// A short delay, enough for later messages to overtake.
     Reorder(u64),
 }
 
@@ -37,7 +37,7 @@ struct Cut {
     direction: Direction,
 }
 
-struct Slow {
+struct SlowLink {
     fault: usize,
     from: NodeId,
     to: NodeId,
@@ -46,11 +46,11 @@ struct Slow {
 
 #[derive(Clone, Copy, Default)]
 struct Stream {
-    /// The connection's number: what was sent on an earlier one is gone.
+    /// The connection's generation. Messages sent on an earlier one are lost.
     epoch: u32,
-    /// Nothing overtakes what arrives then.
+    /// The latest arrival time so far. Later messages cannot arrive before it.
     last: u64,
-    /// The fault that broke the connection before this one.
+    /// The fault that broke the previous connection.
     broken_by: Option<usize>,
 }
 
@@ -60,12 +60,12 @@ impl Stream {
     }
 }
 
-/// Every link of a cluster.
+/// The state of all links in a cluster.
 pub struct Network {
     fastest: u64,
     span: u64,
     tail: u64,
-    /// Bounds out of 65,536.
+    /// This and the next four are probabilities out of 65,536.
     loss: u64,
     duplicate: u64,
     delay: u64,
@@ -76,26 +76,26 @@ pub struct Network {
     machines: usize,
     streams: Vec<Stream>,
     cuts: Vec<Cut>,
-    slow: Vec<Slow>,
+    slow: Vec<SlowLink>,
 }
 
-const STREAM_FATES: u64 = 0x6e65_7477_6f72_6b21;
+const FATE_KEY: u64 = 0x6e65_7477_6f72_6b21;
 
 fn bound(per_mille: u16) -> u64 {
     u64::from(per_mille.min(1000)) * 65_536 / 1000
 }
 
 impl Network {
-    /// Links between so many machines, before anything has happened.
+    /// Creates the links between `machines` machines.
     pub fn new(config: &Config, seed: u64, machines: usize) -> Self {
         let stream = config.profile == Profile::Stream;
         let streams =
             if stream { vec![Stream::default(); machines * machines] } else { Vec::new() };
-        Self { machines, streams, ..Self::unconnected(config, seed) }
+        Self { machines, streams, ..Self::from_config(config, seed) }
     }
 
-    /// What is drawn of each message.
-    fn unconnected(config: &Config, seed: u64) -> Self {
+    /// Creates a network with these settings, and no connection state.
+    fn from_config(config: &Config, seed: u64) -> Self {
         let fastest = nanos(config.fastest);
         let stream = config.profile == Profile::Stream;
         Self {
@@ -108,7 +108,7 @@ impl Network {
             reorder: bound(config.reorder),
             corrupt: bound(config.corrupt),
             random: !config.fates().is_empty(),
-            key: mix(seed, STREAM_FATES),
+            key: mix(seed, FATE_KEY),
             machines: 0,
             streams: Vec::new(),
             cuts: Vec::new(),
@@ -119,44 +119,44 @@ impl Network {
     /// Draws future fates from new settings. Connections, cuts and slow links stay.
     pub fn redraw(&mut self, config: &Config, seed: u64) {
         let Self { machines, streams, cuts, slow, .. } =
-            std::mem::replace(self, Self::unconnected(config, seed));
+            std::mem::replace(self, Self::from_config(config, seed));
         (self.machines, self.streams) = (machines, streams);
         (self.cuts, self.slow) = (cuts, slow);
     }
 
-    /// Other fates from now on.
+    /// Draws future fates from a new seed.
     pub fn reseed(&mut self, seed: u64) {
-        self.key = mix(seed, STREAM_FATES);
+        self.key = mix(seed, FATE_KEY);
     }
 
-    /// No random fate any more, and every link works.
+    /// Ends all random message faults, partitions and slow links.
     pub fn heal(&mut self) {
         self.random = false;
         self.cuts.clear();
         self.slow.clear();
     }
 
-    /// The fate of a message, from its address alone.
+    /// Draws the fate of a message. The result depends only on its address and the seed.
     #[inline]
     pub fn fate(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> Fate {
         let roll = self.roll(from, to, origin, nth);
-        let mut fate = Fate { delay: self.way(roll), ..Fate::default() };
+        let mut fate = Fate { delay: self.latency(roll), ..Fate::default() };
         if self.random {
-            self.strike(roll, &mut fate);
+            self.draw_faults(roll, &mut fate);
         }
         fate
     }
 
-    /// Whether no fate is drawn and no link is slow.
+    /// Returns whether there are no random message faults and no slow links.
     #[inline]
     pub(crate) fn is_calm(&self) -> bool {
         !self.random && self.slow.is_empty()
     }
 
-    /// How long a message takes on calm links.
+    /// Returns the latency of a message that meets no fault.
     #[inline]
-    pub(crate) fn takes(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> u64 {
-        if self.span == 1 { self.fastest } else { self.way(self.roll(from, to, origin, nth)) }
+    pub(crate) fn calm_latency(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> u64 {
+        if self.span == 1 { self.fastest } else { self.latency(self.roll(from, to, origin, nth)) }
     }
 
     #[inline]
@@ -166,11 +166,11 @@ impl Network {
     }
 
     #[inline]
-    fn way(&self, roll: u64) -> u64 {
+    fn latency(&self, roll: u64) -> u64 {
         self.fastest + ((u128::from(roll) * u128::from(self.span)) >> 64) as u64
     }
 
-    fn strike(&self, roll: u64, fate: &mut Fate) {
+    fn draw_faults(&self, roll: u64, fate: &mut Fate) {
         let mut dice = Dice::new(roll);
         let chances = dice.bits();
         let hit = |shift: u32, bound: u64| (chances >> shift & 0xffff) < bound;
@@ -185,13 +185,13 @@ impl Network {
         if hit(48, self.duplicate) {
             let spread = if dice.below(2) == 0 { self.tail } else { self.span * 2 };
             let takes = self.fastest + dice.below(spread);
-            // A copy that is lost in its turn is none.
+            // The duplicate can be lost too.
             fate.copy = (dice.bits() & 0xffff >= self.loss).then_some(takes);
         }
         fate.corrupt = dice.bits() & 0xffff < self.corrupt;
     }
 
-    /// Whether links are connections.
+    /// Returns whether the links are ordered connections.
     #[inline]
     pub fn is_stream(&self) -> bool {
         !self.streams.is_empty()
@@ -202,14 +202,16 @@ impl Network {
         self.streams.get_mut(from.index() * self.machines + to.index()).filter(|_| from != to)
     }
 
-    /// When a message on a stream arrives, and on which connection: behind all before it.
+    /// Queues a message on a stream, behind all earlier ones. Returns its arrival time and the
+    /// connection's generation.
     pub fn enqueue(&mut self, from: NodeId, to: NodeId, at: u64) -> (u64, u32) {
         let Some(stream) = self.stream(from, to) else { return (at, 0) };
         stream.last = stream.last.max(at);
         (stream.last, stream.epoch)
     }
 
-    /// Whether a message's connection was broken, and by which fault. Never true of datagrams.
+    /// Returns `Some` if a message's connection has broken, with the responsible fault if there is
+    /// one. Always `None` for datagrams.
     #[inline]
     pub fn broken(&mut self, from: NodeId, to: NodeId, epoch: u32) -> Option<Option<usize>> {
         if !self.is_stream() {
@@ -219,15 +221,15 @@ impl Network {
         Some(stream.broken_by)
     }
 
-    /// A message is lost: its connection breaks, with all that is behind it, and what is sent from
-    /// now on goes on a new one.
+    /// Breaks the connection of a lost message. The messages behind it are lost too, and later ones
+    /// use a new connection.
     pub fn break_off(&mut self, from: NodeId, to: NodeId, epoch: u32) {
         if let Some(stream) = self.stream(from, to).filter(|stream| stream.epoch == epoch) {
             stream.break_off(None);
         }
     }
 
-    /// Both ways of every connection of a node break: its process has ended.
+    /// Breaks all connections of a node whose process has ended.
     pub fn disconnect(&mut self, node: NodeId, by: Option<usize>) {
         for other in (0..self.machines as u16).map(NodeId) {
             for (from, to) in [(node, other), (other, node)] {
@@ -238,41 +240,41 @@ impl Network {
         }
     }
 
-    /// Silences links, and breaks their connections.
+    /// Starts a partition, and breaks the connections that cross it.
     pub fn cut(&mut self, fault: usize, nodes: Vec<NodeId>, direction: Direction) {
         let cut = Cut { fault, nodes, direction };
         for (link, stream) in self.streams.iter_mut().enumerate() {
             let (from, to) = (link / self.machines, link % self.machines);
-            if cut.silences(NodeId(from as u16), NodeId(to as u16)) {
+            if cut.blocks(NodeId(from as u16), NodeId(to as u16)) {
                 stream.break_off(Some(fault));
             }
         }
         self.cuts.push(cut);
     }
 
-    /// Makes a link slower.
+    /// Adds a delay to every message on a link.
     pub fn slow(&mut self, fault: usize, from: NodeId, to: NodeId, by: Duration) {
-        self.slow.push(Slow { fault, from, to, by: nanos(by) });
+        self.slow.push(SlowLink { fault, from, to, by: nanos(by) });
     }
 
-    /// The end of a cut or of a slow link.
+    /// Ends a partition or a slow link.
     pub fn lift(&mut self, fault: usize) {
         self.cuts.retain(|cut| cut.fault != fault);
         self.slow.retain(|slow| slow.fault != fault);
     }
 
-    /// Whether any cut is in force.
+    /// Returns whether any partition is active.
     pub fn has_cuts(&self) -> bool {
         !self.cuts.is_empty()
     }
 
-    /// The cut that silences a link, if one does.
+    /// Returns the index of the fault that partitions this link, if any.
     #[inline]
     pub fn cut_by(&self, from: NodeId, to: NodeId) -> Option<usize> {
-        self.cuts.iter().find(|cut| cut.silences(from, to)).map(|cut| cut.fault)
+        self.cuts.iter().find(|cut| cut.blocks(from, to)).map(|cut| cut.fault)
     }
 
-    /// How much longer every message of a link takes.
+    /// Returns the delay that slow-link faults add to this link.
     #[inline]
     pub fn slowness(&self, from: NodeId, to: NodeId) -> u64 {
         let slow = self.slow.iter().filter(|s| s.from == from && s.to == to);
@@ -281,7 +283,7 @@ impl Network {
 }
 
 impl Cut {
-    fn silences(&self, from: NodeId, to: NodeId) -> bool {
+    fn blocks(&self, from: NodeId, to: NodeId) -> bool {
         let (out, into) = (self.nodes.contains(&from), self.nodes.contains(&to));
         match self.direction {
             Direction::Both => out != into,
@@ -291,17 +293,17 @@ impl Cut {
     }
 }
 
-/// A fate that was drawn, as the placed fault that does the same.
+/// A message fault that happened in a run, in the form of an equivalent placed fault.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Drawn {
-    /// The message.
+    /// The affected message.
     pub address: Address,
-    /// What struck it.
+    /// The fault.
     pub kind: Kind,
 }
 
 impl Fate {
-    /// The placed faults that do the same.
+    /// Returns the placed faults that are equivalent to this fate.
     pub fn as_placed(&self) -> impl Iterator<Item = Kind> {
         let late = self.late.map(|late| match late {
             Late::Delay(by) => Kind::Delay { by: Duration::from_nanos(by) },
@@ -313,7 +315,7 @@ impl Fate {
         [lost, corrupt, late, copy].into_iter().flatten()
     }
 
-    /// Adds what a placed fault does.
+    /// Applies a placed message fault to this fate.
     pub fn place(&mut self, kind: &Kind) {
         match kind {
             Kind::Loss => self.lost = true,

@@ -1,15 +1,19 @@
-//! Who caused a message, and how many this cause has sent on that link: the message's address.
+//! Counts the messages of each origin on each link, which gives every message a stable address.
+//!
+//! Random draws are keyed by that address. So removing one call from a case leaves the fates of all
+//! unrelated messages unchanged, which shrinking depends on.
 
 use crate::fault::Origin;
 use node::NodeId;
 
-/// An origin by its number in this run.
+/// The index of an origin in [`Origins`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OriginId(pub u32);
 
-/// Every origin of a run, with one counter for each of its links. The counters of one origin lie
-/// side by side, because one origin's messages come in bursts. All clients share a column: only a
-/// call reaches a client, and a call has one.
+/// The origins of a run, each with a message counter for every link.
+///
+/// The counters of one origin are contiguous, because its messages come in bursts. All clients
+/// share one column: only a call's messages involve a client, and a call has only one.
 pub struct Origins {
     origins: Vec<Slot>,
     counters: Vec<u32>,
@@ -19,14 +23,14 @@ pub struct Origins {
 struct Slot {
     origin: Origin,
     code: u64,
-    /// Where its counters begin, or `NO_BLOCK` before its first message.
+    /// The index of its first counter, or `NO_BLOCK` before its first message.
     block: u32,
 }
 
 const NO_BLOCK: u32 = u32::MAX;
 
 impl Origins {
-    /// An empty table for this many servers, with room for `expected` origins.
+    /// Creates an empty table with capacity for `expected` origins.
     pub fn new(servers: usize, expected: usize) -> Self {
         let servers = servers as u16;
         Self { origins: Vec::with_capacity(expected), counters: Vec::new(), servers }
@@ -38,18 +42,18 @@ impl Origins {
         OriginId(self.origins.len() as u32 - 1)
     }
 
-    /// The origin of that number.
+    /// Returns the origin with this id.
     pub fn get(&self, id: OriginId) -> Origin {
         self.origins[id.0 as usize].origin
     }
 
-    /// The origin as a key for random draws.
+    /// Returns the origin as a key for random draws.
     #[inline]
     pub fn code(&self, id: OriginId) -> u64 {
         self.origins[id.0 as usize].code
     }
 
-    /// The number of the next message that this origin sends on this link, from 1.
+    /// Counts a message of this origin on this link, and returns its number, from 1.
     #[inline(always)]
     pub fn next(&mut self, id: OriginId, from: NodeId, to: NodeId) -> u32 {
         let block = match self.origins[id.0 as usize].block {
@@ -63,7 +67,7 @@ impl Origins {
         *counter
     }
 
-    /// Makes an origin's counters, and says where they begin.
+    /// Allocates an origin's counters, and returns the index of the first.
     #[cold]
     fn first_message(&mut self, id: OriginId) -> u32 {
         let (block, columns) = (self.counters.len(), usize::from(self.servers) + 1);

@@ -1,4 +1,5 @@
-//! The fault plan while it runs: what is armed where, what has struck, and what had an effect.
+//! Tracks the faults of a running case: which are pending, which were injected, and which had an
+//! effect.
 
 use super::clock::nanos;
 use super::network::Fate;
@@ -6,7 +7,7 @@ use super::origin::{OriginId, Origins};
 use crate::fault::{Address, Edge, EffectPattern, Fault, FaultKind, Faults, Kind, Origin, Place};
 use node::{Effect, Node, NodeId};
 
-/// A fault that waits for an effect.
+/// A fault that is waiting for a matching effect.
 struct Armed {
     fault: usize,
     edge: Edge,
@@ -17,12 +18,12 @@ struct Armed {
     seen: u32,
 }
 
-/// The faults of a case: where each one waits, and what it has done.
+/// The faults of a case, and their progress. Methods identify a fault by its index.
 pub struct Plan {
     faults: Vec<Fault>,
     origins: Vec<OriginId>,
-    struck: Vec<bool>,
-    /// The kind that struck last.
+    injected: Vec<bool>,
+    /// The kind of the most recently injected fault.
     pub(crate) last: Option<FaultKind>,
     effective: Faults,
     armed: Vec<Armed>,
@@ -30,11 +31,11 @@ pub struct Plan {
     fates: Vec<(Address, usize)>,
     calls: Vec<(u32, usize)>,
     reordered: Vec<Reordered>,
-    /// How many faults, from the first, strike no more if they have not yet.
-    called_off: usize,
+    /// Faults below this index are canceled, unless they were already injected.
+    canceled: usize,
 }
 
-/// A message under way that shall be overtaken.
+/// A message in flight that was delayed so that others overtake it.
 struct Reordered {
     from: NodeId,
     to: NodeId,
@@ -43,12 +44,12 @@ struct Reordered {
 }
 
 impl Plan {
-    /// A plan before anything has happened. Every fault is an origin of its own.
+    /// Creates a plan, and registers each fault as an origin.
     pub fn new(faults: &[Fault], origins: &mut Origins) -> Self {
         let mut plan = Self {
             faults: Vec::with_capacity(faults.len()),
             origins: Vec::with_capacity(faults.len()),
-            struck: Vec::with_capacity(faults.len()),
+            injected: Vec::with_capacity(faults.len()),
             last: None,
             effective: Faults::NONE,
             armed: Vec::new(),
@@ -56,39 +57,39 @@ impl Plan {
             fates: Vec::new(),
             calls: Vec::new(),
             reordered: Vec::new(),
-            called_off: 0,
+            canceled: 0,
         };
         plan.add(faults, origins);
         plan
     }
 
-    /// Replaces the faults that have not struck yet. Returns the index of the first new one.
+    /// Replaces the faults that have not been injected yet. Returns the index of the first new one.
     pub fn replace(&mut self, faults: &[Fault], origins: &mut Origins) -> usize {
         self.armed.clear();
         self.armed_nodes = 0;
         self.fates.clear();
         self.calls.clear();
-        self.called_off = self.faults.len();
+        self.canceled = self.faults.len();
         self.add(faults, origins);
-        self.called_off
+        self.canceled
     }
 
-    /// Whether a fault was replaced before it struck.
+    /// Returns whether a fault was replaced before it was injected.
     pub fn is_called_off(&self, index: usize) -> bool {
-        index < self.called_off && !self.struck[index]
+        index < self.canceled && !self.injected[index]
     }
 
-    /// Adds faults to those that are there.
+    /// Appends faults to the plan.
     pub(crate) fn add(&mut self, faults: &[Fault], origins: &mut Origins) {
         for fault in faults {
             let index = self.faults.len();
             self.faults.push(fault.clone());
             self.origins.push(origins.add(Origin::Fault(fault.id)));
-            self.struck.push(false);
+            self.injected.push(false);
             match &fault.place {
                 Place::At(_) => {}
                 Place::Effect { edge, node, effect, origin, nth } => {
-                    // Clients' machines have no effects to wait for.
+                    // Ids beyond the mask belong to clients, which have no effects.
                     self.armed_nodes |= 1u64.checked_shl(node.0.into()).unwrap_or(0);
                     self.armed.push(Armed {
                         fault: index,
@@ -107,37 +108,37 @@ impl Plan {
         self.fates.sort_unstable();
     }
 
-    /// Whether nothing goes wrong.
+    /// Returns whether the plan has no faults.
     pub fn is_empty(&self) -> bool {
         self.faults.is_empty()
     }
 
-    /// How many faults there are.
+    /// Returns the number of faults.
     pub fn len(&self) -> usize {
         self.faults.len()
     }
 
-    /// A fault, by its index.
+    /// Returns the fault with this index.
     pub fn fault(&self, index: usize) -> &Fault {
         &self.faults[index]
     }
 
-    /// What a fault does, to be changed while it lasts.
+    /// Returns a fault's parameters, so that a strategy can shorten it.
     pub(crate) fn kind_mut(&mut self, index: usize) -> &mut Kind {
         &mut self.faults[index].kind
     }
 
-    /// Whether a fault has found its place.
-    pub(crate) fn has_struck(&self, index: usize) -> bool {
-        self.struck[index]
+    /// Returns whether a fault has been injected.
+    pub(crate) fn was_injected(&self, index: usize) -> bool {
+        self.injected[index]
     }
 
-    /// The origin of what follows from a fault.
+    /// Returns the origin of the events that a fault causes.
     pub fn origin(&self, index: usize) -> OriginId {
         self.origins[index]
     }
 
-    /// When a fault strikes, if that is at a time.
+    /// Returns a fault's time, if it is placed at one.
     pub fn time(&self, index: usize) -> Option<u64> {
         match self.faults[index].place {
             Place::At(at) => Some(nanos(at)),
@@ -145,19 +146,19 @@ impl Plan {
         }
     }
 
-    /// Whether a fault waits for an effect of this node.
+    /// Returns whether a fault is waiting for an effect of this node.
     #[inline]
     pub fn is_armed(&self, node: NodeId) -> bool {
         self.armed_nodes & (1 << node.0) != 0
     }
 
-    /// Whether a fault waits for a message.
+    /// Returns whether any fault is placed on a message.
     #[inline]
     pub fn has_fates(&self) -> bool {
         !self.fates.is_empty()
     }
 
-    /// The faults placed at this effect, each with its edge.
+    /// Counts an effect, and returns the faults that it triggers, each with its edge.
     pub fn due<N: Node>(
         &mut self,
         node: NodeId,
@@ -179,7 +180,7 @@ impl Plan {
         due
     }
 
-    /// Forgets the faults that have met their effect.
+    /// Removes the armed faults that have been triggered.
     fn disarm(&mut self, node: NodeId) {
         self.armed.retain(|armed| armed.seen < armed.nth);
         if self.armed.iter().all(|armed| armed.node != node) {
@@ -187,7 +188,7 @@ impl Plan {
         }
     }
 
-    /// Adds the placed fates of a message.
+    /// Applies the faults that are placed on a message to its fate.
     pub fn place_fates(&mut self, address: Address, fate: &mut Fate) {
         let first = self.fates.partition_point(|(at, _)| *at < address);
         for (at, index) in &self.fates[first..] {
@@ -195,48 +196,47 @@ impl Plan {
                 break;
             }
             fate.place(&self.faults[*index].kind);
-            self.struck[*index] = true;
+            self.injected[*index] = true;
             self.last = Some(self.faults[*index].kind.kind());
         }
     }
 
-    /// The faults placed on a call.
+    /// Returns the faults that are placed on the call with this id.
     pub fn of_call(&self, call: u32) -> Vec<usize> {
         self.calls.iter().filter(|(id, _)| *id == call).map(|(_, index)| *index).collect()
     }
 
-    /// A fault has found its place.
+    /// Records that a fault was injected.
     pub fn strike(&mut self, index: usize) {
-        self.struck[index] = true;
+        self.injected[index] = true;
         self.last = Some(self.faults[index].kind.kind());
     }
 
-    /// A fault has changed what happened.
+    /// Records that a fault had an effect.
     pub fn effective(&mut self, index: usize) {
         self.effective.add(self.faults[index].kind.kind());
     }
 
-    /// Faults of these kinds have changed what happened.
+    /// Records that faults of these kinds had an effect.
     #[inline]
     pub fn count(&mut self, kinds: Faults) {
         self.effective = self.effective.and(kinds);
     }
 
-    /// A message leaves that shall be overtaken.
+    /// Records that a message was delayed by a `reorder` fault.
     pub fn reordered(&mut self, from: NodeId, to: NodeId, sent: u32) {
         self.reordered.push(Reordered { from, to, sent, overtaken: false });
     }
 
-    /// A message arrives: it has overtaken those that left before it, and if it was overtaken
-    /// itself, that was the effect of its fate.
+    /// Records an arrival. A `reorder` fault counts as effective only if its message was overtaken.
     #[inline]
     pub fn arrived(&mut self, from: NodeId, to: NodeId, sent: u32) {
         if !self.reordered.is_empty() {
-            self.overtakes(from, to, sent);
+            self.track_overtaking(from, to, sent);
         }
     }
 
-    fn overtakes(&mut self, from: NodeId, to: NodeId, sent: u32) {
+    fn track_overtaking(&mut self, from: NodeId, to: NodeId, sent: u32) {
         for slow in self.reordered.iter_mut().filter(|slow| slow.from == from && slow.to == to) {
             slow.overtaken |= slow.sent < sent;
             if slow.sent == sent && slow.overtaken {
@@ -246,13 +246,17 @@ impl Plan {
         self.reordered.retain(|slow| slow.sent != sent);
     }
 
-    /// The kinds that changed what happened.
+    /// Returns the kinds of faults that had an effect.
     pub fn effects(&self) -> Faults {
         self.effective
     }
 
-    /// The faults that found no place to strike.
+    /// Returns the faults that were never injected.
     pub fn missed(&self) -> impl Iterator<Item = &Fault> {
-        self.faults.iter().zip(&self.struck).filter(|(_, struck)| !**struck).map(|(fault, _)| fault)
+        self.faults
+            .iter()
+            .zip(&self.injected)
+            .filter(|(_, injected)| !**injected)
+            .map(|(fault, _)| fault)
     }
 }

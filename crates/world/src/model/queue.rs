@@ -1,25 +1,26 @@
-//! What is still to happen, in order of time and then of scheduling.
+//! The event queue, ordered by time and then by insertion.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Events in a slab, and small keys that order them.
+/// A priority queue of events. The events stay in a slab, and only small keys are sorted.
 pub struct Queue<T> {
     keys: Keys,
     slots: Vec<Option<T>>,
 }
 
-/// The order of events, whatever they are: this is compiled once.
+/// The ordering part of the queue. Not generic, so it is compiled only once.
 ///
-/// Usually few messages are under way, and their random delays make every step of a heap's sifting
-/// hard to predict. So the next few keys stand in a short sorted row; the heap has the rest.
+/// Usually only a few messages are in flight, and their random delays make a binary heap's branches
+/// hard to predict. So the earliest keys are kept in a short sorted array, and a heap holds the
+/// rest.
 struct Keys {
-    /// The earliest keys, the first of them last.
-    soon: [Key; SOON],
-    /// How many of `soon` are in use.
-    row: usize,
-    /// The other keys: none is before one of those.
-    later: BinaryHeap<Reverse<u128>>,
+    /// The earliest keys, in reverse order.
+    near: [Key; NEAR],
+    /// How many of `near` are in use.
+    near_len: usize,
+    /// The remaining keys. None is earlier than a key in `near`.
+    far: BinaryHeap<Reverse<u128>>,
     free: Vec<u32>,
     scheduled: u64,
 }
@@ -27,28 +28,28 @@ struct Keys {
 #[derive(Clone, Copy, Default)]
 struct Key {
     at: u64,
-    /// How many events were scheduled before it, and in the low bits its slot.
+    /// The insertion number in the high bits, and the slab slot in the low bits.
     order: u64,
 }
 
 const SLOT_BITS: u32 = 24;
 
-/// The length of the sorted row.
-const SOON: usize = 32;
+/// The capacity of the sorted array.
+const NEAR: usize = 32;
 
 impl Keys {
     #[inline]
     fn len(&self) -> usize {
-        self.row + self.later.len()
+        self.near_len + self.far.len()
     }
 
-    /// Adds a key behind all others of its time, and says its slot.
+    /// Inserts a key after all others with the same time, and returns its slot.
     fn push(&mut self, at: u64) -> usize {
         let slot = self.free.pop().map_or_else(|| self.len(), |slot| slot as usize);
         assert!(slot < 1 << SLOT_BITS, "too many events are waiting");
         self.scheduled = self.scheduled.wrapping_add(1);
         let key = Key { at, order: self.scheduled << SLOT_BITS | slot as u64 };
-        if self.row >= SOON || self.later_at().is_some_and(|first| first <= at) {
+        if self.near_len >= NEAR || self.far_at().is_some_and(|first| first <= at) {
             self.spill(key);
         } else {
             self.insert(key);
@@ -58,50 +59,50 @@ impl Keys {
 
     #[inline]
     fn insert(&mut self, key: Key) {
-        let mut place = self.row;
-        self.row += 1;
-        while place > 0 && self.soon[place - 1].at <= key.at {
-            self.soon[place] = self.soon[place - 1];
+        let mut place = self.near_len;
+        self.near_len += 1;
+        while place > 0 && self.near[place - 1].at <= key.at {
+            self.near[place] = self.near[place - 1];
             place -= 1;
         }
-        self.soon[place] = key;
+        self.near[place] = key;
     }
 
-    /// The heap takes this key, or the row's latest one to make room for it.
+    /// Moves this key to the heap, or the array's latest key if that is later.
     #[inline(never)]
     fn spill(&mut self, key: Key) {
         let mut latest = key;
-        if self.row == SOON && key.at < self.soon[0].at {
-            latest = self.soon[0];
-            self.soon.copy_within(1.., 0);
-            self.row -= 1;
+        if self.near_len == NEAR && key.at < self.near[0].at {
+            latest = self.near[0];
+            self.near.copy_within(1.., 0);
+            self.near_len -= 1;
             self.insert(key);
         }
-        self.later.push(Reverse(u128::from(latest.at) << 64 | u128::from(latest.order)));
+        self.far.push(Reverse(u128::from(latest.at) << 64 | u128::from(latest.order)));
     }
 
     #[inline]
-    fn later_at(&self) -> Option<u64> {
-        self.later.peek().map(|Reverse(key)| (key >> 64) as u64)
+    fn far_at(&self) -> Option<u64> {
+        self.far.peek().map(|Reverse(key)| (key >> 64) as u64)
     }
 
-    /// Takes the first key: its time and its slot.
+    /// Removes the earliest key, and returns its time and slot.
     #[inline(always)]
     fn pop(&mut self) -> Option<(u64, usize)> {
-        let key = match self.row.checked_sub(1) {
+        let key = match self.near_len.checked_sub(1) {
             Some(last) => {
-                self.row = last;
-                self.soon[last]
+                self.near_len = last;
+                self.near[last]
             }
-            None => self.pop_later()?,
+            None => self.pop_far()?,
         };
         let slot = key.order as u32 & ((1 << SLOT_BITS) - 1);
         self.free.push(slot);
         Some((key.at, slot as usize))
     }
 
-    fn pop_later(&mut self) -> Option<Key> {
-        self.later.pop().map(|Reverse(key)| Key { at: (key >> 64) as u64, order: key as u64 })
+    fn pop_far(&mut self) -> Option<Key> {
+        self.far.pop().map(|Reverse(key)| Key { at: (key >> 64) as u64, order: key as u64 })
     }
 }
 
@@ -112,20 +113,20 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// Nothing waits.
+    /// Creates an empty queue.
     pub fn new() -> Self {
-        let (soon, free) = ([Key::default(); SOON], Vec::with_capacity(SOON));
-        let keys = Keys { soon, row: 0, later: BinaryHeap::new(), free, scheduled: 0 };
-        Self { keys, slots: Vec::with_capacity(SOON) }
+        let (near, free) = ([Key::default(); NEAR], Vec::with_capacity(NEAR));
+        let keys = Keys { near, near_len: 0, far: BinaryHeap::new(), free, scheduled: 0 };
+        Self { keys, slots: Vec::with_capacity(NEAR) }
     }
 
-    /// Whether nothing waits.
+    /// Returns whether the queue is empty.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// How many events wait.
+    /// Returns the number of queued events.
     #[inline]
     pub fn len(&self) -> usize {
         self.keys.len()
@@ -134,12 +135,12 @@ impl<T> Queue<T> {
     /// Schedules an event.
     ///
     /// # Panics
-    /// With more than 2²⁴ events waiting at once.
+    /// If more than 2²⁴ events are queued.
     pub fn push(&mut self, at: u64, event: T) {
         *self.reserve(at) = Some(event);
     }
 
-    /// Schedules an event that the caller must write into the slot, which saves a copy of it.
+    /// Schedules an event that the caller must write into the returned slot. This saves a copy.
     #[inline(always)]
     pub(crate) fn reserve(&mut self, at: u64) -> &mut Option<T> {
         let slot = self.keys.push(at);
@@ -154,14 +155,14 @@ impl<T> Queue<T> {
         self.slots.push(None);
     }
 
-    /// When the next event is due.
+    /// Returns the time of the earliest event.
     #[inline]
     pub fn next_at(&self) -> Option<u64> {
-        let soon = self.keys.soon[..self.keys.row].last();
-        soon.map(|key| key.at).or_else(|| self.keys.later_at())
+        let near = self.keys.near[..self.keys.near_len].last();
+        near.map(|key| key.at).or_else(|| self.keys.far_at())
     }
 
-    /// The next event, and its time.
+    /// Removes the earliest event, and returns it with its time.
     #[inline(always)]
     pub fn pop(&mut self) -> Option<(u64, T)> {
         let (at, slot) = self.keys.pop()?;
@@ -175,7 +176,7 @@ mod tests {
     use node::Dice;
 
     #[test]
-    fn what_is_pushed_comes_out_in_order_of_time_and_then_of_pushing() {
+    fn events_pop_by_time_and_then_by_insertion() {
         for key in 0..200 {
             let mut dice = Dice::new(key);
             let (mut queue, mut expected, mut out) = (Queue::new(), Vec::new(), Vec::new());

@@ -63,7 +63,8 @@ impl Environment {
     #[inline(always)]
     pub(crate) fn route_calm(&mut self, from: NodeId, to: NodeId, origin: OriginId) -> Delivery {
         let mut header = self.new_header(from, to, origin);
-        let mut at = self.now + self.links.takes(from, to, self.origins.code(origin), header.nth);
+        let mut at =
+            self.now + self.links.calm_latency(from, to, self.origins.code(origin), header.nth);
         if self.links.is_stream() {
             (at, header.epoch) = self.links.enqueue(from, to, at);
         }

@@ -8,7 +8,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher as _};
 use std::panic::Location;
 
-/// What kind of thing happened.
+/// The kind of a trace event.
+#[doc(alias = "EventKind")]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Happening {
     /// A node starts.
@@ -17,15 +18,15 @@ pub enum Happening {
     Request,
     /// A message reaches a node.
     Receive,
-    /// A timer runs out.
+    /// A timer fires.
     Timer,
-    /// A message does not arrive.
+    /// A message is dropped.
     Drop,
     /// [`node::Effect::Persist`]
     Persist,
-    /// [`node::Effect::Force`], written.
+    /// [`node::Effect::Force`], written but not yet synced.
     Force,
-    /// [`node::Effect::Snapshot`], written beside the log.
+    /// [`node::Effect::Snapshot`], written but not yet in place.
     Snapshot,
     /// A force or snapshot is synced.
     Synced,
@@ -39,19 +40,19 @@ pub enum Happening {
     Reply,
     /// [`node::Effect::Mark`]
     Mark,
-    /// An operation, or a role's step, begins.
+    /// A client's call or a node's own step starts.
     Invoke,
-    /// It ends ok.
+    /// An operation succeeds.
     Ok,
-    /// It ends failed.
+    /// An operation fails without taking effect.
     Fail,
-    /// Its outcome is unknown.
+    /// An operation ends with an unknown outcome.
     Info,
-    /// A fault strikes.
+    /// A fault is injected, or causes damage.
     Fault,
-    /// A fault that lasts ends.
+    /// A lasting fault ends.
     Lifted,
-    /// The end of all faults.
+    /// All faults end.
     Heal,
 }
 
@@ -65,25 +66,25 @@ impl fmt::Display for Happening {
 /// One event of a recorded trace.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct TraceEvent {
-    /// Virtual nanoseconds.
+    /// The virtual time, in nanoseconds.
     pub at: u64,
     /// The machine it happened on.
     pub node: NodeId,
-    /// Which life of it; 0 on clients' machines.
+    /// The machine's incarnation, or 0 for a client.
     pub incarnation: Incarnation,
-    /// What it goes back to.
+    /// The root cause.
     pub origin: Option<Origin>,
-    /// What happened.
+    /// The kind of event.
     pub what: Happening,
-    /// The other machine, of a message.
+    /// For a message, the other machine.
     pub peer: Option<NodeId>,
-    /// The number of its message on its link and origin, from 1; 0 of anything else.
+    /// For an arriving or dropped message, its [`nth`](crate::Address::nth). Otherwise 0.
     pub nth: u32,
-    /// What it was about, as the protocol's `Debug` text.
+    /// A description, usually the `Debug` text of the message, record or timer.
     pub text: String,
     /// The digest after the event. For replies and disk writes, the digest before it.
     pub digest: u64,
-    /// The place in the source that asked for the effect; not told between processes.
+    /// The source line that requested the effect. It is not serialized.
     #[serde(skip)]
     pub source: Option<&'static Location<'static>>,
 }
@@ -91,9 +92,9 @@ pub struct TraceEvent {
 /// The digest of a run, and its events when they are recorded.
 #[derive(Default)]
 pub struct Trace {
-    /// Of everything so far.
+    /// The digest of all events so far.
     pub digest: Digest,
-    /// Everything so far, if it is kept.
+    /// The events so far, if they are recorded.
     pub events: Option<Vec<TraceEvent>>,
 }
 
@@ -107,7 +108,7 @@ impl Trace {
         about.hash(&mut self.digest);
     }
 
-    /// Adds an event to the trace, and has it described.
+    /// Adds an event to the trace, and lets `describe` fill in its details.
     pub fn append(
         &mut self,
         at: u64,
@@ -119,7 +120,8 @@ impl Trace {
         describe(self.event(at, what, machine, origin));
     }
 
-    /// Adds an event to the trace, for its caller to describe. It is made once for all protocols.
+    /// Adds an event to the trace, and returns it for the caller to fill in. Not generic, so it is
+    /// compiled only once.
     pub fn event(
         &mut self,
         at: u64,

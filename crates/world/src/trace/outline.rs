@@ -7,55 +7,56 @@ use node::{Effect, EffectKind, Incarnation, Node, NodeId};
 use rustc_hash::FxHashMap;
 use std::hash::{Hash, Hasher};
 
-/// What nodes did and sent, in order.
+/// The effects and messages of a run, in order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Outline {
     /// Every effect that was applied.
     pub effects: Vec<Acted>,
     /// Every message between two machines.
     pub messages: Vec<Sent>,
-    /// What variants of effects are called, as faults are placed by them.
+    /// The name of each effect variant, as an [`EffectPattern`](crate::EffectPattern) spells it.
     pub names: FxHashMap<(EffectKind, u64), String>,
     /// The phase after the last step.
     pub(crate) phase: u64,
-    /// Variants by how the hashes of what effects carry begin.
+    /// Caches each variant by the hash prefix of its payload.
     variants: FxHashMap<(EffectKind, u64), u64>,
 }
 
-/// An effect of a node.
+/// An effect that a node performed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Acted {
-    /// Virtual nanoseconds.
+    /// The virtual time, in nanoseconds.
     pub at: u64,
-    /// Whose it was.
+    /// The node.
     pub node: NodeId,
-    /// In which of its lives.
+    /// The node's incarnation.
     pub incarnation: Incarnation,
-    /// What caused it.
+    /// The root cause.
     pub origin: Origin,
-    /// What it was.
+    /// The kind of effect.
     pub kind: EffectKind,
-    /// Equal for effects of one kind that carry the same variant of a record, message or timer, and
-    /// for the same mark.
+    /// A hash that identifies the variant of the record, message or timer, or the label of the
+    /// mark.
     pub variant: u64,
-    /// For how long a timer was set; 0 for the rest.
+    /// The duration of a timer, in nanoseconds. Otherwise 0.
     pub after: u64,
-    /// The phase in which its step began, as [`World::sketch_phase`] was told.
+    /// The phase at the start of the step, as set by
+    /// [`World::sketch_phase`](crate::World::sketch_phase).
     pub phase: u64,
-    /// The kind of fault that had struck last, if any had.
+    /// The kind of the most recent fault, if any.
     pub fault: Option<FaultKind>,
 }
 
-/// A message.
+/// A message that was sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Sent {
-    /// Which one.
+    /// Its address.
     pub address: Address,
-    /// How many effects there were by then: the last one has sent it, unless a client has.
+    /// The number of effects so far. The last of them sent this message, unless a client did.
     pub effects: usize,
-    /// When it left, in virtual nanoseconds.
+    /// The send time, in virtual nanoseconds.
     pub at: u64,
-    /// When it was to arrive.
+    /// The scheduled arrival time.
     pub arrives: u64,
 }
 
@@ -63,13 +64,13 @@ impl Outline {
     /// Returns the [`Acted::variant`] of an effect, and remembers its name.
     pub(crate) fn variant<N: Node>(&mut self, effect: &Effect<N>) -> u64 {
         let prefix = match effect {
-            Effect::Persist(record) | Effect::Force(record) => first(record),
-            Effect::Send(_, msg) => first(msg),
-            Effect::SetTimer { timer, .. } | Effect::CancelTimer(timer) => first(timer),
-            Effect::Reply(_, answer) => first(answer),
-            Effect::Invoke(_, op) => first(op),
-            Effect::Complete(_, step) => first(step),
-            Effect::Mark(label) => first(label),
+            Effect::Persist(record) | Effect::Force(record) => hash_prefix(record),
+            Effect::Send(_, msg) => hash_prefix(msg),
+            Effect::SetTimer { timer, .. } | Effect::CancelTimer(timer) => hash_prefix(timer),
+            Effect::Reply(_, answer) => hash_prefix(answer),
+            Effect::Invoke(_, op) => hash_prefix(op),
+            Effect::Complete(_, step) => hash_prefix(step),
+            Effect::Mark(label) => hash_prefix(label),
             Effect::Snapshot(_) => 0,
         };
         let kind = effect.kind();
@@ -89,23 +90,24 @@ impl Outline {
     }
 }
 
-/// How the hash of a value begins: for an enum with its variant. Planted bugs' messages are enums
-/// of enums that hash as the inner one does, so that is what tells. What begins with a length may
-/// be anything, such as a published crate's message: then all of it tells.
-fn first<T: Hash>(value: &T) -> u64 {
-    let mut first = First::default();
-    value.hash(&mut first);
-    first.finish()
+/// Hashes only the first field that a value feeds to a hasher, which for an enum is its variant.
+///
+/// The messages of planted bugs are nested enums that hash like the inner enum, so this works for
+/// them too. A value that starts with a length may be opaque bytes, and is hashed in full.
+fn hash_prefix<T: Hash>(value: &T) -> u64 {
+    let mut hasher = PrefixHasher::default();
+    value.hash(&mut hasher);
+    hasher.finish()
 }
 
 #[derive(Default)]
-struct First {
+struct PrefixHasher {
     hasher: Digest,
     is_length: bool,
     is_known: bool,
 }
 
-impl Hasher for First {
+impl Hasher for PrefixHasher {
     fn write(&mut self, bytes: &[u8]) {
         if !self.is_known {
             self.hasher.write(bytes);
@@ -138,11 +140,15 @@ mod tests {
     }
 
     #[test]
-    fn a_variant_is_told_by_its_name_and_bytes_by_all_of_them() {
-        assert_eq!(first(&Msg::Ask(1)), first(&Msg::Ask(2)));
-        assert_eq!(first(&Msg::Tell(vec![1])), first(&Msg::Tell(vec![2, 3])));
-        assert_ne!(first(&Msg::Ask(1)), first(&Msg::Tell(vec![1])));
-        assert_eq!(first(&vec![1_u8, 2]), first(&vec![1_u8, 2]));
-        assert_ne!(first(&vec![1_u8, 2]), first(&vec![1_u8, 3]), "as long, and another message");
+    fn an_enum_is_hashed_by_its_variant_and_bytes_in_full() {
+        assert_eq!(hash_prefix(&Msg::Ask(1)), hash_prefix(&Msg::Ask(2)));
+        assert_eq!(hash_prefix(&Msg::Tell(vec![1])), hash_prefix(&Msg::Tell(vec![2, 3])));
+        assert_ne!(hash_prefix(&Msg::Ask(1)), hash_prefix(&Msg::Tell(vec![1])));
+        assert_eq!(hash_prefix(&vec![1_u8, 2]), hash_prefix(&vec![1_u8, 2]));
+        assert_ne!(
+            hash_prefix(&vec![1_u8, 2]),
+            hash_prefix(&vec![1_u8, 3]),
+            "as long, and another message"
+        );
     }
 }

@@ -121,7 +121,7 @@ fn next(counter: &mut u32) -> u32 {
     *counter - 1
 }
 
-/// When a client began the last operation.
+/// Returns the time at which a client last started an operation.
 pub fn last_asked<Op, Ret>(history: &History<Op, Ret>) -> u64 {
     let asked = |event: &&Event<Op, Ret>| {
         matches!((event.actor, &event.what), (Actor::Client(_), What::Invoke(_)))

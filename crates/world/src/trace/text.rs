@@ -5,18 +5,18 @@ use history::What;
 use node::{Effect, EffectKind, Node, NodeId, Reason};
 use std::fmt::Debug;
 
-/// The `Debug` text of a value. It is made once for all protocols.
+/// Returns the `Debug` text of a value. Not generic, so it is compiled only once.
 pub(crate) fn debug(value: &dyn Debug) -> String {
     format!("{value:?}")
 }
 
-/// The `Debug` text of each value.
+/// Returns the `Debug` text of each value.
 pub fn texts<T: Debug>(values: &[T]) -> Vec<String> {
     values.iter().map(|value| debug(value)).collect()
 }
 
-/// An effect's kind, peer and text for a trace. `None` for a role's own steps, which are traced
-/// when they enter the history.
+/// Returns an effect's kind, peer and text for a trace. Returns `None` for a node's own steps,
+/// which are traced when they enter the history.
 pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(Happening, Option<NodeId>, String)> {
     let carried = effect.carried().map_or_else(String::new, debug);
     let text = match effect {
@@ -44,7 +44,7 @@ pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(Happening, Option<NodeId>
     Some((what, peer, text))
 }
 
-/// What became of an operation, in words.
+/// Describes an operation or its outcome.
 pub fn describe_end<Op: Debug, Ret: Debug>(what: &What<Op, Ret>) -> String {
     match what {
         What::Invoke(op) => format!("{op:?}"),

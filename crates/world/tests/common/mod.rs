@@ -1,5 +1,5 @@
-//! A node that does what it is told, and the cases that tell it: every message and operation
-//! carries a script, so a test spells out its own protocol in one line.
+//! A scripted node, and helpers to build its cases. Every message and operation carries a script,
+//! so a test defines its own protocol in one line.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 
@@ -18,9 +18,9 @@ pub enum Do {
     Persist(u32),
     Force(u32),
     Snapshot(Vec<u32>),
-    /// A message to a node, and what it does there.
+    /// Sends a node the script that it will run.
     Send(u16, Vec<Do>),
-    /// After so many milliseconds on the node's own clock; the name makes the timer's value.
+    /// Sets a timer, in milliseconds of the node's own clock. The name is the timer's value.
     Timer(u64, u8, Vec<Do>),
     Background(u64, u8, Vec<Do>),
     Cancel(u8, Vec<Do>),
@@ -34,14 +34,14 @@ pub enum Do {
     Wall,
     /// Remembers a draw.
     Roll,
-    /// Begins a step of a role's own.
+    /// Invokes one of the node's own steps.
     Invoke,
     /// Ends the steps that are open.
     Complete(Ending),
     Mark,
     /// Answers a request that was never made.
     Lie(u16, u32),
-    /// What only that node does.
+    /// Runs the script only on that node.
     Only(u16, Vec<Do>),
 }
 
@@ -52,7 +52,7 @@ pub enum Ending {
     Info,
 }
 
-/// What travels between nodes: a script, and the request that it belongs to.
+/// A message: a script, and the request that it belongs to.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Tell(pub Option<RequestId>, pub Vec<Do>);
 
@@ -72,7 +72,7 @@ pub struct Puppet {
     /// What it read from its log when it started.
     pub log: Vec<u32>,
     pub incarnation: u32,
-    /// When (on its own clock, in milliseconds), and what it noted.
+    /// The noted values, each with its local time in milliseconds.
     pub notes: Vec<(u64, u64)>,
     open: Vec<StepId>,
 }
@@ -129,7 +129,7 @@ impl Puppet {
 }
 
 impl Node for Puppet {
-    /// What the node does at every start.
+    /// The script to run at every start.
     type Config = Vec<Do>;
     type Op = Script;
     type Ret = u32;
@@ -168,7 +168,7 @@ pub fn ms(n: u64) -> Duration {
 }
 
 /// Every message takes exactly 1 ms, and syncs take no time. All faults end at 1 s, the run at 2 s.
-/// One client a call, so that no call waits for another.
+/// Each call has its own client, so that no call waits for another.
 pub fn case(starts: Vec<Vec<Do>>, calls: Vec<(u64, u16, Vec<Do>)>) -> PuppetCase {
     let calls: Vec<_> = calls
         .into_iter()
@@ -228,8 +228,7 @@ pub fn n(node: u16) -> NodeId {
     NodeId(node)
 }
 
-/// Runs a case with its trace, checks that the case makes sense and that the digest is the same
-/// without a trace.
+/// Validates and runs a case with recording, and checks that the digest is the same without it.
 pub fn run(case: &PuppetCase) -> World<Puppet> {
     case.check().unwrap_or_else(|why| panic!("{why}"));
     run_anyhow(case)
@@ -253,7 +252,7 @@ pub fn run_to(case: &PuppetCase, until: u64) -> World<Puppet> {
     run_anyhow(&PuppetCase { end_at: ms(until), ..case.clone() })
 }
 
-/// When (in milliseconds) such events happened on a node.
+/// Returns the times, in milliseconds, of a node's events of this kind.
 pub fn times(world: &World<Puppet>, node: u16, what: Happening) -> Vec<u64> {
     let events = world.events().iter().filter(|e| e.node == n(node) && e.what == what);
     events.map(|event| event.at / 1_000_000).collect()

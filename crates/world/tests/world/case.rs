@@ -1,4 +1,4 @@
-//! A case survives its own file, and one that makes no sense is refused by name.
+//! A case survives a round trip through TOML, and an invalid one is rejected with the field's name.
 
 use crate::common::*;
 use node::{Dice, EffectKind, Mutation, MutationKind, NodeId};
@@ -30,7 +30,7 @@ fn time(dice: &mut Dice) -> Duration {
     Duration::from_nanos(number(dice))
 }
 
-/// TOML's integers have a sign.
+/// TOML integers are signed.
 fn signed(dice: &mut Dice) -> i64 {
     number(dice) as i64
 }
@@ -180,7 +180,7 @@ fn a_case_reads_like_a_story() {
     }
 }
 
-/// Engines are handed cases of strangers.
+/// Cases come from untrusted files.
 #[test]
 fn no_case_that_passes_its_check_makes_the_engine_panic() {
     let (mut ran, mut refused) = (0, 0);
@@ -222,7 +222,7 @@ fn lively_calls(dice: &mut Dice) -> Vec<(u64, u16, Vec<Do>)> {
     (0..4).map(|at| (at * 10, dice.below(3) as u16, script(dice))).collect()
 }
 
-/// Puts a fault where one of its kind can be.
+/// Moves a fault to a place that is valid for its kind.
 fn fit(fault: &mut Fault, dice: &mut Dice) {
     let address = Address { from: n(4), to: n(0), origin: Origin::Call(1), nth: 1 };
     fault.place = match fault.kind {
@@ -250,12 +250,12 @@ fn a_case_that_makes_no_sense_is_refused_by_name() {
     };
     good().check().expect("good");
     refused(&|c| c.version = 2, "version 2");
-    refused(&|c| c.nodes.clear(), "nodes: 0");
-    refused(&|c| c.nodes = vec![vec![]; 65], "nodes: 65");
+    refused(&|c| c.nodes.clear(), "nodes: found 0");
+    refused(&|c| c.nodes = vec![vec![]; 65], "nodes: found 65");
     refused(&|c| c.heal_at = ms(3000), "heal_at");
     refused(&|c| c.network.fastest = ms(50), "network.fastest");
     refused(&|c| c.clients.count = 60_000, "clients.count");
-    refused(&|c| c.calls[1].id = 0, "there twice");
+    refused(&|c| c.calls[1].id = 0, "duplicate id");
     refused(&|c| c.calls[1].client = 2, "no such client");
     refused(&|c| c.calls[1].to = n(2), "no node n2");
     refused(
@@ -263,7 +263,7 @@ fn a_case_that_makes_no_sense_is_refused_by_name() {
             c.calls[0].id = 5;
             c.calls[1].client = 0;
         },
-        "increasing",
+        "must increase",
     );
     let fault = |place: Place, kind: Kind| {
         move |c: &mut PuppetCase| *c = c.clone().with(place.clone(), kind.clone())

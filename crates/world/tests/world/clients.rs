@@ -1,4 +1,4 @@
-//! Clients and roles: what the history may say of an operation.
+//! How the history records clients' calls and nodes' own steps.
 
 use crate::common;
 use crate::common::*;
@@ -78,14 +78,14 @@ fn one_copy_that_fails_is_failed() {
     assert_eq!(history(&run(&still(1, vec![(10, 0, vec![Do::Fail])]))), ["0 invoke", "0 fail"]);
 }
 
-/// Fails at once where it is asked first, which is node 0 or node 1.
+/// Returns an operation that fails at once on the first node asked, which is node 0 or node 1.
 fn fails() -> PuppetCase {
     still(2, vec![(10, 0, vec![Do::Timer(20, 1, vec![Do::Fail])])])
 }
 
-/// R7: a retry is under way when the answer to the first attempt arrives.
+/// A retry is in flight when the answer to the first attempt arrives.
 #[test]
-fn r7_a_fail_is_info_while_a_retry_is_open() {
+fn a_fail_is_info_while_a_retry_is_open() {
     let retried = fails()
         .with(on_call(0), Kind::Retry { after: ms(15) })
         .with(message(2, 0, 2), Kind::Delay { by: ms(50) });
@@ -94,25 +94,25 @@ fn r7_a_fail_is_info_while_a_retry_is_open() {
     let lost =
         fails().with(on_call(0), Kind::Retry { after: ms(15) }).with(message(2, 0, 2), Kind::Loss);
     assert_eq!(history(&run(&lost)), ["0 invoke", "0 info"]);
-    // Both were answered before the client is told for the last time.
+    // Both copies were answered before the client got the last answer.
     let both = still(1, vec![(10, 0, vec![Do::Fail])]).with(message(1, 0, 1), DUPLICATE);
     assert_eq!(history(&run(&both)), ["0 invoke", "0 info"]);
 }
 
 const DUPLICATE: Kind = Kind::Duplicate { takes: std::time::Duration::from_millis(100) };
 
-/// R7n: the network's own copy of the request may still take effect.
+/// The network's duplicate of the request may still take effect.
 #[test]
-fn r7n_a_fail_is_info_while_the_networks_copy_is_open() {
+fn a_fail_is_info_while_a_duplicate_is_open() {
     let case = fails().with(message(2, 0, 1), DUPLICATE);
     let world = acts(&case, FaultKind::Duplicate);
     assert_eq!(history(&world), ["0 invoke", "0 info"]);
     assert_eq!(times(&world, 0, Happening::Request), [11, 110]);
 }
 
-/// R7a: the first attempt took effect and its answer was lost; the retry fails.
+/// The first attempt took effect and its answer was lost, and then the retry fails.
 #[test]
-fn r7a_a_fail_is_info_when_an_answer_never_arrived() {
+fn a_fail_is_info_when_an_answer_never_arrived() {
     let case = still(1, vec![(10, 0, vec![Do::Fail])])
         .with(message(0, 1, 1), Kind::Loss)
         .with(on_call(0), Kind::Retry { after: ms(50) });
@@ -167,7 +167,7 @@ fn a_fail_after_a_retry_answer_is_final() {
     let script = vec![Do::Only(0, vec![Do::Retry(None)]), Do::Only(1, vec![Do::Fail])];
     let case = still(2, vec![(10, 0, script)]);
     assert_eq!(history(&run(&case)), ["0 invoke", "0 fail"]);
-    // Unless a third copy is under way.
+    // That does not hold while a third copy is in flight.
     let case = case.with(on_call(0), Kind::Retry { after: ms(6) });
     assert_eq!(history(&run(&case)), ["0 invoke", "0 info"]);
 }
@@ -206,7 +206,7 @@ fn an_answer_to_what_nobody_has_asked_ends_the_run() {
         assert_eq!(world.end(), End::Misuse(n(0)));
         assert!(world.misused().is_some_and(|what| what.to_string().ends_with(said)), "{said}");
     }
-    // An answer after all to a call that is over is honest.
+    // A late answer to a finished call is valid.
     let late = still(1, vec![(10, 0, vec![Do::Timer(600, 1, vec![Do::Ok(1)])])]);
     assert_eq!(run(&late).end(), End::Quiet);
 }

@@ -1,4 +1,4 @@
-//! The same case gives the same run: always, everywhere, and as far as possible after a change.
+//! The same case always gives the same run, and a small change to it leaves unrelated events alone.
 
 use crate::common::*;
 use node::{Dice, EffectKind};
@@ -6,8 +6,8 @@ use world::{
     Address, Direction, Edge, Fault, Happening, Kind, Network, Origin, Place, Profile, Scene, World,
 };
 
-/// A case with something of everything: calls that write, force, forward and answer, on five
-/// nodes, with random fates.
+/// Returns a case with a bit of everything: calls that write, force, forward and answer, on five
+/// nodes, with random message faults.
 pub(crate) fn lively(seed: u64) -> PuppetCase {
     let mut dice = Dice::new(seed);
     let calls = (0..20)
@@ -72,9 +72,8 @@ fn another_seed_is_another_run() {
     assert_ne!(digest(1), digest(2));
 }
 
-/// A hand-written case whose digest is written down here: run in debug and in release, the test
-/// shows that both agree. Whatever changes the engine's behaviour changes this number, and is
-/// free to; the number of events and the history say whether that was meant.
+/// Pins the digest of one case, so that debug and release builds must agree. Any change in the
+/// engine's behavior changes it; the event count and the history show whether that was intended.
 #[test]
 fn a_golden_digest() {
     let ask = |to: u16, note| {
@@ -104,7 +103,7 @@ fn a_golden_digest() {
 
 const GOLDEN: (u64, u64, &str) = (44, 14, "79e089b8f0991ce7");
 
-/// What became of every message: when it arrived, or that it did not.
+/// Returns the arrival time of every message, or that it was dropped.
 fn fates(world: &World<Puppet>) -> Vec<(Origin, u16, u16, u32, u64, Happening)> {
     let events = world.events().iter().filter(|event| event.nth > 0);
     let mut fates: Vec<_> = events
@@ -179,7 +178,7 @@ fn drawn_fates_placed_as_faults_give_the_same_run() {
 }
 
 #[test]
-fn other_dice_from_some_moment_on_are_another_future_of_the_same_past() {
+fn reseeding_changes_only_the_future() {
     let case = lively(3);
     let mut runs = [1, 2].map(|seed| {
         let mut world: World<Puppet> = World::new(&case);

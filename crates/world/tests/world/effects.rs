@@ -1,5 +1,5 @@
-//! Effects happen one by one after their handler; what stands behind a slow sync or a pause waits;
-//! timers are values; a start sees what was synced.
+//! Tests the order of effects, blocking by slow syncs and pauses, timers, and recovery from the
+//! log.
 
 use crate::common;
 use crate::common::*;
@@ -17,7 +17,8 @@ fn batch() -> Vec<Do> {
     vec![Do::Persist(1), tell(1), Do::Force(2), tell(2), Do::Ok(7)]
 }
 
-/// What is left after a crash: the log, what node 1 heard, whether the client was answered.
+/// Returns the state after a crash: the log, node 1's messages, and whether the client was
+/// answered.
 fn left(world: &World<Puppet>) -> (Vec<u32>, Vec<u64>, bool) {
     let log = world.state(n(0)).map(|puppet| puppet.log.clone()).unwrap_or_default();
     (log, notes(world, 1), history(world).last().is_some_and(|line| line == "0 ok 7"))
@@ -165,7 +166,7 @@ fn a_pause_that_ends_amid_a_sync_does_not_end_the_sync() {
 #[test]
 fn timers_are_values() {
     let note = |n| vec![Do::Note(n)];
-    // Set again: only the later one runs out. Another value: both do.
+    // Resetting a timer replaces it. Timers with different values both fire.
     let again =
         vec![Do::Timer(10, 1, note(1)), Do::Timer(20, 1, note(1)), Do::Timer(5, 1, note(2))];
     let world = run(&case(vec![again], vec![]));
@@ -173,7 +174,7 @@ fn timers_are_values() {
     let cancelled =
         vec![Do::Timer(10, 1, note(1)), Do::Timer(10, 2, note(2)), Do::Cancel(1, note(1))];
     assert_eq!(timed_notes(&run(&case(vec![cancelled], vec![])), 0), [(10, 2)]);
-    // One that ran out in a pause is cancelled by what waited before it.
+    // A timer that expired during a pause is canceled by an event queued before it.
     let start = vec![Do::Timer(30, 1, note(1))];
     let cancel = vec![Do::Send(0, vec![Do::Cancel(1, note(1))])];
     let paused = case(vec![start, vec![Do::Timer(10, 1, cancel)]], vec![]);
@@ -229,7 +230,7 @@ fn a_start_sees_what_was_synced_and_incarnations_grow() {
         let world = run(&case);
         let puppet = world.state(n(0)).expect("up");
         assert_eq!(puppet.incarnation, 4);
-        // What the second start read was synced: only what it wrote itself can be gone.
+        // The records read at the second start were synced, so only its own writes can be lost.
         assert!(puppet.log == [1, 1, 1] || puppet.log == [1, 1]);
         lost |= puppet.log.len() == 2;
         let lives = texts(&world, 0, Happening::Boot);
@@ -281,7 +282,7 @@ fn marks_are_counted() {
 }
 
 #[test]
-fn what_an_invariant_must_look_at_again() {
+fn changed_names_the_node_whose_log_changed() {
     let case = still(2, vec![(10, 0, vec![Do::Persist(1)]), (20, 1, vec![Do::Force(2)])]);
     let mut world: World<Puppet> = World::new(&case);
     let mut changes = Vec::new();

@@ -1,5 +1,5 @@
-//! Every kind of fault does what its line says, counts when it changed something, and does not
-//! count when it could not matter.
+//! Every kind of fault does what it describes, and counts as effective only if it changed
+//! something.
 
 use crate::common::*;
 use node::EffectKind;
@@ -111,11 +111,11 @@ fn cut() {
         assert!(notes(&acts(&cut(direction, 5, 50), FaultKind::Cut), 1).is_empty());
     }
     assert_eq!(notes(&idles(&cut(Direction::OutOf, 5, 50), FaultKind::Cut), 1), [7]);
-    // Decided at the arrival: what leaves before the end of a cut arrives if it ends in time.
+    // Partitions apply on arrival, so a message sent during one is delivered if it ends in time.
     assert_eq!(notes(&idles(&cut(Direction::Both, 11, 0), FaultKind::Cut), 1), [7]);
     assert!(notes(&acts(&cut(Direction::Both, 12, 1), FaultKind::Cut), 1).is_empty());
     idles(&cut(Direction::Both, 100, 50), FaultKind::Cut);
-    // Nobody is there to hear.
+    // The receiver is down.
     let down = cut(Direction::Both, 5, 50).with(at(5), Kind::Crash { node: n(1), down: ms(50) });
     idles(&down, FaultKind::Cut);
     // Both ends on one side.
@@ -156,7 +156,7 @@ fn crash() {
     assert_eq!(times(&idles(&idle, FaultKind::Crash), 0, Happening::Boot), [0, 6]);
     // Idle, but still down when it is asked.
     acts(&crash(5), FaultKind::Crash);
-    // It does not run: nothing to end, and its start is not put forward.
+    // Crashing a node that is down has no effect, and does not move its start.
     let down = crash(50).with(at(60), Kind::Restart { node: n(0) });
     let world = idles(&down, FaultKind::Restart);
     assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
@@ -204,7 +204,7 @@ fn pause() {
     // A process that does not run cannot pause.
     let down = pause(5, 50).with(at(4), Kind::Crash { node: n(1), down: ms(3) });
     assert_eq!(timed_notes(&idles(&down, FaultKind::Pause), 1), [(12, 7)]);
-    // A timer that was cancelled is nothing that waits.
+    // A canceled timer is not a delayed event.
     let script = vec![Do::Timer(30, 1, vec![]), Do::Cancel(1, vec![])];
     let cancelled = still(1, vec![(10, 0, script)]);
     let cancelled = cancelled.with(at(20), Kind::Pause { node: n(0), lasts: ms(100) });
@@ -224,7 +224,7 @@ fn retire() {
     assert_eq!(times(&world, 1, Happening::Boot), [0]);
     // Nobody ever talks to it again.
     idles(&still(1, Vec::new()).with(at(5), Kind::Retire { node: n(0) }), FaultKind::Retire);
-    // It is lost before its power goes, or its process ends.
+    // The node is retired before the power loss or crash.
     let again = retire(50)
         .with(at(60), Kind::PowerLoss { nodes: vec![n(1)], down: ms(1) })
         .with(at(60), Kind::Crash { node: n(1), down: ms(1) });
@@ -293,7 +293,7 @@ fn torn_write() {
         assert!(*log == [1] || *log == [1, 2], "{log:?}: one of 2 and 3 was torn");
         assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
     }
-    // All is synced: the power is gone all the same, but no write was torn.
+    // Everything is synced, so the power is lost but no write is torn.
     let case = still(1, vec![(10, 0, vec![Do::Force(1)]), (60, 0, vec![])]);
     let case = case.with(at(50), Kind::TornWrite { node: n(0), down: ms(100) });
     let world = idles(&case, FaultKind::TornWrite);
@@ -311,12 +311,12 @@ fn bit_rot() {
     assert_eq!(times(&world, 0, Happening::Boot), [0]);
     assert!(world.is_retired(n(0)), "also after heal");
     for permanent in [false, true] {
-        // Nothing is written: nothing can rot.
+        // An empty log cannot be corrupted.
         let kind = Kind::BitRot { node: n(0), permanent };
         let world = idles(&still(1, Vec::new()).with(at(5), kind), FaultKind::BitRot);
         assert!(world.state(n(0)).is_some());
     }
-    // A node that is down meets it at its start, which does not come sooner.
+    // A node that is down finds the damage at its next start, which keeps its time.
     let down = writes()
         .with(at(50), Kind::Crash { node: n(0), down: ms(100) })
         .with(at(60), Kind::BitRot { node: n(0), permanent: false });
@@ -388,7 +388,7 @@ fn slow_sync() {
     assert_eq!(times(&world, 0, Happening::Synced), [41]);
     let world = idles(&slow(2), FaultKind::SlowSync);
     assert!(times(&world, 0, Happening::Synced).is_empty(), "syncs take no time in this case");
-    // Two of them add up, and each ends for itself.
+    // Overlapping slow syncs add up, and end independently.
     let more = Kind::SlowSync { node: n(0), by: ms(5), lasts: ms(3) };
     let world = acts(&slow(10).with(at(7), more.clone()), FaultKind::SlowSync);
     assert_eq!(times(&world, 0, Happening::Synced), [41]);
@@ -480,7 +480,7 @@ fn retry() {
     // The answer is there by then.
     let world = idles(&on_call(Kind::Retry { after: ms(50) }), FaultKind::Retry);
     assert_eq!(times(&world, 0, Happening::Request), [11]);
-    // Nobody hears the second attempt.
+    // The second attempt never arrives.
     let deaf = on_call(Kind::Retry { after: ms(5) }).with(at(12), Kind::Retire { node: n(0) });
     idles(&deaf, FaultKind::Retry);
 }

@@ -1,6 +1,6 @@
-//! The simulated cluster, put to the test by scripts.
+//! Tests the heap engine with scripted nodes.
 
-// One test program: each would make the same world again.
+// One test binary, so that the engine is compiled only once.
 #[path = "../common/mod.rs"]
 mod common;
 

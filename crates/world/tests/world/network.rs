@@ -25,7 +25,7 @@ fn numbers(profile: Profile) -> PuppetCase {
     case
 }
 
-/// What node 1 heard, also in earlier lives.
+/// Returns the messages that node 1 received, in all its incarnations.
 fn heard(world: &World<Puppet>) -> Vec<u32> {
     let texts = texts(world, 1, Happening::Persist);
     texts
@@ -50,7 +50,7 @@ fn datagrams_overtake_each_other_and_streams_do_not() {
     assert!(overtaken > 10);
 }
 
-/// Gaps in what was heard: each is a run of messages that a break took.
+/// Counts the gaps in the received messages. Each is the result of one broken connection.
 fn gaps(heard: &[u32]) -> usize {
     let ends = [0].iter().chain(heard).zip(heard.iter().chain(&[11]));
     ends.filter(|(before, after)| **after != **before + 1).count()
@@ -96,7 +96,7 @@ fn nothing_of_an_old_connection_arrives_after_a_reconnect() {
         case.seed.0 = seed;
         let case = case.with(at(11), Kind::Restart { node: n(0) });
         let world = run(&case);
-        // The second life sends them all again, each after the last of the first life's.
+        // The second incarnation sends them all again, after the first one's last message.
         let heard = heard(&world);
         let second = heard.iter().skip(1).zip(&heard).position(|(b, a)| b <= a).map(|i| i + 1);
         let second = second.unwrap_or(0);
@@ -182,7 +182,7 @@ fn a_timer_runs_on_the_nodes_own_clock() {
         assert!(clock.local(clock.global(100_000_000)) >= 100_000_000);
         assert!(clock.local(clock.global(100_000_000) - 1) < 100_000_000);
     }
-    // A clock goes on through crashes.
+    // A clock keeps running across crashes.
     let case = still(1, vec![(0, 0, vec![]), (200, 0, vec![Do::Now])])
         .with(at(0), Kind::Rate { node: n(0), ppm: 500_000 })
         .with(at(50), Kind::Crash { node: n(0), down: ms(100) });
@@ -190,7 +190,7 @@ fn a_timer_runs_on_the_nodes_own_clock() {
 }
 
 #[test]
-fn the_way_of_a_node_to_itself_is_no_link() {
+fn messages_to_self_bypass_the_network() {
     let itself = Kind::SlowLink { from: n(0), to: n(0), by: ms(30), lasts: ms(100) };
     let own = Place::Message(Address { from: n(0), to: n(0), origin: Origin::Call(0), nth: 1 });
     let case = still(1, vec![(10, 0, vec![Do::Send(0, vec![Do::Note(7)])])])

@@ -1,4 +1,4 @@
-//! Who acts while a run goes on changes its case, which then runs the same by itself.
+//! Steering a run changes its case, which then replays identically on its own.
 
 use crate::common::{Puppet, run};
 use crate::determinism::lively;
@@ -6,7 +6,7 @@ use node::{Dice, NodeId};
 use std::time::Duration;
 use world::{Direction, Kind, Order, Stage, World};
 
-/// Does something in a run, now and then.
+/// Occasionally performs a random steering action.
 fn act(stage: &mut dyn Stage, dice: &mut Dice, done: &mut Vec<usize>) {
     let nanos = |dice: &mut Dice| Duration::from_nanos(dice.below(40_000_000));
     let at = stage.now() + 1 + dice.below(10_000_000);
@@ -44,7 +44,7 @@ fn act(stage: &mut dyn Stage, dice: &mut Dice, done: &mut Vec<usize>) {
 }
 
 #[test]
-fn what_somebody_does_in_a_run_is_in_its_case() {
+fn steering_is_written_into_the_case() {
     let mut acted = 0;
     for seed in 0..300 {
         let mut case = lively(seed);

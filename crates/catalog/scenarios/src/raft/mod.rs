@@ -2,7 +2,7 @@
 //!
 //! Three judges:
 //!
-//! - **The logs and beliefs of all servers, at every step** ([`Audit`]): election safety, log
+//! - **The logs and beliefs of all servers, at every step** (`Audit`): election safety, log
 //!   matching, leader completeness, state machine safety, and that nothing committed is ever lost.
 //! - **What clients saw, after the run**: linearizable, by the specification of the machine that
 //!   is replicated ([`workload`]). Membership changes are no part of it.

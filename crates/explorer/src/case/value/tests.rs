@@ -1,4 +1,4 @@
-//! What serde writes is read back as `toml` would, and what does not fit is named.
+//! Checks that values and error messages match those of `toml`'s own deserializer.
 
 use super::read;
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ fn what_was_written_is_read_back() {
 }
 
 #[test]
-fn what_is_not_known_is_passed_over() {
+fn unknown_keys_are_ignored() {
     let mut value = Value::try_from(all()).expect("TOML has all of it");
     let table = value.as_table_mut().expect("a struct is a table");
     table.insert("more".to_owned(), Value::Array(vec![Value::Boolean(true)]));
@@ -65,7 +65,7 @@ fn what_is_not_known_is_passed_over() {
 }
 
 #[test]
-fn what_does_not_fit_is_named_as_toml_names_it() {
+fn errors_match_those_of_toml() {
     let texts = [
         "kinds = 3",
         "kinds = [\"Unknown\"]",

@@ -1,14 +1,14 @@
-//! A journal that is lived again, and logs that are not what was written.
+//! Tests the replay of journals, and the detection of lost records.
 
 use super::*;
 use crate::real::journal;
-use node::EffectKind;
+use node::{EffectKind, Step};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use world::case::CASE_VERSION;
 use world::{Case, Clients, Network, Seed};
 
-/// Writes each message down, forces it, and keeps the sum; a request makes a snapshot of it.
+/// A node that forces each message and sums them. A request snapshots the sum.
 struct Summing(u64);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -67,23 +67,23 @@ fn case() -> CaseOf<Summing> {
     }
 }
 
-fn told(at: u64, told: ToldTo<Summing>) -> (u64, Moment<Summing>) {
-    (at, Moment::Entry(ME, Entry::Told { at, wall: at, told }))
+fn input(at: u64, input: InputOf<Summing>) -> (u64, Moment<Summing>) {
+    (at, Moment::Entry(ME, Entry::Input { at, wall: at, input }))
 }
 
 fn done(at: u64, kind: EffectKind) -> (u64, Moment<Summing>) {
     (at, Moment::Entry(ME, Entry::Done { at, kind }))
 }
 
-fn ask() -> ToldTo<Summing> {
-    Told::Request(RequestId { client: NodeId(1), call: 0 }, 0)
+fn ask() -> InputOf<Summing> {
+    Input::Request(RequestId { client: NodeId(1), call: 0 }, 0)
 }
 
-/// The first life: a record is forced, and what comes after it is killed at some point.
-fn first_life(rest: Vec<(u64, Moment<Summing>)>) -> Vec<(u64, Moment<Summing>)> {
+/// Returns a first incarnation that forces a record, does `rest`, and is killed.
+fn first_incarnation(rest: Vec<(u64, Moment<Summing>)>) -> Vec<(u64, Moment<Summing>)> {
     let begin = [
-        told(1, Told::Start(1, vec![])),
-        told(2, Told::Message(NodeId(0), 4)),
+        input(1, Input::Start(1, vec![])),
+        input(2, Input::Message(NodeId(0), 4)),
         done(3, EffectKind::Force),
         done(4, EffectKind::SetTimer),
     ];
@@ -91,69 +91,75 @@ fn first_life(rest: Vec<(u64, Moment<Summing>)>) -> Vec<(u64, Moment<Summing>)> 
     begin.into_iter().chain(rest).chain([end]).collect()
 }
 
-/// What a second life that finds this log comes to.
-fn reborn(rest: Vec<(u64, Moment<Summing>)>, log: Vec<u64>) -> Result<(u64, u32), &'static str> {
+/// Replays a restart that finds `log`. Returns the sum and the snapshot count, or the mismatch.
+fn restart_with(
+    rest: Vec<(u64, Moment<Summing>)>,
+    log: Vec<u64>,
+) -> Result<(u64, u32), &'static str> {
     let case = case();
-    let mut stage = Stage::new(&case, false);
-    for (at, moment) in &first_life(rest) {
-        stage.step(*at, moment).map_err(|wrong| wrong.class)?;
+    let mut replayer = Replayer::new(&case, false);
+    for (at, moment) in &first_incarnation(rest) {
+        replayer.step(*at, moment).map_err(|wrong| wrong.class)?;
     }
-    assert!(stage.state(ME).is_none(), "a dead node shows nothing");
-    let (at, moment) = told(10, Told::Start(2, log.clone()));
-    stage.step(at, &moment).map_err(|wrong| wrong.class)?;
-    assert_eq!(stage.durable(ME), log);
-    assert_eq!(stage.deaths, [3]);
-    Ok((stage.state(ME).map_or(0, |node| node.0), stage.rewrites(ME)))
+    assert!(replayer.state(ME).is_none(), "a dead node shows nothing");
+    let (at, moment) = input(10, Input::Start(2, log.clone()));
+    replayer.step(at, &moment).map_err(|wrong| wrong.class)?;
+    assert_eq!(replayer.durable(ME), log);
+    assert_eq!(replayer.deaths, [3]);
+    Ok((replayer.state(ME).map_or(0, |node| node.0), replayer.rewrites(ME)))
 }
 
 #[test]
-fn a_life_is_lived_again() {
+fn an_incarnation_is_replayed() {
     let case = case();
-    let mut stage = Stage::new(&case, true);
-    let life = [
-        told(1, Told::Start(1, vec![])),
-        told(2, Told::Message(NodeId(0), 4)),
+    let mut replayer = Replayer::new(&case, true);
+    let current = [
+        input(1, Input::Start(1, vec![])),
+        input(2, Input::Message(NodeId(0), 4)),
         done(3, EffectKind::Force),
         done(4, EffectKind::SetTimer),
     ];
-    for (at, moment) in &life {
-        stage.step(*at, moment).expect("it fits");
+    for (at, moment) in &current {
+        replayer.step(*at, moment).expect("it fits");
     }
-    assert_eq!((stage.durable(ME), stage.changed(), stage.is_waiting()), (&[4][..], None, true));
+    assert_eq!(
+        (replayer.durable(ME), replayer.changed(), replayer.is_waiting()),
+        (&[4][..], None, true)
+    );
     let rest = [
-        told(9, Told::Timer(Ring)),
+        input(9, Input::Timer(Ring)),
         done(10, EffectKind::Mark),
-        told(11, ask()),
+        input(11, ask()),
         done(12, EffectKind::Invoke),
         done(13, EffectKind::Snapshot),
         done(14, EffectKind::Complete),
         done(15, EffectKind::Reply),
     ];
     for (at, moment) in &rest {
-        stage.step(*at, moment).expect("it fits");
+        replayer.step(*at, moment).expect("it fits");
     }
-    assert_eq!((stage.state(ME).map(|node| node.0), stage.rewrites(ME)), (Some(4), 1));
-    assert_eq!((stage.marks["rung"], stage.is_waiting()), (1, false));
-    let history = stage.history();
+    assert_eq!((replayer.state(ME).map(|node| node.0), replayer.rewrites(ME)), (Some(4), 1));
+    assert_eq!((replayer.marks["rung"], replayer.is_waiting()), (1, false));
+    let history = replayer.history();
     let whats: Vec<_> = history.events.iter().map(|event| (event.at, &event.what)).collect();
     assert_eq!(whats, [(12, &What::Invoke(4)), (14, &What::Ok(4))]);
-    assert!(stage.events.is_some_and(|events| events.len() == 11));
+    assert!(replayer.events.is_some_and(|events| events.len() == 11));
 }
 
 #[test]
-fn a_process_that_does_otherwise_than_its_node_is_found() {
+fn a_journal_that_differs_from_the_replay_is_found() {
     let case = case();
     for wrong in [
-        vec![told(1, Told::Message(NodeId(0), 4))],
-        vec![told(1, Told::Start(1, vec![])), done(2, EffectKind::Send)],
+        vec![input(1, Input::Message(NodeId(0), 4))],
+        vec![input(1, Input::Start(1, vec![])), done(2, EffectKind::Send)],
         vec![
-            told(1, Told::Start(1, vec![])),
-            told(2, Told::Message(NodeId(0), 4)),
-            told(3, Told::Message(NodeId(0), 5)),
+            input(1, Input::Start(1, vec![])),
+            input(2, Input::Message(NodeId(0), 4)),
+            input(3, Input::Message(NodeId(0), 5)),
         ],
     ] {
-        let mut stage = Stage::new(&case, false);
-        let last = wrong.iter().map(|(at, moment)| stage.step(*at, moment)).last();
+        let mut replayer = Replayer::new(&case, false);
+        let last = wrong.iter().map(|(at, moment)| replayer.step(*at, moment)).last();
         let found = last.expect("a step").expect_err("it does not fit");
         assert_eq!(found.class, "replay differs");
     }
@@ -161,35 +167,35 @@ fn a_process_that_does_otherwise_than_its_node_is_found() {
 
 #[test]
 fn a_record_that_was_synced_and_is_gone_is_found() {
-    assert_eq!(reborn(vec![], vec![4]), Ok((4, 0)));
+    assert_eq!(restart_with(vec![], vec![4]), Ok((4, 0)));
     for log in [vec![], vec![5], vec![4, 4], vec![4, 5]] {
-        assert_eq!(reborn(vec![], log), Err("log lost"));
+        assert_eq!(restart_with(vec![], log), Err("log lost"));
     }
 }
 
 #[test]
 fn what_was_being_written_is_in_the_log_or_not() {
-    let forcing = || vec![told(5, Told::Message(NodeId(0), 6))];
-    assert_eq!(reborn(forcing(), vec![4]), Ok((4, 0)));
-    assert_eq!(reborn(forcing(), vec![4, 6]), Ok((10, 0)));
-    assert_eq!(reborn(forcing(), vec![6]), Err("log lost"));
+    let forcing = || vec![input(5, Input::Message(NodeId(0), 6))];
+    assert_eq!(restart_with(forcing(), vec![4]), Ok((4, 0)));
+    assert_eq!(restart_with(forcing(), vec![4, 6]), Ok((10, 0)));
+    assert_eq!(restart_with(forcing(), vec![6]), Err("log lost"));
     let replacing = || {
         vec![
-            told(5, Told::Message(NodeId(0), 6)),
+            input(5, Input::Message(NodeId(0), 6)),
             done(6, EffectKind::Force),
             done(7, EffectKind::SetTimer),
-            told(8, ask()),
+            input(8, ask()),
             done(8, EffectKind::Invoke),
         ]
     };
-    assert_eq!(reborn(replacing(), vec![4, 6]), Ok((10, 0)));
-    assert_eq!(reborn(replacing(), vec![10]), Ok((10, 1)));
-    assert_eq!(reborn(replacing(), vec![4]), Err("log lost"));
+    assert_eq!(restart_with(replacing(), vec![4, 6]), Ok((10, 0)));
+    assert_eq!(restart_with(replacing(), vec![10]), Ok((10, 1)));
+    assert_eq!(restart_with(replacing(), vec![4]), Err("log lost"));
 }
 
 #[test]
-fn the_half_of_an_entry_is_none() {
-    let entry: Entry<ToldTo<Summing>> = Entry::Told { at: 1, wall: 2, told: ask() };
+fn a_partial_entry_is_ignored() {
+    let entry: Entry<InputOf<Summing>> = Entry::Input { at: 1, wall: 2, input: ask() };
     let mut bytes = Vec::new();
     for _ in 0..2 {
         let content = codec::encode(&entry);
@@ -201,5 +207,5 @@ fn the_half_of_an_entry_is_none() {
         assert_eq!(entries, vec![entry.clone(); cut * 2 / bytes.len()]);
     }
     bytes[6] ^= 1;
-    assert!(journal::read::<ToldTo<Summing>>(&bytes).is_err());
+    assert!(journal::read::<InputOf<Summing>>(&bytes).is_err());
 }

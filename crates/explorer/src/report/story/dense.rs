@@ -1,13 +1,13 @@
-//! The story of a protocol that never rests. Heartbeats come between any two lines that matter, so
-//! half of the story would only say what is left out. Here that is said once, at the top.
+//! Shortens the story of a protocol with heartbeats. They occur between any two important lines, so
+//! summarizing each gap would fill half the story. One summary at the top covers them all.
 
-use super::fold::say;
+use super::fold::summarize;
 use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
 
-/// What a joined line may take: its machine's name must fit before it.
-const ROOM: usize = LINE_WIDTH - TIME_WIDTH - 6;
+/// The maximum length of a merged line, which leaves space for its machine's name.
+const MAX_WIDTH: usize = LINE_WIDTH - TIME_WIDTH - 6;
 
-/// At most so many lines: those that matter most, and of those the last.
+/// Keeps at most `most` lines, by rank and then recency. An `Err` summarizes the hidden ones.
 pub(super) fn dense(lines: Vec<Line>, names: &[String], most: usize) -> Vec<Result<Line, String>> {
     let (mut lines, mut hidden): (Vec<_>, Vec<_>) =
         lines.into_iter().partition(|line| line.rank < Rank::Minor);
@@ -17,17 +17,17 @@ pub(super) fn dense(lines: Vec<Line>, names: &[String], most: usize) -> Vec<Resu
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
     by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
     by_rank.truncate(most - 1);
-    let mut told = Vec::new();
+    let mut rows = Vec::new();
     for (index, line) in lines.into_iter().enumerate() {
-        if by_rank.contains(&index) { told.push(Ok(line)) } else { hidden.push(line) }
+        if by_rank.contains(&index) { rows.push(Ok(line)) } else { hidden.push(line) }
     }
     if !hidden.is_empty() {
-        told.insert(0, Err(format!("between these lines, {}", say(&hidden))));
+        rows.insert(0, Err(format!("between these lines, {}", summarize(&hidden))));
     }
-    told
+    rows
 }
 
-/// What a node forces or writes at one time is one line.
+/// Merges a node's simultaneous writes into one line.
 fn join_writes(lines: Vec<Line>) -> Vec<Line> {
     let mut joined: Vec<Line> = Vec::new();
     for line in lines {
@@ -35,7 +35,7 @@ fn join_writes(lines: Vec<Line>) -> Vec<Line> {
             && (last.at, last.node, last.rank) == (line.at, line.node, line.rank)
             && let Some((verb @ ("force" | "write"), what)) = line.text.split_once(' ')
             && last.text.starts_with(verb)
-            && last.text.len() + what.len() < ROOM
+            && last.text.len() + what.len() < MAX_WIDTH
         {
             last.text = format!("{}, {what}", last.text);
         } else {
@@ -45,15 +45,15 @@ fn join_writes(lines: Vec<Line>) -> Vec<Line> {
     joined
 }
 
-/// What several nodes do alike is one line. Each node's lines keep their order, and none moves past
-/// a fault or a client's line.
+/// Merges identical lines of several nodes. Each node's lines stay in order, and none moves past a
+/// vital line.
 fn join_nodes(lines: Vec<Line>, names: &[String]) -> Vec<Line> {
     let mut joined: Vec<(Line, Vec<usize>)> = Vec::new();
     for line in lines {
         let mut before = joined.iter_mut().rev().take_while(|(earlier, others)| {
             earlier.rank != Rank::Vital && earlier.node != line.node && !others.contains(&line.node)
         });
-        let fits = |others: &[usize]| line.text.len() + 10 + 4 * others.len() < ROOM;
+        let fits = |others: &[usize]| line.text.len() + 10 + 4 * others.len() < MAX_WIDTH;
         match before.find(|(earlier, others)| earlier.text == line.text && fits(others)) {
             Some((_, others)) => others.push(line.node),
             None => joined.push((line, Vec::new())),
@@ -74,7 +74,7 @@ fn lines_are_joined_where_no_order_is_lost() {
     let lines = [
         (0, "force A", Rank::Written),
         (0, "force B", Rank::Written),
-        (2, "Ping", Rank::Again),
+        (2, "Ping", Rank::Repeat),
         (1, "force A", Rank::Written),
         (1, "force B", Rank::Written),
         (0, "C", Rank::Caused),
@@ -90,8 +90,8 @@ fn lines_are_joined_where_no_order_is_lost() {
         about: text.into(),
         rank,
     };
-    let told = dense(lines.map(line).into(), &["n0", "n1", "n2"].map(String::from), 7).into_iter();
-    let told: Vec<_> = told.map(|told| told.map_or_else(|hidden| hidden, |l| l.text)).collect();
+    let rows = dense(lines.map(line).into(), &["n0", "n1", "n2"].map(String::from), 7).into_iter();
+    let rows: Vec<_> = rows.map(|rows| rows.map_or_else(|hidden| hidden, |l| l.text)).collect();
     let hidden = "between these lines, 1 more: Ping";
-    assert_eq!(told, [hidden, "force A, B (then n1)", "C", "D", "C", "FAULT", "C"]);
+    assert_eq!(rows, [hidden, "force A, B (then n1)", "C", "D", "C", "FAULT", "C"]);
 }

@@ -1,18 +1,17 @@
-//! What has befallen messages and calls: faults that strike nothing else, and so leave no event of
-//! their own.
+//! Looks up the faults on messages and calls, which have no trace events of their own.
 
 use crate::run::outcome::{Record, address};
 use node::Map;
 use world::{Address, Fault, Kind, Place, TraceEvent};
 
-/// The fates of a run, by what they befell.
+/// The message and client faults of a run, by their target.
 pub(super) struct Fates<'a> {
     messages: Map<Address, Vec<&'a Kind>>,
     calls: Map<u32, Vec<&'a Kind>>,
 }
 
 impl<'a> Fates<'a> {
-    /// Those that a case places, and those that its dice drew.
+    /// Collects both the placed and the random faults.
     pub(super) fn new(record: &'a Record, faults: &'a [Fault]) -> Self {
         let mut fates = Self { messages: Map::new(), calls: Map::new() };
         let drawn = record.drawn.iter().map(|drawn| (&drawn.address, &drawn.kind));
@@ -34,13 +33,13 @@ impl<'a> Fates<'a> {
         fates
     }
 
-    /// What befell the message that this event is about.
+    /// Returns the faults on this event's message.
     pub(super) fn of_message(&self, event: &TraceEvent) -> &[&'a Kind] {
         let address = address(event);
         address.and_then(|address| self.messages.get(&address)).map_or(&[], Vec::as_slice)
     }
 
-    /// What befalls a call, with how long after its begin.
+    /// Returns the faults on a call, each with its time after the call's start.
     pub(super) fn of_call(&self, call: u32) -> impl Iterator<Item = (u64, &'a Kind)> {
         self.calls.get(&call).into_iter().flatten().filter_map(|kind| match kind {
             Kind::Retry { after }

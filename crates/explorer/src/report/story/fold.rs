@@ -1,29 +1,29 @@
-//! Which lines are left out where there are too many, and what is said in their place.
+//! Hides the least important lines of a long story, and summarizes each gap.
 
 use super::{Line, Rank};
 use std::ops::Range;
 
-/// Names of what is hidden, in a line that hides it.
-const MOST_NAMES: usize = 4;
+/// The maximum number of names in the summary of a gap.
+const MAX_NAMES: usize = 4;
 
-/// Keeps what matters most, and of that what came last. In place of what is left out stands what it
-/// was; never of a single line, which would take no more room.
+/// Keeps at most `most` lines, by rank and then recency. An `Err` summarizes a gap. A gap of one
+/// line is never hidden, since that would save nothing.
 pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
     by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
     let mut kept = vec![false; lines.len()];
-    let mut wanted = lines.iter().filter(|line| line.rank < Rank::Again).count().min(most);
+    let mut wanted = lines.iter().filter(|line| line.rank < Rank::Repeat).count().min(most);
     loop {
         kept.fill(false);
         by_rank.iter().take(wanted).for_each(|index| kept[*index] = true);
         let mut gaps = gaps(&kept);
         let hidden: usize = gaps.iter().map(Range::len).sum();
-        let told = lines.len() - hidden + gaps.len();
-        if told <= most || wanted == 0 {
-            // The shortest gaps are shown in full, as long as there is room.
-            let mut room = most.saturating_sub(told);
+        let rows = lines.len() - hidden + gaps.len();
+        if rows <= most || wanted == 0 {
+            // Show the shortest gaps in full while there is space.
+            let mut room = most.saturating_sub(rows);
             gaps.retain(|gap| {
-                gap.len() == 1 || lines[gap.clone()].iter().any(|l| l.rank < Rank::Again)
+                gap.len() == 1 || lines[gap.clone()].iter().any(|l| l.rank < Rank::Repeat)
             });
             gaps.sort_by_key(Range::len);
             for gap in gaps {
@@ -35,7 +35,7 @@ pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
         }
         wanted -= 1;
     }
-    let hidden = gaps(&kept).into_iter().map(|gap| (gap.start, say(&lines[gap])));
+    let hidden = gaps(&kept).into_iter().map(|gap| (gap.start, summarize(&lines[gap])));
     let mut hidden = hidden.collect::<Vec<_>>().into_iter().peekable();
     let mut folded = Vec::new();
     for (index, (line, kept)) in lines.into_iter().zip(kept).enumerate() {
@@ -49,7 +49,7 @@ pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
     folded
 }
 
-/// Where lines are missing.
+/// Returns the ranges of hidden lines.
 fn gaps(kept: &[bool]) -> Vec<Range<usize>> {
     let mut gaps: Vec<Range<usize>> = Vec::new();
     for index in (0..kept.len()).filter(|index| !kept[*index]) {
@@ -61,16 +61,16 @@ fn gaps(kept: &[bool]) -> Vec<Range<usize>> {
     gaps
 }
 
-/// How many lines are hidden, and what they are about.
-pub(super) fn say(hidden: &[Line]) -> String {
+/// Summarizes hidden lines by their number and names.
+pub(super) fn summarize(hidden: &[Line]) -> String {
     let mut names: Vec<&str> = Vec::new();
     for line in hidden.iter().filter(|line| !line.about.is_empty()) {
         if !names.contains(&&*line.about) {
             names.push(&line.about);
         }
     }
-    let more = if names.len() > MOST_NAMES { ", …" } else { "" };
-    names.truncate(MOST_NAMES);
+    let more = if names.len() > MAX_NAMES { ", …" } else { "" };
+    names.truncate(MAX_NAMES);
     let colon = if names.is_empty() { "" } else { ": " };
     format!("{} more{colon}{}{more}", hidden.len(), names.join(", "))
 }
@@ -79,14 +79,14 @@ pub(super) fn say(hidden: &[Line]) -> String {
 mod tests {
     use super::*;
 
-    /// One line for each letter: Vital, Written, Caused, Minor and Again by their first ones.
+    /// Creates one line for each letter, which is the initial of its rank.
     fn lines(ranks: &str) -> Vec<Line> {
         let rank = |letter| match letter {
             'V' => Rank::Vital,
             'W' => Rank::Written,
             'C' => Rank::Caused,
             'M' => Rank::Minor,
-            _ => Rank::Again,
+            _ => Rank::Repeat,
         };
         let line = |letter: char| Line {
             at: 0,
@@ -99,8 +99,8 @@ mod tests {
     }
 
     fn folded(ranks: &str, most: usize) -> String {
-        let told = fold(lines(ranks), most).into_iter();
-        told.map(|told| told.map_or_else(|hidden| format!("({hidden})"), |line| line.text))
+        let rows = fold(lines(ranks), most).into_iter();
+        rows.map(|rows| rows.map_or_else(|hidden| format!("({hidden})"), |line| line.text))
             .collect()
     }
 
@@ -108,7 +108,7 @@ mod tests {
     fn what_matters_least_is_folded_first_and_never_a_single_line() {
         for (ranks, most, expected) in [
             ("VCMV", 9, "VCMV"),
-            // What has been told twice is not told again, even where there is room.
+            // Repeats stay hidden even if there is space.
             ("VAAAV", 9, "V(3 more: A)V"),
             ("VAV", 9, "VAV"),
             ("VMMMCWV", 5, "V(3 more: M)CWV"),
@@ -119,8 +119,8 @@ mod tests {
             assert_eq!(folded(ranks, most), expected, "{ranks}");
         }
         for most in 4..30 {
-            let told = folded(&"MMVAAWCM".repeat(9), most);
-            assert!(!told.contains("(1 more"), "{told}");
+            let rows = folded(&"MMVAAWCM".repeat(9), most);
+            assert!(!rows.contains("(1 more"), "{rows}");
         }
     }
 }

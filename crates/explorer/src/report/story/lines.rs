@@ -1,7 +1,7 @@
-//! What is said of each event, and how much it matters.
+//! Turns trace events into ranked story lines.
 
 use super::fates::Fates;
-use super::terse::{said, terse};
+use super::terse::{terse, terse_detail};
 use super::{Line, Rank};
 use crate::run::outcome::{Record, address};
 use node::{Map, NodeId};
@@ -10,109 +10,109 @@ use std::time::Duration;
 use world::parts::nanos;
 use world::{Address, Edge, Fault, Happening, Kind, Origin, Place, TraceEvent, describe_with};
 
-/// Every line that a run could be told in.
+/// Returns all lines of a run's story, before any are hidden.
 pub(super) fn lines(
     record: &Record,
     faults: &[Fault],
     names: &[String],
     noise: &[&str],
 ) -> Vec<Line> {
-    let mut teller = Teller {
+    let mut narrator = Narrator {
         names,
         noise,
         faults: faults.iter().map(|fault| (fault.id, fault)).collect(),
         fates: Fates::new(record, faults),
-        asked: asked(&record.events),
-        told: Vec::new(),
-        said: FxHashMap::default(),
-        struck: Map::new(),
+        first_targets: first_targets(&record.events),
+        lines: Vec::new(),
+        counts: FxHashMap::default(),
+        injected: Map::new(),
         arrived: FxHashMap::default(),
         requests: FxHashSet::default(),
         again: FxHashSet::default(),
-        coming: Vec::new(),
+        client_faults: Vec::new(),
         healed: false,
-        rang: None,
+        fired_timer: None,
         last: None,
     };
-    record.events.iter().for_each(|event| teller.hear(event));
-    // A run that stops before its time stops at what is wrong.
-    let last = teller.told.last_mut().filter(|line| !noise.contains(&&*line.about));
-    if let (false, Some(last)) = (teller.healed, last) {
+    record.events.iter().for_each(|event| narrator.add_event(event));
+    // A run that ends before the heal was stopped by a violation, so its last line matters.
+    let last = narrator.lines.last_mut().filter(|line| !noise.contains(&&*line.about));
+    if let (false, Some(last)) = (narrator.healed, last) {
         last.rank = Rank::Vital;
     }
-    teller.told
+    narrator.lines
 }
 
-/// The node that each call asks first.
-fn asked(events: &[TraceEvent]) -> FxHashMap<Origin, NodeId> {
-    let mut asked = FxHashMap::default();
+/// Returns the node that first received each call.
+fn first_targets(events: &[TraceEvent]) -> FxHashMap<Origin, NodeId> {
+    let mut first_targets = FxHashMap::default();
     for event in events {
         let arrives = matches!(event.what, Happening::Request | Happening::Drop);
         if let (true, Some(origin @ Origin::Call(_))) = (arrives, event.origin) {
-            asked.entry(origin).or_insert(event.node);
+            first_targets.entry(origin).or_insert(event.node);
         }
     }
-    asked
+    first_targets
 }
 
-struct Teller<'a> {
+struct Narrator<'a> {
     names: &'a [String],
     noise: &'a [&'a str],
     faults: Map<u32, &'a Fault>,
     fates: Fates<'a>,
-    asked: FxHashMap<Origin, NodeId>,
-    told: Vec<Line>,
-    /// How often each node has done what.
-    said: FxHashMap<(usize, String), u32>,
-    /// The faults that have struck: when, and whether their slowness has been seen.
-    struck: Map<u32, (u64, bool)>,
-    /// How often a message with a fate of its own has arrived.
+    first_targets: FxHashMap<Origin, NodeId>,
+    lines: Vec<Line>,
+    /// How often each node has had each line.
+    counts: FxHashMap<(usize, String), u32>,
+    /// For each injected fault: its time, and whether a delay that it caused has been shown.
+    injected: Map<u32, (u64, bool)>,
+    /// How often each message with a fault has arrived.
     arrived: FxHashMap<Address, u32>,
     requests: FxHashSet<(Origin, NodeId)>,
-    /// Calls whose client asks once more by a fault, until that arrives.
+    /// Calls whose request a fault has repeated, until the repeat arrives.
     again: FxHashSet<Origin>,
-    /// What is to befall calls that wait for their answer, in order.
-    coming: Vec<(u64, &'a TraceEvent, &'a Kind)>,
+    /// The upcoming client faults of open calls, in time order.
+    client_faults: Vec<(u64, &'a TraceEvent, &'a Kind)>,
     healed: bool,
-    /// A timer has run out. It is told with the first thing that the node does about it, if any.
-    rang: Option<&'a TraceEvent>,
-    /// The last event, for others like it are told with it.
+    /// The last timer that fired. It is shown only if the node reacts to it visibly.
+    fired_timer: Option<&'a TraceEvent>,
+    /// The previous event, so that similar ones can share its line.
     last: Option<&'a TraceEvent>,
 }
 
-impl<'a> Teller<'a> {
-    fn hear(&mut self, event: &'a TraceEvent) {
-        self.befall(event.at);
+impl<'a> Narrator<'a> {
+    fn add_event(&mut self, event: &'a TraceEvent) {
+        self.add_client_faults(event.at);
         let about = terse(&event.text);
         let peer = event.peer.map_or("", |peer| self.name(peer));
         match event.what {
-            _ if self.is_one_more(event) => {
-                if let Some(line) = self.told.last_mut() {
+            _ if self.is_broadcast(event) => {
+                if let Some(line) = self.lines.last_mut() {
                     line.text.push_str(", ");
                     line.text.push_str(peer);
                 }
             }
             Happening::Send if self.is_step(event) => {
-                if let Some(line) = self.told.last_mut() {
+                if let Some(line) = self.lines.last_mut() {
                     line.text = format!("{} ─▶ {peer}", line.text);
                 }
             }
-            Happening::Send => self.tell(event, format!("{about} ─▶ {peer}")),
-            // What the client makes of it is told as well.
-            Happening::Reply => self.rank(event, Rank::Minor, format!("{about} ─▶ {peer}")),
-            // Only an answer that something has befallen is told by itself.
+            Happening::Send => self.push_by_origin(event, format!("{about} ─▶ {peer}")),
+            // Minor, because the client's result gets its own line.
+            Happening::Reply => self.push(event, Rank::Minor, format!("{about} ─▶ {peer}")),
+            // A client's `Receive` is traced only if a fault affected the answer.
             Happening::Receive if event.incarnation == 0 => {
-                self.vital(event, format!("FAULT {} (from {peer})", said(&event.text)));
+                self.vital(event, format!("FAULT {} (from {peer})", terse_detail(&event.text)));
             }
             Happening::Receive | Happening::Request => self.arrival(event, &about, peer),
             Happening::Drop => self.lost(event, peer),
-            Happening::Persist | Happening::Force | Happening::Snapshot if is_set_up(event) => {}
-            Happening::Persist => self.rank(event, Rank::Written, format!("write {about}")),
-            Happening::Force => self.rank(event, Rank::Written, format!("force {about}")),
-            Happening::Snapshot => self.rank(event, Rank::Minor, "snapshot".to_owned()),
-            Happening::Timer => self.rang = Some(event),
-            // The protocol's own words for what has just happened.
-            Happening::Mark => self.tell(event, format!("({})", event.text)),
+            Happening::Persist | Happening::Force | Happening::Snapshot
+                if is_initial_write(event) => {}
+            Happening::Persist => self.push(event, Rank::Written, format!("write {about}")),
+            Happening::Force => self.push(event, Rank::Written, format!("force {about}")),
+            Happening::Snapshot => self.push(event, Rank::Minor, "snapshot".to_owned()),
+            Happening::Timer => self.fired_timer = Some(event),
+            Happening::Mark => self.push_by_origin(event, format!("({})", event.text)),
             Happening::Invoke => self.invoke(event, &about),
             Happening::Ok => self.end(event, format!("ok {about}")),
             Happening::Fail => self.end(event, format!("fail: {}", event.text)),
@@ -121,7 +121,7 @@ impl<'a> Teller<'a> {
             Happening::Lifted => {
                 let kind = self.cause(event).map(|fault| fault.kind.kind().name());
                 let over = kind.map_or(event.text.clone(), |name| name.replace('_', " "));
-                self.tell(event, format!("over: {over}"));
+                self.push_by_origin(event, format!("ended: {over}"));
             }
             Happening::Heal => {
                 self.healed = true;
@@ -138,7 +138,7 @@ impl<'a> Teller<'a> {
                     _ => None,
                 };
                 if let Some(rank) = self.slowed(event, slow) {
-                    self.rank(event, rank, "synced".to_owned());
+                    self.push(event, rank, "synced".to_owned());
                 }
             }
             Happening::Boot | Happening::SetTimer | Happening::CancelTimer => {}
@@ -150,42 +150,42 @@ impl<'a> Teller<'a> {
         self.names.get(node.index()).map_or("", String::as_str)
     }
 
-    fn rank(&mut self, event: &TraceEvent, rank: Rank, text: String) {
+    fn push(&mut self, event: &TraceEvent, rank: Rank, text: String) {
         let same = |timer: &mut &TraceEvent| (timer.at, timer.node) == (event.at, event.node);
-        if let Some(timer) = self.rang.take_if(same) {
-            self.rank(timer, Rank::Minor, format!("timer {}", terse(&timer.text)));
+        if let Some(timer) = self.fired_timer.take_if(same) {
+            self.push(timer, Rank::Minor, format!("timer {}", terse(&timer.text)));
         }
         let (at, node) = (event.at, event.node.index());
         let about = about(event).to_owned();
-        let times = self.said.entry((node, text.clone())).or_default();
+        let times = self.counts.entry((node, text.clone())).or_default();
         *times += 1;
-        let little = *times > 2 || self.noise.contains(&&*about);
-        let rank = if little && (rank > Rank::Written || event.what == Happening::Mark) {
-            Rank::Again
+        let repetitive = *times > 2 || self.noise.contains(&&*about);
+        let rank = if repetitive && (rank > Rank::Written || event.what == Happening::Mark) {
+            Rank::Repeat
         } else {
             rank
         };
-        self.told.push(Line { at, node, text, about, rank });
+        self.lines.push(Line { at, node, text, about, rank });
     }
 
     fn vital(&mut self, event: &TraceEvent, text: String) {
-        self.rank(event, Rank::Vital, text);
+        self.push(event, Rank::Vital, text);
     }
 
-    fn tell(&mut self, event: &TraceEvent, text: String) {
+    fn push_by_origin(&mut self, event: &TraceEvent, text: String) {
         let turns = matches!(event.what, Happening::Mark | Happening::Lifted);
         let rank = match event.origin {
-            _ if turns && !self.noise.is_empty() => Rank::Turn,
+            _ if turns && !self.noise.is_empty() => Rank::Milestone,
             Some(Origin::Call(_) | Origin::Fault(_)) => Rank::Caused,
-            // Where the scenario names the noise, the rest is news: an election, say.
+            // If the scenario lists its noise, other background events matter, such as an election.
             _ if !self.noise.is_empty() => Rank::Caused,
             Some(Origin::Boot(_) | Origin::Heal) | None => Rank::Minor,
         };
-        self.rank(event, rank, text);
+        self.push(event, rank, text);
     }
 
-    /// Whether this is the last message again, for another node.
-    fn is_one_more(&self, event: &TraceEvent) -> bool {
+    /// Returns whether this event repeats the previous message, to another receiver.
+    fn is_broadcast(&self, event: &TraceEvent) -> bool {
         let sent = matches!(event.what, Happening::Send | Happening::Fault);
         sent && event.peer.is_some()
             && self.last.is_some_and(|last| {
@@ -194,7 +194,7 @@ impl<'a> Teller<'a> {
             })
     }
 
-    /// Whether this message is the step that its node has just begun.
+    /// Returns whether this message is the request of the step that its node has just invoked.
     fn is_step(&self, event: &TraceEvent) -> bool {
         self.last.is_some_and(|last| {
             let same = (last.at, last.node, about(last)) == (event.at, event.node, about(event));
@@ -202,7 +202,7 @@ impl<'a> Teller<'a> {
         })
     }
 
-    /// The fault that an event goes back to.
+    /// Returns the fault that caused an event.
     fn cause(&self, event: &TraceEvent) -> Option<&'a Fault> {
         match event.origin {
             Some(Origin::Fault(id)) => self.faults.get(&id).copied(),
@@ -210,32 +210,32 @@ impl<'a> Teller<'a> {
         }
     }
 
-    /// A fault strikes, or shows what it has done.
+    /// Adds the line for a fault's injection, or for damage that it caused.
     fn fault(&mut self, event: &TraceEvent, peer: &str) {
         let fault = self.cause(event);
         let id = fault.map(|fault| fault.id);
-        if id.is_none_or(|id| !self.struck.contains_key(&id)) {
+        if id.is_none_or(|id| !self.injected.contains_key(&id)) {
             let text = fault.map_or(event.text.clone(), |fault| {
                 describe_with(&fault.kind, |node| self.name(node).to_owned())
             });
-            self.struck.extend(id.map(|id| (id, (event.at, false))));
-            // What it is to write stands above, and reads as if it had been done.
+            self.injected.extend(id.map(|id| (id, (event.at, false))));
+            // The write is shown on the line above, and would otherwise look complete.
             let during = |place: &Place| matches!(place, Place::Effect { edge: Edge::During, .. });
-            let amid = match fault {
+            let suffix = match fault {
                 Some(fault) if during(&fault.place) && self.has_just_written(event) => {
-                    ", before that was done"
+                    ", during that write"
                 }
                 _ => "",
             };
-            return self.vital(event, format!("FAULT {text}{amid}"));
+            return self.vital(event, format!("FAULT {text}{suffix}"));
         }
-        let mut text = said(&event.text);
+        let mut text = terse_detail(&event.text);
         if event.peer.is_some() {
             text = format!("{text} ─▶ {peer}");
         }
         let wrote = self.has_just_written(event);
-        match self.told.last_mut() {
-            // It is what the disk says to the write.
+        match self.lines.last_mut() {
+            // The fault is the result of that write, so they share a line.
             Some(line) if wrote => {
                 line.text = format!("{} ✗ {text}", line.text);
                 line.rank = Rank::Vital;
@@ -244,17 +244,17 @@ impl<'a> Teller<'a> {
         }
     }
 
-    /// Whether the line above is a write of the same node at the same time.
+    /// Returns whether the previous event is a write by the same node at the same time.
     fn has_just_written(&self, event: &TraceEvent) -> bool {
         self.last.is_some_and(|last| {
             let writes = [Happening::Persist, Happening::Force, Happening::Snapshot];
             let same = (last.at, last.node) == (event.at, event.node);
-            same && writes.contains(&last.what) && !is_set_up(last)
+            same && writes.contains(&last.what) && !is_initial_write(last)
         })
     }
 
-    /// A message reaches its node. Who sent it has told of it, so only what has befallen it on the
-    /// way is news.
+    /// Adds a line for an arrival, if the message was affected by a fault or repeated. The send
+    /// already has its own line.
     fn arrival(&mut self, event: &TraceEvent, about: &str, peer: &str) {
         let text = format!("{about} (from {peer})");
         let again = match event.origin {
@@ -269,7 +269,7 @@ impl<'a> Teller<'a> {
         if again {
             let fault = event.origin.is_some_and(|call| self.again.remove(&call));
             let rank = if fault { Rank::Vital } else { Rank::Minor };
-            return self.rank(event, rank, format!("asked again: {text}"));
+            return self.push(event, rank, format!("repeated request: {text}"));
         }
         let slow = |kind: &Kind| match kind {
             Kind::SlowLink { from, to, by, lasts }
@@ -280,24 +280,24 @@ impl<'a> Teller<'a> {
             _ => None,
         };
         if let Some(rank) = self.slowed(event, slow) {
-            self.rank(event, rank, format!("late: {text}"));
+            self.push(event, rank, format!("delayed: {text}"));
         }
     }
 
-    /// A message does not arrive.
+    /// Adds the line for a dropped message.
     fn lost(&mut self, event: &TraceEvent, peer: &str) {
-        let text = format!("{} (from {peer})", said(&event.text));
+        let text = format!("{} (from {peer})", terse_detail(&event.text));
         match self.fate(event) {
-            // That is why.
+            // The drop reason already names the fault.
             Some(fate) if event.text.starts_with(&fate) => {
                 self.vital(event, format!("FAULT {text}"));
             }
             Some(fate) => self.vital(event, format!("FAULT {fate}, ✗ {text}")),
-            None => self.tell(event, format!("✗ {text}")),
+            None => self.push_by_origin(event, format!("✗ {text}")),
         }
     }
 
-    /// What has befallen this message, in words.
+    /// Describes the fault that affected this message, if any.
     fn fate(&mut self, event: &TraceEvent) -> Option<String> {
         let kinds = self.fates.of_message(event);
         let times = match kinds {
@@ -308,20 +308,21 @@ impl<'a> Teller<'a> {
         let fate = kinds.iter().find(|kind| match kind {
             Kind::Loss => event.text.starts_with("lost: "),
             Kind::Corrupt => event.what != Happening::Drop || event.text.starts_with("corrupt: "),
-            // Of two that arrive, the second one is told.
+            // Show the second arrival as the duplicate.
             Kind::Duplicate { .. } => *times > 1,
             _ => *times == 1 && !kinds.iter().any(|kind| matches!(kind, Kind::Duplicate { .. })),
         });
         fate.map(|fate| describe_with(fate, |node| self.name(node).to_owned()))
     }
 
-    /// What a fault that makes things slow has made late, if one has: the first time it is vital.
+    /// Returns a rank if a slow link or slow sync delayed this event. The first such event of each
+    /// fault is vital.
     fn slowed(
         &mut self,
         event: &TraceEvent,
         slow: impl Fn(&Kind) -> Option<(Duration, Duration)>,
     ) -> Option<Rank> {
-        self.struck.iter_mut().find_map(|(id, (since, seen))| {
+        self.injected.iter_mut().find_map(|(id, (since, seen))| {
             let (by, lasts) = slow(&self.faults.get(id)?.kind)?;
             let late = *since + nanos(by);
             let during = (late..=late + nanos(lasts)).contains(&event.at);
@@ -331,25 +332,25 @@ impl<'a> Teller<'a> {
 
     fn invoke(&mut self, event: &'a TraceEvent, about: &str) {
         let to = event.origin.filter(|_| event.incarnation == 0);
-        let to = to.and_then(|origin| self.asked.get(&origin));
+        let to = to.and_then(|origin| self.first_targets.get(&origin));
         let to = to.map_or(String::new(), |to| format!(" ─▶ {}", self.name(*to)));
         self.vital(event, format!("invoke {about}{to}"));
         if let (Some(Origin::Call(call)), false) = (event.origin, self.healed) {
             let fates = self.fates.of_call(call);
-            self.coming.extend(fates.map(|(after, kind)| (event.at + after, event, kind)));
-            self.coming.sort_by_key(|(at, ..)| *at);
+            self.client_faults.extend(fates.map(|(after, kind)| (event.at + after, event, kind)));
+            self.client_faults.sort_by_key(|(at, ..)| *at);
         }
     }
 
     fn end(&mut self, event: &TraceEvent, text: String) {
-        self.coming.retain(|(_, call, _)| call.origin != event.origin);
+        self.client_faults.retain(|(_, call, _)| call.origin != event.origin);
         self.vital(event, text);
     }
 
-    /// What befalls calls that are still open by now.
-    fn befall(&mut self, now: u64) {
-        let due = self.coming.partition_point(|(at, ..)| *at <= now);
-        for (at, call, kind) in self.coming.drain(..due).collect::<Vec<_>>() {
+    /// Adds the lines for the client faults that are due by `now`.
+    fn add_client_faults(&mut self, now: u64) {
+        let due = self.client_faults.partition_point(|(at, ..)| *at <= now);
+        for (at, call, kind) in self.client_faults.drain(..due).collect::<Vec<_>>() {
             if !matches!(kind, Kind::ClientCrash { .. }) {
                 self.again.extend(call.origin);
             }
@@ -361,12 +362,12 @@ impl<'a> Teller<'a> {
     }
 }
 
-/// What a node writes at its very first start: the state that it begins with.
-fn is_set_up(event: &TraceEvent) -> bool {
+/// Returns whether an event is part of a node's very first start, when it writes its initial state.
+fn is_initial_write(event: &TraceEvent) -> bool {
     event.at == 0 && event.incarnation == 1 && event.origin == Some(Origin::Boot(event.node.0))
 }
 
-/// The name of the message, record or timer that an event is about.
+/// Returns the name of an event's message, record or timer.
 fn about(event: &TraceEvent) -> &str {
     let text = match event.what {
         Happening::Fault | Happening::Lifted | Happening::Mark => "",

@@ -1,11 +1,11 @@
-//! The story of a run: a column for each machine, a line for each event that matters, and few
-//! enough lines to be read.
+//! Formats a run as a short story, with a column for each machine and a line for each important
+//! event.
 //!
-//! - `lines`: what is said of each event
-//! - `fates`: what has befallen messages and calls
-//! - `terse`: how values are written
-//! - `fold`: which lines are left out where there are too many
-//! - `dense`: the same, for a protocol with heartbeats
+//! - `lines`: the text and importance of each event
+//! - `fates`: the faults on messages and calls
+//! - `terse`: shortens `Debug` text
+//! - `fold`: hides lines when there are too many
+//! - `dense`: the same, for protocols with heartbeats
 
 mod dense;
 mod fates;
@@ -15,64 +15,66 @@ mod terse;
 
 use crate::run::outcome::Record;
 
+#[doc(hidden)]
 pub use terse::terse;
 
-/// Lines of a story at most; with what is printed around it, a failure stays below 40.
+/// The maximum number of lines in a story. With its header and footer, a failure stays below 40.
 pub const MOST_LINES: usize = 32;
 
 const TIME_WIDTH: usize = 11;
 const LINE_WIDTH: usize = 116;
 
-/// How much a line matters. The last are left out first.
+/// The importance of a line. Later variants are hidden first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Rank {
-    /// Faults and what they did, and what clients saw.
+    /// Faults, their damage, and the clients' calls and results.
     Vital,
-    /// Marks and the ends of faults, among the many writes of a protocol with heartbeats.
-    Turn,
-    /// What a node writes down.
+    /// Marks and the ends of faults, in a protocol with heartbeats.
+    Milestone,
+    /// Disk writes.
     Written,
-    /// What follows from a call or from a fault.
+    /// Consequences of a call or a fault.
     Caused,
-    /// What nodes do by themselves, and what is told elsewhere too.
+    /// Background activity, and events that other lines already imply.
     Minor,
-    /// What has been told twice: it is told again only where it takes no room.
-    Again,
+    /// Noise, or a line that has already appeared twice. It is shown only if hiding it saves no
+    /// space.
+    Repeat,
 }
 
-/// A line of the story, before it is set into its column.
+/// A line of the story, before layout.
 struct Line {
     at: u64,
     node: usize,
     text: String,
-    /// The name of what it is about, for whoever hides it.
+    /// The name of its message, record or timer, for the summary of hidden lines.
     about: String,
     rank: Rank,
 }
 
-/// Tells what happened, in the columns of the machines named in `names`.
+/// Returns the lines of a run's story. `names` has the name of each machine.
 pub fn tell(record: &Record, faults: &[world::Fault], names: &[String]) -> Vec<String> {
-    tell_without(&[], record, faults, names)
+    tell_with_noise(&[], record, faults, names)
 }
 
-/// As [`tell`]. Messages that begin with a word of `noise` are the first that are left out.
-pub(crate) fn tell_without(
+/// Like [`tell`], but first hides the messages whose name is in `noise`.
+pub(crate) fn tell_with_noise(
     noise: &[&str],
     record: &Record,
     faults: &[world::Fault],
     names: &[String],
 ) -> Vec<String> {
     let (lines, most) = (lines::lines(record, faults, names, noise), MOST_LINES - 1);
-    let told = match noise.is_empty() || lines.len() <= most {
+    let rows = match noise.is_empty() || lines.len() <= most {
         true => fold::fold(lines, most),
         false => dense::dense(lines, names, most),
     };
     let shown: Vec<usize> = {
-        let lines = told.iter().filter_map(|told| told.as_ref().ok());
+        let lines = rows.iter().filter_map(|rows| rows.as_ref().ok());
         let mut nodes: Vec<usize> = lines.map(|line| line.node).collect();
         nodes.sort_unstable();
         nodes.dedup();
-        // Clients first: their machines have the numbers behind the servers'.
+        // Put the clients' columns first, although their ids come after the servers'.
         let (clients, servers): (Vec<usize>, Vec<usize>) =
             nodes.into_iter().partition(|n| names.get(*n).is_some_and(|n| n.starts_with("client")));
         clients.into_iter().chain(servers).collect()
@@ -81,27 +83,27 @@ pub(crate) fn tell_without(
     let name = |node: usize| names.get(node).map_or("", String::as_str);
     let mut header = " ".repeat(TIME_WIDTH);
     for node in &shown {
-        // Messages and records know machines by their numbers.
+        // Messages and records refer to machines by id, so add the id if any line mentions it.
         let number = format!("n{node}");
-        let mut lines = told.iter().filter_map(|told| told.as_ref().ok());
+        let mut lines = rows.iter().filter_map(|rows| rows.as_ref().ok());
         let known = name(*node) != number && lines.any(|line| mentions(&line.text, &number));
         let title = if known { format!("{} ({number})", name(*node)) } else { name(*node).into() };
         header.push_str(&format!("{title:<width$}"));
     }
     let mut story = vec![header.trim_end().to_owned()];
-    story.extend(told.into_iter().map(|told| match told {
+    story.extend(rows.into_iter().map(|rows| match rows {
         Ok(line) => {
             let column = width * shown.iter().position(|node| *node == line.node).unwrap_or(0);
             let time = format!("{:>8}   ", time(line.at));
             let room = LINE_WIDTH - time.len();
-            clip(&format!("{time}{}", set(&line.text, column, room, name(line.node))))
+            clip(&format!("{time}{}", indent(&line.text, column, room, name(line.node))))
         }
         Err(hidden) => clip(&format!("{:>TIME_WIDTH$}{hidden}", "⋯ ")),
     }));
     story
 }
 
-/// Whether a word stands in a text, and not as a part of another one.
+/// Returns whether `text` contains `word` as a whole word.
 fn mentions(text: &str, word: &str) -> bool {
     text.match_indices(word).any(|(at, _)| {
         let before = text[..at].chars().next_back();
@@ -110,8 +112,9 @@ fn mentions(text: &str, word: &str) -> bool {
     })
 }
 
-/// A text in its column. What does not fit there begins before it, and says whose it is.
-fn set(text: &str, column: usize, room: usize, name: &str) -> String {
+/// Indents a text to its column. A text that does not fit is right-aligned, and prefixed with its
+/// machine's name.
+fn indent(text: &str, column: usize, room: usize, name: &str) -> String {
     let length = text.chars().count();
     if column + length <= room {
         return format!("{:column$}{text}", "");
@@ -121,7 +124,8 @@ fn set(text: &str, column: usize, room: usize, name: &str) -> String {
     format!("{:indent$}{text}", "")
 }
 
-/// `scenario`, or `scenario + mutant`.
+/// Returns `scenario`, or `scenario + mutant`.
+#[doc(hidden)]
 pub fn title(scenario: &str, mutant: Option<&str>) -> String {
     match mutant {
         None => scenario.to_owned(),
@@ -129,17 +133,20 @@ pub fn title(scenario: &str, mutant: Option<&str>) -> String {
     }
 }
 
-/// How many operations and faults a case has, in words.
+/// Formats a case's numbers of operations and faults.
+#[doc(hidden)]
 pub fn size((calls, faults): (usize, usize)) -> String {
     format!("{}, {}", plural(calls, "op"), plural(faults, "fault"))
 }
 
-/// So many of what a word names.
+/// Formats a count with a noun, such as "1 node" or "2 nodes".
+#[doc(hidden)]
 pub fn plural(n: usize, word: &str) -> String {
     format!("{n} {word}{}", if n == 1 { "" } else { "s" })
 }
 
-/// Virtual time for people.
+/// Formats a virtual time given in nanoseconds.
+#[doc(hidden)]
 pub fn time(nanos: u64) -> String {
     match nanos / 1000 {
         micros if micros >= 10_000_000 => format!("{} s", micros / 1_000_000),

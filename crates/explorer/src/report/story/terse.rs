@@ -1,15 +1,15 @@
-//! `Debug` texts for people who do not know the types.
+//! Shortens `Debug` text for readers who do not know the types.
 
-/// The engine's words before a colon, and a `Debug` text behind it.
-pub(super) fn said(text: &str) -> String {
+/// Shortens the `Debug` text after the first colon of an engine's message.
+pub(super) fn terse_detail(text: &str) -> String {
     match text.split_once(": ") {
         Some((words, about)) => format!("{words}: {}", terse(about)),
         None => text.to_owned(),
     }
 }
 
-/// A `Debug` text without what says little: braces, and the names of fields whose values speak for
-/// themselves. `Vote { tx: t1, yes: true }` is `Vote t1 yes=true`.
+/// Removes braces, commas and redundant field names from `Debug` text. For example, `Vote { tx: t1,
+/// yes: true }` becomes `Vote t1 yes=true`.
 pub fn terse(text: &str) -> String {
     let mut terse = String::with_capacity(text.len());
     let mut field = None;
@@ -20,7 +20,7 @@ pub fn terse(text: &str) -> String {
         }
         let word = short(&word).unwrap_or(word);
         let field = field.take().filter(|_| is_bare(&word)).unwrap_or_default();
-        // What closes a bracket stays with what stands in it.
+        // No space before a closing bracket.
         if !terse.is_empty() && !word.starts_with([')', ']']) {
             terse.push(' ');
         }
@@ -30,7 +30,7 @@ pub fn terse(text: &str) -> String {
     terse
 }
 
-/// The words of a text, without commas and braces. A string is a word, and stays as it is.
+/// Splits a text into words, without commas and braces. A quoted string stays one unchanged word.
 fn words(text: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let (mut quoted, mut before) = (false, ' ');
@@ -63,14 +63,16 @@ fn is_field(word: &str) -> bool {
     })
 }
 
-/// Whether a value says nothing without its name: a number, a truth, nothing.
+/// Returns whether a value needs its field name to make sense: a number, a boolean or an empty
+/// value.
 fn is_bare(word: &str) -> bool {
     let word = word.trim_end_matches([')', ']']);
     word.starts_with(|c: char| c.is_ascii_digit() || c == '…')
         || ["true", "false", "None", "[", "{}"].contains(&word)
 }
 
-/// A number that is too long to be anything but a name, by its last digits, and a time to a tenth.
+/// Abbreviates a very long number, presumably an id, to its last digits, and a duration to one
+/// decimal.
 fn short(word: &str) -> Option<String> {
     let digits = |c: char| c.is_ascii_digit();
     let (from, to) = (word.find(digits)?, word.rfind(digits)?);

@@ -23,10 +23,6 @@ use world::{Case, Scene};
 /// - `no such node`: every message goes to a server that exists
 /// - `request never ends`: after heal every server that runs answers whom it has let wait (only if
 ///   `progress` is set: such runs are longer)
-///
-/// ```ignore
-/// LogScenario { progress: true, ..LogScenario::<Omni>::new("omnipaxos") }
-/// ```
 pub struct LogScenario<L> {
     /// Its name.
     pub name: String,
