@@ -16,7 +16,7 @@
 mod tests;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
@@ -39,8 +39,8 @@ pub struct Cache<C, K> {
     /// How long after the commit of its successor a version may still be read, if that is promised.
     pub staleness: Option<Duration>,
     /// The versions of each key with the time of their commit, ascending.
-    committed: Map<K, Vec<(u64, Duration)>>,
-    seen: Map<(C, K), u64>,
+    committed: BTreeMap<K, Vec<(u64, Duration)>>,
+    seen: BTreeMap<(C, K), u64>,
     /// Reads of anything but what was there at the start.
     reads: u64,
 }
@@ -54,7 +54,7 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Default for Cache<C, K> {
 impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
     /// Every key is at version 0. No bound on staleness is promised.
     pub fn new() -> Self {
-        Self { staleness: None, committed: Map::new(), seen: Map::new(), reads: 0 }
+        Self { staleness: None, committed: BTreeMap::new(), seen: BTreeMap::new(), reads: 0 }
     }
 
     /// The store has committed a version, at this time. Versions of one key come ascending.

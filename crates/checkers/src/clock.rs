@@ -10,7 +10,7 @@
 mod tests;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 /// Nodes `N` that give stamps `S`.
@@ -25,8 +25,8 @@ use std::fmt::Debug;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Clock<N, S> {
-    last: Map<N, S>,
-    given: Map<S, N>,
+    last: BTreeMap<N, S>,
+    given: BTreeMap<S, N>,
     received: u64,
 }
 
@@ -39,7 +39,7 @@ impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Default for Clock<N, S> {
 impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Clock<N, S> {
     /// Nothing has happened.
     pub fn new() -> Self {
-        Self { last: Map::new(), given: Map::new(), received: 0 }
+        Self { last: BTreeMap::new(), given: BTreeMap::new(), received: 0 }
     }
 
     /// Something happens at a node, or a message leaves it. Events of a node come in their order.

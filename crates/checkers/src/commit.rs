@@ -21,7 +21,7 @@
 mod tests;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
 
 /// A set of parties, which are numbered from 0 to 63.
@@ -147,14 +147,14 @@ struct Operation {
 /// them: `t0.1.4`, `call 7`. Parties are numbers, and have names `P`.
 pub struct Commit<T, R, P = String> {
     names: Vec<P>,
-    transactions: Map<T, Transaction<R>>,
-    operations: Map<R, Operation>,
+    transactions: BTreeMap<T, Transaction<R>>,
+    operations: BTreeMap<R, Operation>,
 }
 
 impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
     /// Nothing is known yet. The names are those of the parties, by number, in messages.
     pub fn new(names: Vec<P>) -> Self {
-        Self { names, transactions: Map::new(), operations: Map::new() }
+        Self { names, transactions: BTreeMap::new(), operations: BTreeMap::new() }
     }
 
     /// What was seen of a transaction so far, if anything.

@@ -18,7 +18,7 @@ pub use bank::{Bank, BankOp, BankRet};
 pub use counter::counter;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 
 /// Accounts `A`, fed with each change as it becomes durable. An account's `Debug` is its name in
@@ -38,7 +38,7 @@ use std::fmt::{self, Debug};
 pub struct Ledger<A> {
     /// The smallest balance allowed; none where an account may go as low as it likes.
     pub floor: Option<i64>,
-    balances: Map<A, i64>,
+    balances: BTreeMap<A, i64>,
     accounts: usize,
     total: i128,
     snapshots: u64,
@@ -47,7 +47,7 @@ pub struct Ledger<A> {
 impl<A: Ord + Debug> Ledger<A> {
     /// Accounts with these balances; every other one begins at 0. The floor is 0.
     pub fn new(opening: impl IntoIterator<Item = (A, i64)>) -> Self {
-        let balances: Map<A, i64> = opening.into_iter().collect();
+        let balances: BTreeMap<A, i64> = opening.into_iter().collect();
         let total = balances.values().map(|balance| i128::from(*balance)).sum();
         Self { floor: Some(0), accounts: balances.len(), balances, total, snapshots: 0 }
     }
@@ -140,7 +140,7 @@ impl<A: Ord + Debug> Ledger<A> {
 /// charge. In every state kept + given back ≤ reserved, and at the end they are equal.
 #[derive(Clone, Debug, Default)]
 pub struct Reservations<I> {
-    open: Map<I, Reservation>,
+    open: BTreeMap<I, Reservation>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -153,7 +153,7 @@ struct Reservation {
 impl<I: Ord + Debug> Reservations<I> {
     /// Nothing is set aside.
     pub fn new() -> Self {
-        Self { open: Map::new() }
+        Self { open: BTreeMap::new() }
     }
 
     /// Records that an amount is reserved, or charged, under this name.

@@ -18,7 +18,7 @@ mod tests;
 pub use siblings::Siblings;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 /// Replicas `N` of keys `K` with versions `V`.
@@ -35,11 +35,11 @@ use std::fmt::Debug;
 #[derive(Clone, Debug)]
 pub struct Convergence<N, K, V> {
     replicas: Vec<N>,
-    written: Set<(K, V)>,
+    written: BTreeSet<(K, V)>,
     /// The greatest version of each key.
-    acknowledged: Map<K, V>,
+    acknowledged: BTreeMap<K, V>,
     /// What each replica has now, in their order.
-    stored: Map<K, Vec<Option<V>>>,
+    stored: BTreeMap<K, Vec<Option<V>>>,
 }
 
 impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Convergence<N, K, V> {
@@ -48,9 +48,9 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
     pub fn new(replicas: impl IntoIterator<Item = N>) -> Self {
         Self {
             replicas: replicas.into_iter().collect(),
-            written: Set::new(),
-            acknowledged: Map::new(),
-            stored: Map::new(),
+            written: BTreeSet::new(),
+            acknowledged: BTreeMap::new(),
+            stored: BTreeMap::new(),
         }
     }
 

@@ -30,7 +30,7 @@ pub use total_queue::TotalQueue;
 pub use unique::unique_ids;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 /// Tracks messages `M` in lanes `L`. Verdicts name them by their `Debug` text.
@@ -52,8 +52,8 @@ use std::fmt::Debug;
 pub struct Delivery<M, L> {
     /// Whether a second delivery is a duplicate.
     once: bool,
-    messages: Map<M, Message<L>>,
-    lanes: Map<L, Lane<M>>,
+    messages: BTreeMap<M, Message<L>>,
+    lanes: BTreeMap<L, Lane<M>>,
     deliveries: u64,
 }
 
@@ -91,7 +91,7 @@ struct Lane<M> {
 impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
     /// Every message may be delivered any number of times.
     pub fn at_least_once() -> Self {
-        Self { once: false, messages: Map::new(), lanes: Map::new(), deliveries: 0 }
+        Self { once: false, messages: BTreeMap::new(), lanes: BTreeMap::new(), deliveries: 0 }
     }
 
     /// Each message must take effect exactly once.

@@ -19,7 +19,7 @@
 mod tests;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 /// What an attempt was answered.
@@ -52,7 +52,7 @@ pub enum Answer<R> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Idempotency<K, F, R> {
-    keys: Map<K, Key<F, R>>,
+    keys: BTreeMap<K, Key<F, R>>,
 }
 
 #[derive(Clone, Debug)]
@@ -68,7 +68,7 @@ struct Key<F, R> {
 
 impl<K, F, R> Default for Idempotency<K, F, R> {
     fn default() -> Self {
-        Self { keys: Map::new() }
+        Self { keys: BTreeMap::new() }
     }
 }
 

@@ -9,7 +9,7 @@
 mod tests;
 
 use crate::{Anomaly, Judged, Verdict};
-use node::Map;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
@@ -32,13 +32,13 @@ use std::time::Duration;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Progress<W> {
-    open: Map<(&'static str, W), Duration>,
+    open: BTreeMap<(&'static str, W), Duration>,
     done: u64,
 }
 
 impl<W> Default for Progress<W> {
     fn default() -> Self {
-        Self { open: Map::new(), done: 0 }
+        Self { open: BTreeMap::new(), done: 0 }
     }
 }
 

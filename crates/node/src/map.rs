@@ -2,8 +2,8 @@
 //!
 //! They save build time. A protocol has a dozen maps of different types, and each `BTreeMap`
 //! compiles to 5,000 lines of machine code; these need a tenth of that. Both iterate in the same
-//! order and are written out alike. An insert moves all later keys, so `BTreeMap` is faster for a
-//! hundred thousand keys in random order.
+//! order and are written out alike. `insert` and `remove` move all later keys, so use `BTreeMap`
+//! for many thousands of keys in random order. `collect`, `extend` and deserialisation sort once.
 
 mod set;
 
@@ -12,6 +12,7 @@ pub use set::Set;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Borrow;
+use std::cmp::Ordering;
 use std::fmt::{self, Debug};
 use std::marker::PhantomData;
 use std::ops::{Bound, Index, RangeBounds};
@@ -133,6 +134,22 @@ impl<K: Ord, V> Map<K, V> {
         }
     }
 
+    /// Has the effect of inserting each pair in turn, in O(n log n).
+    fn insert_all(&mut self, mut pairs: Vec<(K, V)>) {
+        self.0.append(&mut pairs);
+        let swaps = sorting_swaps(self.len(), &|a, b| self.0[a].0.cmp(&self.0[b].0));
+        for (index, other) in swaps.into_iter().enumerate() {
+            self.0.swap(index, other);
+        }
+        self.0.dedup_by(|later, kept| {
+            let same = later.0 == kept.0;
+            if same {
+                std::mem::swap(&mut later.1, &mut kept.1);
+            }
+            same
+        });
+    }
+
     /// Takes a key out.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
@@ -220,10 +237,35 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> Index<&Q> for Map<K, V> {
 
 impl<K: Ord, V> Extend<(K, V)> for Map<K, V> {
     fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, pairs: I) {
-        for (key, value) in pairs {
-            self.insert(key, value);
+        // A few inserts are cheaper than a sort, and ascending keys move nothing.
+        const FEW: usize = 32;
+        let mut unsorted = Vec::new();
+        for (index, (key, value)) in pairs.into_iter().enumerate() {
+            let ascending = || self.0.last().is_some_and(|(last, _)| *last < key);
+            if unsorted.is_empty() && (index < FEW || ascending()) {
+                self.insert(key, value);
+            } else {
+                unsorted.push((key, value));
+            }
+        }
+        if !unsorted.is_empty() {
+            self.insert_all(unsorted);
         }
     }
+}
+
+/// Returns swaps that sort `len` elements stably: element `i` with element `swaps[i]`, in order.
+/// This is not generic, so that the sort is compiled once and not for each type of map.
+fn sorting_swaps(len: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
+    let mut swaps: Vec<usize> = (0..len).collect();
+    swaps.sort_by(|a, b| compare(*a, *b));
+    for index in 0..len {
+        // An earlier swap may have moved the wanted element; follow it.
+        while swaps[index] < index {
+            swaps[index] = swaps[swaps[index]];
+        }
+    }
+    swaps
 }
 
 impl<K: Ord, V> FromIterator<(K, V)> for Map<K, V> {
@@ -290,11 +332,11 @@ impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Visitor<'de> for Pairs
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut pairs: A) -> Result<Map<K, V>, A::Error> {
-        let mut map = Map::new();
-        while let Some((key, value)) = pairs.next_entry()? {
-            map.insert(key, value);
+        let mut read = Vec::new();
+        while let Some(pair) = pairs.next_entry()? {
+            read.push(pair);
         }
-        Ok(map)
+        Ok(Map::from_iter(read))
     }
 }
 

@@ -15,7 +15,7 @@ mod tests;
 
 use super::anomaly;
 use crate::{Judged, Verdict};
-use node::{Map, Set};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 /// Replicas `N` of keys `K` with versions `V`, which are names and are not compared.
@@ -33,11 +33,13 @@ use std::fmt::Debug;
 #[derive(Clone, Debug)]
 pub struct Siblings<N, K, V> {
     replicas: Vec<N>,
-    /// With all that each replaces, and what that had replaced.
-    written: Map<(K, V), Set<V>>,
-    acknowledged: Set<(K, V)>,
+    /// Each version's number, in the order in which they were written.
+    written: BTreeMap<(K, V), usize>,
+    /// For each number, the numbers of the versions that its writer had read.
+    parents: Vec<Vec<usize>>,
+    acknowledged: BTreeSet<(K, V)>,
     /// What each replica has now, in their order.
-    stored: Map<K, Vec<Set<V>>>,
+    stored: BTreeMap<K, Vec<BTreeSet<V>>>,
 }
 
 impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Siblings<N, K, V> {
@@ -46,9 +48,10 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
     pub fn new(replicas: impl IntoIterator<Item = N>) -> Self {
         Self {
             replicas: replicas.into_iter().collect(),
-            written: Map::new(),
-            acknowledged: Set::new(),
-            stored: Map::new(),
+            written: BTreeMap::new(),
+            parents: Vec::new(),
+            acknowledged: BTreeSet::new(),
+            stored: BTreeMap::new(),
         }
     }
 
@@ -58,21 +61,21 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
     ///
     /// `version twice` or `phantom version`.
     pub fn written(&mut self, key: K, version: V, read: impl IntoIterator<Item = V>) -> Judged {
-        let mut replaced = Set::new();
+        let mut parents = Vec::new();
         for one in read {
-            let Some(more) = self.written.get(&(key.clone(), one.clone())) else {
+            let Some(parent) = self.number(&key, &one) else {
                 let message = format!("who wrote {version:?} of {key:?} had read {one:?} there");
                 return Err(anomaly("phantom version", message));
             };
-            replaced.extend(more.iter().cloned());
-            replaced.insert(one);
+            parents.push(parent);
         }
         let named = (key, version);
         if self.written.contains_key(&named) {
             let message = format!("{:?} of {:?} was written before", named.1, named.0);
             return Err(anomaly("version twice", message));
         }
-        self.written.insert(named, replaced);
+        self.written.insert(named, self.parents.len());
+        self.parents.push(parents);
         Ok(())
     }
 
@@ -101,31 +104,44 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         let Some(place) = self.replicas.iter().position(|other| *other == replica) else {
             return Ok(());
         };
-        let now: Set<V> = versions.into_iter().collect();
-        let mut replaced = Set::new();
-        for version in &now {
-            let Some(more) = self.written.get(&(key.clone(), version.clone())) else {
-                let message =
-                    format!("{replica:?} stores {version:?} for {key:?}, which nobody wrote");
-                return Err(anomaly("phantom version", message));
-            };
-            replaced.extend(more);
+        let now: BTreeSet<V> = versions.into_iter().collect();
+        if let Some(version) = now.iter().find(|version| self.number(&key, version).is_none()) {
+            let message = format!("{replica:?} stores {version:?} for {key:?}, which nobody wrote");
+            return Err(anomaly("phantom version", message));
         }
-        if let Some(old) = now.iter().find(|version| replaced.contains(version)) {
+        let none = BTreeSet::new();
+        let before = self.stored.get(&key).map_or(&none, |stored| &stored[place]);
+        let oldest = now.iter().chain(before).filter_map(|one| self.number(&key, one)).min();
+        let replaced = self.replaced_by(&key, &now, oldest.unwrap_or(0));
+        let is_replaced = |one: &V| self.number(&key, one).is_some_and(|n| replaced.contains(&n));
+        if let Some(old) = now.iter().find(|one| is_replaced(one)) {
             let message = format!("{replica:?} has {now:?} for {key:?}, where {old:?} is replaced");
             return Err(anomaly("replaced version kept", message));
         }
-        let empty = || vec![Set::new(); self.replicas.len()];
-        let stored = self.stored.entry(key.clone()).or_insert_with(empty);
-        let mut before = stored[place].iter();
-        if let Some(lost) = before.find(|one| !now.contains(*one) && !replaced.contains(one)) {
+        if let Some(lost) = before.difference(&now).find(|one| !is_replaced(one)) {
             let message = format!(
                 "{replica:?} had {lost:?} for {key:?}, and has {now:?}, which had not read it"
             );
             return Err(anomaly("version lost", message));
         }
-        stored[place] = now;
+        self.stored.entry(key).or_insert_with(|| vec![none; self.replicas.len()])[place] = now;
         Ok(())
+    }
+
+    fn number(&self, key: &K, version: &V) -> Option<usize> {
+        self.written.get(&(key.clone(), version.clone())).copied()
+    }
+
+    /// Returns the numbers, from `oldest` up, of all that `versions` replace, directly or not.
+    fn replaced_by(&self, key: &K, versions: &BTreeSet<V>, oldest: usize) -> BTreeSet<usize> {
+        let mut replaced = BTreeSet::new();
+        let mut open: Vec<usize> =
+            versions.iter().filter_map(|one| self.number(key, one)).collect();
+        while let Some(number) = open.pop() {
+            let parents = self.parents[number].iter().copied();
+            open.extend(parents.filter(|parent| *parent >= oldest && replaced.insert(*parent)));
+        }
+        replaced
     }
 
     /// The network has healed, and nothing goes on any more.
@@ -143,17 +159,19 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
                 return Err(anomaly("diverged", message));
             }
         }
-        for (key, version) in &self.acknowledged {
-            let agreed = self.stored.get(key).and_then(|stored| stored.first());
-            let agreed = agreed.into_iter().flatten().collect::<Set<_>>();
-            let replaces = |one: &V, other: &V| {
-                let replaced = self.written.get(&(key.clone(), one.clone()));
-                replaced.is_some_and(|replaced| replaced.contains(other))
-            };
-            if agreed.iter().any(|one| *one == version || replaces(one, version)) {
+        let none = BTreeSet::new();
+        let (mut last_key, mut replaced) = (None, BTreeSet::new());
+        for named @ (key, version) in &self.acknowledged {
+            let agreed = self.stored.get(key).and_then(|stored| stored.first()).unwrap_or(&none);
+            if last_key.replace(key) != Some(key) {
+                replaced = self.replaced_by(key, agreed, 0);
+            }
+            if agreed.contains(version) || replaced.contains(&self.written[named]) {
                 continue;
             }
-            let older = agreed.iter().any(|one| replaces(version, one));
+            let had_read = self.replaced_by(key, &BTreeSet::from([version.clone()]), 0);
+            let mut numbers = agreed.iter().filter_map(|one| self.number(key, one));
+            let older = numbers.any(|number| had_read.contains(&number));
             let class = if older { "older version wins" } else { "acknowledged write lost" };
             let message = format!(
                 "{version:?} of {key:?} was acknowledged, and the replicas agree on {agreed:?}"

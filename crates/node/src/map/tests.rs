@@ -2,6 +2,8 @@
 
 use super::{Map, Set};
 use crate::Dice;
+use serde::Deserialize;
+use serde::de::value::{Error, MapDeserializer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
@@ -42,6 +44,25 @@ fn a_map_is_what_a_tree_is() {
         assert!(map.iter().eq(&tree) && map.values().eq(tree.values()));
         assert_eq!((format!("{map:?}"), hash(&map)), (format!("{tree:?}"), hash(&tree)));
         assert!(map.into_iter().eq(tree));
+    }
+}
+
+#[test]
+fn bulk_inserts_keep_the_last_value_of_each_key() {
+    for seed in 0..200 {
+        let mut dice = Dice::new(seed);
+        let (mut map, mut tree) = (Map::new(), BTreeMap::new());
+        for _ in 0..3 {
+            let mut pairs: Vec<_> = (0..dice.below(200)).map(|n| (dice.below(150), n)).collect();
+            let ascending = dice.below(pairs.len() as u64 + 1) as usize;
+            pairs[..ascending].sort_unstable();
+            map.extend(pairs.clone());
+            tree.extend(pairs.clone());
+            assert!(map.iter().eq(&tree));
+            let input = MapDeserializer::<_, Error>::new(pairs.clone().into_iter());
+            let read = Map::<u64, u64>::deserialize(input).unwrap();
+            assert!(read.into_iter().eq(BTreeMap::from_iter(pairs)));
+        }
     }
 }
 
