@@ -33,10 +33,12 @@ finds() {
 step cargo build --release --timings
 tribunal=$PWD/target/release/tribunal
 step cargo run --release
-step cargo bench -p checkers --bench facts
-step cargo bench -p checkers --bench speed
-step cargo bench -p checkers --bench speed -- curve
-step cargo bench -p bench-peers
+step cargo bench -p benches --bench facts
+step cargo bench -p benches --bench speed
+step cargo bench -p benches --bench speed -- curve
+step cargo bench -p benches --bench peers
+step cargo bench -p benches --bench loopback
+DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential
 step cargo run --release -p tests --features copies --example mutants -- A1
 finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
 step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
@@ -44,6 +46,7 @@ step cargo test -p clocks
 step cargo test -p placement --test trial
 step cargo test -p registry --test scenarios cost
 step cargo test -p protocols
+step cargo test -p mutants
 step cargo doc -p tribunal --no-deps --open
 
 # Shards in parallel: the command from docs/ci.md, with fewer cases.

@@ -10,7 +10,7 @@ git archive HEAD | tar -x -C "$folder"
 cd "$folder"
 
 # Nobody depends on these.
-rm -rf crates/bench-peers crates/benches
+rm -rf crates/benches
 sed -i 's/^publish.workspace = true$/publish = false/' tests/Cargo.toml
 sed -i 's/^publish = false$/publish = true/' Cargo.toml
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)

@@ -16,14 +16,14 @@ const ROWS: [&[&str]; 10] = [
     &["scenarios", "worker"],
     &["registry"],
     &["engine-madsim", "service"],
-    &["bench-peers", "benches", "cli"],
+    &["benches", "cli"],
     &["tribunal"],
 ];
 
 /// Crates that may use even less: judges never see the world, protocols know nothing of
 /// simulation and their mutants no more, and a search knows no protocol.
 const ONLY: [(&str, &[&str]); 5] = [
-    ("checkers", &["history", "node"]),
+    ("checkers", &["history"]),
     ("explorer", &["checkers", "codec", "history", "node", "page", "shell", "world"]),
     ("mutants", &["clocks", "macros", "node", "protocols"]),
     ("protocols", &["clocks", "macros", "node"]),
@@ -41,11 +41,11 @@ const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
 /// Other people's simulators, and who names them: the benchmark, the shell, which compiles for one
 /// in tokio's place, and the engine that runs it there.
 const PEERS: [&str; 2] = ["madsim", "turmoil"];
-const PEERS_NAMED_BY: [&str; 3] = ["bench-peers", "engine-madsim", "shell"];
+const PEERS_NAMED_BY: [&str; 3] = ["benches", "engine-madsim", "shell"];
 
 /// The crates that print: the command line, the benchmark whose product is a table, and a user's
 /// test, which tells what its trial has shown.
-const PRINTERS: [&str; 5] = ["check", "cli", "bench-peers", "observe", "tribunal"];
+const PRINTERS: [&str; 5] = ["check", "cli", "benches", "observe", "tribunal"];
 
 const COLUMNS: usize = 100;
 const LINES: usize = 600;
@@ -298,7 +298,7 @@ fn bad_manifests_are_caught() {
     assert_eq!(complaints("cli", "[dependencies]\nregistry = { optional = true }"), 0);
     assert_eq!(complaints("newcomer", ""), 1);
     assert_eq!(complaints("world", "[target.'cfg(madsim)'.dependencies]\nmadsim = \"0.2\""), 1);
-    assert_eq!(complaints("bench-peers", "[dependencies]\nturmoil = \"0.7\""), 0);
+    assert_eq!(complaints("benches", "[dependencies]\nturmoil = \"0.7\""), 0);
     let root = File::new("Cargo.toml", "[workspace.dependencies]\nmadsim-tokio = \"0.2\"\n");
     assert_eq!(layering(&root).len(), 1);
     let bare = |text: &str| lints(&File::new("crates/a/Cargo.toml", text)).len();

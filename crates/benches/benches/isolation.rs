@@ -2,9 +2,9 @@
 //!
 //! `reference` is a fixed loop of hashing: times divided by its are comparable between machines.
 
-#[path = "../../checkers/benches/common/numbers.rs"]
+#[path = "../../checkers/tests/common/numbers.rs"]
 mod numbers;
-#[path = "../../checkers/benches/common/transactions.rs"]
+#[path = "common/transactions.rs"]
 mod transactions;
 
 use checkers::isolation::{Analysis, Level, Online, list_append, rw_register};

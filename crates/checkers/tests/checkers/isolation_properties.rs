@@ -1,5 +1,5 @@
 //! Isolation against brute force, lists against registers, and online against offline, on
-//! generated histories good and bad. The bench `isolation_differential` runs a million of them.
+//! generated histories good and bad. The test `differential` runs a million of them.
 
 use crate::compare::{Tally, registers_like_lists};
 use crate::txn::{Dice, lists, medium, registers, show, small};

@@ -13,7 +13,7 @@ mod objects;
 mod promises;
 #[path = "../common/replay.rs"]
 mod replay;
-#[path = "../../benches/common/mod.rs"]
+#[path = "../common/shapes.rs"]
 mod shapes;
 #[path = "../common/truth.rs"]
 mod truth;

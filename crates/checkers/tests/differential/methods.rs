@@ -1,14 +1,8 @@
-//! Generated histories, judged by every method: `cargo bench -p checkers --bench
-//! differential -- [HISTORIES] [SEED] [NAME]`, a million of each model if nothing is said. Most are
-//! short and held against every permutation; one in five is too long for that, and the methods are
-//! held against each other. A disagreement ends it with the history.
+//! Compares all methods of the linearizability checker. Most histories are short and are also
+//! checked by brute force; one in five is too long for that.
 
-#[path = "../tests/common/brute.rs"]
-mod brute;
-#[path = "common/numbers.rs"]
-mod numbers;
-
-use brute::brute_force;
+use crate::brute::brute_force;
+use crate::numbers::Numbers;
 use checkers::models::{
     Access, Counter, CounterOp, CounterRet, FencedMutex, FencedOp, FencedRet, FetchAndAdd,
     FetchAndAddOp, Fetched, KeyValue, KeyValueOp, KeyValueRet, ListedSet, ListedSetOp,
@@ -18,71 +12,66 @@ use checkers::models::{
 };
 use checkers::{Budget, Keyed, Method, Model, Online, Options, Verdict, check, validate};
 use history::{Actor, Event, History, What};
-use numbers::Numbers;
 
-fn main() {
-    let mut words = std::env::args().skip(1).filter(|word| word != "--bench");
-    let mut number = |default| words.next().map_or(default, |word| word.parse().expect("a number"));
-    let (histories, seed) = (number(1_000_000), number(1));
-    println!("{histories} histories of each model, seed {seed}");
-    let runs = Runs { histories, seed, only: words.next() };
+#[test]
+fn registers() {
     let (ops, rets) = register();
-    runs.of("register", &Register::default(), &ops, &rets);
+    run("register", &Register::default(), &ops, &rets);
     let keyed: Vec<_> =
         [0_u8, 1].iter().flat_map(|k| ops.iter().map(|op| (*k, op.clone()))).collect();
-    runs.of("two registers", &Keyed::new(Register::default()), &keyed, &rets);
-    locks(&runs);
-    containers(&runs);
-    totals(&runs);
-    texts(&runs);
+    run("two registers", &Keyed::new(Register::default()), &keyed, &rets);
 }
 
-fn locks(runs: &Runs) {
+#[test]
+fn locks() {
     let ops = [1, 2, 3].map(|owner| [MutexOp::Acquire(owner), MutexOp::Release(owner)]).concat();
     let rets = [MutexRet::Done, MutexRet::Refused];
-    runs.of("mutex", &Mutex, &ops, &rets);
-    runs.of("unowned mutex", &UnownedMutex, &ops, &rets);
-    runs.of("reentrant mutex", &ReentrantMutex::default(), &ops, &rets);
+    run("mutex", &Mutex, &ops, &rets);
+    run("unowned mutex", &UnownedMutex, &ops, &rets);
+    run("reentrant mutex", &ReentrantMutex::default(), &ops, &rets);
     let rets = [FencedRet::Refused, FencedRet::Released].into_iter();
     let rets: Vec<_> = rets.chain([0, 0, 1, 2, 3].map(FencedRet::Granted)).collect();
-    runs.of("reentrant fenced mutex", &ReentrantFencedMutex::default(), &ops, &rets);
+    run("reentrant fenced mutex", &ReentrantFencedMutex::default(), &ops, &rets);
     let mut ops = [1, 2].map(|owner| vec![FencedOp::Acquire { owner }; 3]).concat();
     (1..4).for_each(|fence| ops.extend([1, 2].map(|owner| FencedOp::Release { owner, fence })));
     let rets = [FencedRet::Refused, FencedRet::Released].into_iter();
     let rets: Vec<_> = rets.chain([1, 2, 3, 4].map(FencedRet::Granted)).collect();
-    runs.of("fenced mutex", &FencedMutex, &ops, &rets);
+    run("fenced mutex", &FencedMutex, &ops, &rets);
 }
 
-fn containers(runs: &Runs) {
+#[test]
+fn containers() {
     use {QueueOp::*, StackOp::*};
     let ops = [Enqueue(1), Enqueue(1), Enqueue(2), Enqueue(3), Dequeue, Dequeue, Dequeue];
     let rets = [1, 2, 3].map(QueueRet::Value).into_iter().chain([QueueRet::Empty, QueueRet::Done]);
-    runs.of("queue", &Queue::new(), &ops, &rets.collect::<Vec<_>>());
+    run("queue", &Queue::new(), &ops, &rets.collect::<Vec<_>>());
     let ops = [Push(1), Push(1), Push(2), Push(3), Pop, Pop, Pop];
     let rets = [1, 2, 3].map(StackRet::Value).into_iter().chain([StackRet::Empty, StackRet::Done]);
-    runs.of("stack", &Stack::new(), &ops, &rets.collect::<Vec<_>>());
+    run("stack", &Stack::new(), &ops, &rets.collect::<Vec<_>>());
     let of_one = |element| [SetOp::Add(element), SetOp::Remove(element), SetOp::Contains(element)];
     let (ops, rets) = ([1_u64, 2].map(of_one).concat(), [SetRet::Yes, SetRet::No, SetRet::Done]);
-    runs.of("set", &Set::new(), &ops, &rets);
+    run("set", &Set::new(), &ops, &rets);
     let ops = ops.into_iter().map(ListedSetOp::One).chain([ListedSetOp::List, ListedSetOp::List]);
     let members: [&[u64]; 4] = [&[], &[1], &[2], &[1, 2]];
     let members = members.map(|members| ListedSetRet::Members(members.iter().copied().collect()));
     let rets: Vec<_> = rets.map(ListedSetRet::One).into_iter().chain(members).collect();
-    runs.of("listed set", &ListedSet::new(), &ops.collect::<Vec<_>>(), &rets);
+    run("listed set", &ListedSet::new(), &ops.collect::<Vec<_>>(), &rets);
 }
 
-fn totals(runs: &Runs) {
+#[test]
+fn totals() {
     let ops = [0, 1, 2, -1].map(CounterOp::Add).into_iter().chain([CounterOp::Read; 2]);
     let ops: Vec<_> = ops.collect();
     let rets = [CounterRet::Done].into_iter().chain((-2..8).map(CounterRet::Total));
-    runs.of("counter", &Counter::default(), &ops, &rets.collect::<Vec<_>>());
+    run("counter", &Counter::default(), &ops, &rets.collect::<Vec<_>>());
     let ops = [0, 1, 1, 2, -1].map(FetchAndAddOp::FetchAndAdd).into_iter();
     let ops: Vec<_> = ops.chain([FetchAndAddOp::Read]).collect();
     let rets: Vec<_> = (-2..8).map(Fetched).collect();
-    runs.of("fetch-and-add", &FetchAndAdd::default(), &ops, &rets);
+    run("fetch-and-add", &FetchAndAdd::default(), &ops, &rets);
 }
 
-fn texts(runs: &Runs) {
+#[test]
+fn texts() {
     let key = || "k".to_owned();
     let put = |value: &str| KeyValueOp::Put(key(), value.to_owned());
     let append = |value: &str| KeyValueOp::Append(key(), value.to_owned());
@@ -91,17 +80,17 @@ fn texts(runs: &Runs) {
     let seen = ["", "a", "b", "aa", "ab", "ba", "bb", "aba", "abb"];
     let seen = seen.map(|seen| KeyValueRet::Value(seen.to_owned()));
     let rets: Vec<_> = seen.into_iter().chain([KeyValueRet::Done]).collect();
-    runs.of("key-value", &KeyValue, &ops, &rets);
+    run("key-value", &KeyValue, &ops, &rets);
     let pieces = ["a", "b", "c", "d", "e", "f"];
     let ops = pieces.map(append).into_iter().chain(pieces.map(put)).chain([(); 6].map(|()| get()));
     let two = pieces.iter().flat_map(|a| pieces.map(|b| format!("{a}{b}")));
     let three = two.clone().flat_map(|two| pieces.map(|c| format!("{two}{c}")));
     let seen = pieces.map(str::to_owned).into_iter().chain(two).chain(three);
     let rets = seen.chain([String::new()]).map(KeyValueRet::Value).chain([KeyValueRet::Done]);
-    runs.of("texts", &KeyValue, &ops.collect::<Vec<_>>(), &rets.collect::<Vec<_>>());
+    run("texts", &KeyValue, &ops.collect::<Vec<_>>(), &rets.collect::<Vec<_>>());
     let ops = [LogOp::Append(1), LogOp::Append(2), LogOp::Read(0), LogOp::Read(1), LogOp::Read(2)];
     let rets = (0..4).map(LogRet::Offset).chain([1, 2].map(LogRet::Value)).chain([LogRet::End]);
-    runs.of("log", &Log::new(), &ops, &rets.collect::<Vec<_>>());
+    run("log", &Log::new(), &ops, &rets.collect::<Vec<_>>());
     let write = |value| [0, 1].map(|key| vec![Access::Write(key, value), Access::Read(1 - key)]);
     let mut ops = [0, 1, 2].map(write).concat();
     ops.extend([
@@ -111,7 +100,7 @@ fn texts(runs: &Runs) {
     let values = [None, Some(0), Some(1), Some(2)];
     let pairs = values.iter().flat_map(|a| values.iter().map(move |b| vec![*a, *b]));
     let model = MultiRegister([(0, 0), (1, 0)].into());
-    runs.of("multi-register", &model, &ops, &pairs.collect::<Vec<_>>());
+    run("multi-register", &model, &ops, &pairs.collect::<Vec<_>>());
 }
 
 fn register() -> (Vec<RegisterOp>, Vec<RegisterRet>) {
@@ -124,24 +113,6 @@ fn register() -> (Vec<RegisterOp>, Vec<RegisterRet>) {
     )
 }
 
-/// What is to be run.
-struct Runs {
-    histories: u64,
-    seed: u64,
-    only: Option<String>,
-}
-
-impl Runs {
-    fn of<M>(&self, name: &str, model: &M, ops: &[M::Op], rets: &[M::Ret])
-    where
-        M: Model<Op: Clone + Sync, Ret: Clone + Sync, Key: Sync> + Sync + Clone,
-    {
-        if self.only.as_deref().is_none_or(|only| only == name) {
-            run(name, model, ops, rets, (self.histories, self.seed));
-        }
-    }
-}
-
 /// How many operations a history has at most, and how many of them are open at once.
 const SHORT: (u64, u64) = (7, 4);
 const LONG: (u64, u64) = (25, 7);
@@ -149,10 +120,11 @@ const LONG: (u64, u64) = (25, 7);
 /// What a method may take for a long one.
 const BUDGET: Budget = Budget { steps: Some(5_000), memory: 16 << 20 };
 
-fn run<M>(name: &str, model: &M, ops: &[M::Op], rets: &[M::Ret], (histories, seed): (u64, u64))
+fn run<M>(name: &str, model: &M, ops: &[M::Op], rets: &[M::Ret])
 where
     M: Model<Op: Clone + Sync, Ret: Clone + Sync, Key: Sync> + Sync + Clone,
 {
+    let (histories, seed) = crate::settings();
     let mut numbers = Numbers(seed);
     let (mut held, mut undecided) = (0, 0);
     for nth in 0..histories {

@@ -1,4 +1,4 @@
-//! What every contestant runs and how it is timed.
+//! The workload of the benchmark `peers`, and how it is timed. All benchmarks are in `benches/`.
 //!
 //! **The workload.** Five nodes in a ring. Each asks its successor, which answers; when the answer
 //! is there it asks again. A request and an answer carry 32 bytes. So five messages are in flight

@@ -14,9 +14,7 @@
 
 #[cfg(not(madsim))]
 fn main() {
-    eprintln!(
-        "madsim_worker was built without --cfg madsim: run it by `cargo bench -p bench-peers`"
-    );
+    eprintln!("built without --cfg madsim: run `cargo bench -p benches --bench peers`");
     std::process::exit(70);
 }
 
@@ -27,8 +25,8 @@ fn main() -> anyhow::Result<()> {
 
 #[cfg(madsim)]
 mod simulated {
-    use bench_peers::workload::{Peer, case};
-    use bench_peers::{ANSWER, DELAY, FRAME, NODES, REQUEST, Size, serve};
+    use benches::workload::{Peer, case};
+    use benches::{ANSWER, DELAY, FRAME, NODES, REQUEST, Size, serve};
     use bytes::Bytes;
     use engine_madsim::worker::{Wire, carry};
     use madsim::net::rpc::Request;

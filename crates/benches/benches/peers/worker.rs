@@ -7,7 +7,7 @@
 //! way that no other setting overrides; the path comes from cargo's messages and is never guessed.
 
 use anyhow::{Context, bail, ensure};
-use bench_peers::{Sample, Size};
+use benches::{Sample, Size};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -22,7 +22,7 @@ impl Worker {
         eprintln!("building the worker of {peer} in target/{peer} …");
         let built = Command::new(env!("CARGO"))
             .current_dir(&root)
-            .args(["build", "--release", "--locked", "--package", "bench-peers", "--quiet"])
+            .args(["build", "--release", "--locked", "--package", "benches", "--quiet"])
             .args(["--features", peer, "--bin", &format!("{peer}_worker")])
             // Its own target: build scripts and macros are then built without the flags.
             .args(["--target", &host()?, "--message-format=json-render-diagnostics"])
@@ -58,18 +58,6 @@ impl Worker {
         let line = String::from_utf8(output.stdout)?;
         serde_json::from_str(line.trim()).with_context(|| format!("not a measurement: {line:?}"))
     }
-}
-
-/// Runs the shell's own bench, which prints its figures.
-pub fn loopback() -> anyhow::Result<()> {
-    println!();
-    let ran = Command::new(env!("CARGO"))
-        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."))
-        .args(["bench", "--locked", "--quiet", "--package", "shell", "--bench", "loopback"])
-        .status()
-        .context("cannot start cargo")?;
-    ensure!(ran.success(), "the shell's bench ended with {ran}");
-    Ok(())
 }
 
 /// The triple of this machine.

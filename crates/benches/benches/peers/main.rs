@@ -1,9 +1,8 @@
-//! Tribunal's engine beside its peers: `cargo bench -p bench-peers [-- --rounds N]`.
+//! Tribunal's engine beside its peers: `cargo bench -p benches --bench peers [-- --rounds N]`.
 //!
-//! Every contestant runs the workload of [`bench_peers`], in one run of this program and in
+//! Every contestant runs the workload of [`benches`], in one run of this program and in
 //! interleaved rounds, so that a noisy minute falls on all of them. The table has minimum, median
-//! and maximum over the rounds, and ratios of the medians. Then the shell serves a bank on the
-//! loopback interface, beside an echo of the same frames: `cargo bench -p benches --bench loopback` alone.
+//! and maximum over the rounds, and ratios of the medians.
 //!
 //! | contestant | what it is |
 //! |---|---|
@@ -23,7 +22,7 @@ mod heap;
 mod worker;
 
 use anyhow::Context;
-use bench_peers::{Sample, Size, measure};
+use benches::{Sample, Size, measure};
 use std::time::Duration;
 use worker::Worker;
 
@@ -82,7 +81,7 @@ fn main() -> anyhow::Result<()> {
         let rows = contestants.iter().zip(&rates).map(|(one, rates)| (one.name, &rates[index]));
         table(size, rounds, rows.collect());
     }
-    worker::loopback()
+    Ok(())
 }
 
 /// Prints the figures of one size; the last column says how many times as fast the engine is.

@@ -1,19 +1,20 @@
 //! The speed table: how long checks take for the shapes of history that it names, as a ratio to a
-//! fixed loop too, and how much memory beside the history. `cargo bench -p checkers --bench speed`
+//! fixed loop too, and how much memory beside the history. `cargo bench -p benches --bench speed`
 //! prints all rows, each from a process of its own; with words after `--` those that contain them.
 //! `-- curve` prints instead how the main checkers fare as histories grow.
 
-mod common;
 #[path = "common/etcd.rs"]
 mod etcd;
+#[path = "../../checkers/tests/common/shapes.rs"]
+mod shapes;
 #[path = "common/transactions.rs"]
 mod transactions;
 
 use checkers::isolation::{Analysis, Level, list_append, rw_register};
 use checkers::models::{Mutex, Queue, Register};
 use checkers::{Keyed, Model, Online, Options, Report, Verdict, check};
-use common::{Numbers, Shape, lock, queue, register, registers};
 use history::History;
+use shapes::{Numbers, Shape, lock, queue, register, registers};
 use std::process::Command;
 use std::time::{Duration, Instant};
 

@@ -3,8 +3,8 @@
 //! A binary heap by (time, sequence), one delay for all, one [`Cx`] whose buffer is reused. No
 //! dice, digest, history, trace, clocks or faults: what an engine adds is what it costs over this.
 
-use bench_peers::workload::{Config, Msg, Peer};
-use bench_peers::{DELAY, NODES, Size};
+use benches::workload::{Config, Msg, Peer};
+use benches::{DELAY, NODES, Size};
 use node::{Context, Cx, Effect, Node, NodeId};
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;

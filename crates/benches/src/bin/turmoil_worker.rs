@@ -5,7 +5,7 @@
 //! takes: no tick passes in which nothing arrives. (Ticks of half and of double the length were
 //! tried and are no faster; without latency, messages arrive before their receiver has bound.)
 
-use bench_peers::{ANSWER, DELAY, FRAME, NODES, REQUEST, Size, serve};
+use benches::{ANSWER, DELAY, FRAME, NODES, REQUEST, Size, serve};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;

@@ -4,8 +4,8 @@
 //! (empty: the ring has no clients) are there; the recorded trace is not, as in a campaign. The
 //! case is made once; a [`World`] is made from it for every run.
 
-use bench_peers::Size;
-use bench_peers::workload::{Peer, case};
+use benches::Size;
+use benches::workload::{Peer, case};
 use world::{End, World};
 
 /// What makes one run after the other.
