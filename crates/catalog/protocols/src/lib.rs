@@ -68,10 +68,3 @@ pub use register::QuorumRegister;
 pub use row_lock::RowLock;
 pub use sharded_kv::Shards;
 pub use watch::Watch;
-
-// Earlier names go on working.
-#[doc(hidden)]
-pub use {
-    conditional_requests as record, data_sync as sync, idempotency as payment, lease_lock as lease,
-    orders as order, product_page as page, queue as job, redlock as key,
-};

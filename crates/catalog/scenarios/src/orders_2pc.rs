@@ -20,7 +20,7 @@ use history::Outcome;
 use node::{Dice, Map, NodeId};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Ret, Role};
-use protocols::naive::two_phase_commit_d::TwoPhaseCommitD;
+use protocols::naive::TwoPhaseCommitD;
 use protocols::two_phase_commit::TwoPhaseCommit;
 use world::Scene;
 

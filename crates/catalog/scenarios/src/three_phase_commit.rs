@@ -26,10 +26,7 @@ use crate::two_phase_commit::FreeVotes;
 use explorer::Shape;
 use node::Dice;
 use protocols::commit::{Config, Op};
-use protocols::naive::{
-    three_phase_commit_a::ThreePhaseCommitA, three_phase_commit_b::ThreePhaseCommitB,
-    three_phase_commit_c::ThreePhaseCommitC,
-};
+use protocols::naive::{ThreePhaseCommitA, ThreePhaseCommitB, ThreePhaseCommitC};
 use protocols::three_phase_commit::ThreePhaseCommit;
 use std::time::Duration;
 use world::{Case, FaultKind, Faults};

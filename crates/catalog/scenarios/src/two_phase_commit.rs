@@ -9,9 +9,7 @@ use node::{Dice, NodeId};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Presume};
 use protocols::naive::{
-    two_phase_commit_a::TwoPhaseCommitA, two_phase_commit_b::TwoPhaseCommitB,
-    two_phase_commit_c::TwoPhaseCommitC, two_phase_commit_d::TwoPhaseCommitD,
-    two_phase_commit_e::TwoPhaseCommitE,
+    TwoPhaseCommitA, TwoPhaseCommitB, TwoPhaseCommitC, TwoPhaseCommitD, TwoPhaseCommitE,
 };
 use protocols::two_phase_commit::TwoPhaseCommit;
 use world::{Case, Scene};

@@ -4,55 +4,116 @@ use super::commit::{
     Action, Config, Decided, Durable, Key, Op, Outcome, Prepared, Reading, Ret, Role, TxId, View,
 };
 use macros::Deserialize;
-use node::{Cx, Map, Node, NodeId, RequestId};
+use node::{Cx, Data, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
+use std::time::Duration;
+
+/// One participant's part of a transaction.
+pub(super) type Work = Vec<(Key, Action)>;
+
+/// The rules in which one naive commit protocol differs from the others. The implementing type
+/// holds any volatile state that they need.
+pub trait Version: Default + 'static {
+    type Msg: Data;
+
+    /// Returns the message that gives a participant its work.
+    fn first_message(tx: TxId, request: RequestId, work: Work) -> Self::Msg;
+
+    fn on_request(site: &mut Site<Self>, request: RequestId, op: Op, cx: &mut Cx<Site<Self>>) {
+        site.begin(request, op, cx);
+    }
+
+    fn on_message(site: &mut Site<Self>, from: NodeId, msg: Self::Msg, cx: &mut Cx<Site<Self>>);
+
+    fn on_timer(_: &mut Site<Self>, _: TxId, _: &mut Cx<Site<Self>>) {}
+}
+
+/// A coordinator or a participant that follows the rules `V`.
+pub struct Site<V> {
+    pub(super) desk: Desk,
+    pub(super) store: Store,
+    pub(super) timeout: Duration,
+    pub(super) state: V,
+}
+
+impl<V: Version> Site<V> {
+    /// Starts a transaction, and sends each participant its work.
+    pub(super) fn begin(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
+        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
+        for (to, work) in parts {
+            cx.send(to, V::first_message(tx, request, work));
+        }
+    }
+}
+
+impl<V: Version> Node for Site<V> {
+    type Config = Config;
+    type Op = Op;
+    type Ret = Ret;
+    type Msg = V::Msg;
+    type Record = Record;
+    type Timer = TxId;
+
+    fn new(_: NodeId, config: &Config) -> Self {
+        let (desk, store) = (Desk::new(config), Store::new(config));
+        Self { desk, store, timeout: config.vote_timeout, state: V::default() }
+    }
+
+    fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
+        if let Some(opened) = self.store.start(log) {
+            cx.force(opened);
+        }
+    }
+
+    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
+        V::on_request(self, request, op, cx);
+    }
+
+    fn on_message(&mut self, from: NodeId, msg: V::Msg, cx: &mut Cx<Self>) {
+        V::on_message(self, from, msg, cx);
+    }
+
+    fn on_timer(&mut self, tx: TxId, cx: &mut Cx<Self>) {
+        V::on_timer(self, tx, cx);
+    }
+}
+
+impl<V: Version> Observe for Site<V> {
+    type Durable = Durable;
+    type View = View;
+
+    fn durable(log: &[Record]) -> Durable {
+        durable(log)
+    }
+
+    fn view(&self) -> View {
+        View {
+            undecided: self.desk.running.keys().copied().collect(),
+            decisions: self.desk.decisions.iter().map(|(tx, outcome)| (*tx, *outcome)).collect(),
+            in_doubt: self.store.prepared.keys().copied().collect(),
+            locks: self.store.locks.iter().map(|(key, holder)| (*key, *holder)).collect(),
+            ..View::default()
+        }
+    }
+}
 
 /// What stands in an exhibit's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// A participant's first record: what it starts with.
-    Opened {
-        /// By ascending key.
-        balances: Vec<(Key, i64)>,
-    },
+    Opened { balances: Vec<(Key, i64)> },
     /// A participant can commit, and holds its locks.
-    Prepared {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// All keys that it uses.
-        locks: Vec<Key>,
-        /// New balances.
-        writes: Vec<(Key, i64)>,
-    },
+    Prepared { tx: TxId, request: RequestId, locks: Vec<Key>, writes: Vec<(Key, i64)> },
     /// A participant has changed its balances.
-    Committed {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// New balances.
-        writes: Vec<(Key, i64)>,
-    },
+    Committed { tx: TxId, request: RequestId, writes: Vec<(Key, i64)> },
     /// A participant has not, and will not.
-    Aborted {
-        /// The transaction.
-        tx: TxId,
-    },
+    Aborted { tx: TxId },
     /// A coordinator's decision to commit.
-    Decided {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// Those that change something.
-        writers: Vec<NodeId>,
-    },
+    Decided { tx: TxId, request: RequestId, writers: Vec<NodeId> },
 }
 
 /// What the records promise.
-pub(super) fn durable(log: &[Record]) -> Durable {
+fn durable(log: &[Record]) -> Durable {
     let mut durable = Durable::default();
     let mut balances = Map::new();
     let mut applied = Map::new();
@@ -207,9 +268,6 @@ pub(super) struct Desk {
     decisions: Map<TxId, Outcome>,
 }
 
-/// Who has to do what.
-pub(super) type Parts = Vec<(NodeId, Vec<(Key, Action)>)>;
-
 /// A transaction that its client waits for.
 pub(super) struct Running {
     pub(super) request: RequestId,
@@ -231,12 +289,12 @@ impl Desk {
     }
 
     /// Begins a transaction; who has to do what. Answers the client itself where that cannot be.
-    pub(super) fn begin<N: Node<Ret = Ret>>(
+    fn begin<N: Node<Ret = Ret>>(
         &mut self,
         request: RequestId,
         op: Op,
         cx: &mut Cx<N>,
-    ) -> Option<(TxId, Parts)> {
+    ) -> Option<(TxId, Vec<(NodeId, Work)>)> {
         if self.participants.is_empty() {
             cx.retry(request, None);
             return None;
@@ -294,16 +352,5 @@ impl Desk {
             Some(Reading { at: item.at, key: item.key, balance })
         });
         Ret::Committed { values: values.collect() }
-    }
-}
-
-/// What the node believes.
-pub(super) fn view(desk: &Desk, store: &Store) -> View {
-    View {
-        undecided: desk.running.keys().copied().collect(),
-        decisions: desk.decisions.iter().map(|(tx, outcome)| (*tx, *outcome)).collect(),
-        in_doubt: store.prepared.keys().copied().collect(),
-        locks: store.locks.iter().map(|(key, holder)| (*key, *holder)).collect(),
-        ..View::default()
     }
 }

@@ -15,52 +15,29 @@
 //! request; with one confirm that is late or lost, a client that is told of a failure and finds it
 //! committed.
 
-use super::commit::{Action, Config, Durable, Key, Op, Outcome, Ret, TxId, View};
-pub use super::ledger::Record;
-use super::ledger::{self, Desk, Running, Store};
+use super::commit::{Op, Outcome, TxId};
+use super::ledger::{Record, Running, Site, Version, Work};
 use macros::Deserialize;
-use node::{Cx, Map, Node, NodeId, Observe, RequestId, Set};
+use node::{Cx, Map, NodeId, RequestId, Set};
 use serde::Serialize;
-use std::time::Duration;
 
-/// What they say to each other.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Coordinator: are you ready for this?
-    PrePrepare {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// What is to be done.
-        work: Vec<(Key, Action)>,
-    },
+    PrePrepare { tx: TxId, request: RequestId, work: Work },
     /// Participant: ready, with what it read, or not.
-    Ready {
-        /// The transaction.
-        tx: TxId,
-        /// Of one that is ready.
-        values: Option<Vec<i64>>,
-    },
+    Ready { tx: TxId, values: Option<Vec<i64>> },
     /// Coordinator: commit, and confirm it.
-    Commit {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-    },
+    Commit { tx: TxId, request: RequestId },
     /// Participant: committed.
-    Confirm {
-        /// The transaction.
-        tx: TxId,
-    },
+    Confirm { tx: TxId },
 }
 
-/// Coordinator or participant.
-pub struct ThreePhaseCommitC {
-    desk: Desk,
-    store: Store,
-    timeout: Duration,
+/// A coordinator or a participant.
+pub type ThreePhaseCommitC = Site<Rules>;
+
+#[derive(Default)]
+pub struct Rules {
     /// Transactions that somebody was not ready for.
     refused: Map<RequestId, (TxId, Running)>,
     /// Who has confirmed.
@@ -69,84 +46,63 @@ pub struct ThreePhaseCommitC {
     committed: Set<TxId>,
 }
 
-impl Node for ThreePhaseCommitC {
-    type Config = Config;
-    type Op = Op;
-    type Ret = Ret;
+impl Version for Rules {
     type Msg = Msg;
-    type Record = Record;
-    type Timer = TxId;
 
-    fn new(_: NodeId, config: &Config) -> Self {
-        Self {
-            desk: Desk::new(config),
-            store: Store::new(config),
-            timeout: config.vote_timeout,
-            refused: Map::new(),
-            confirms: Map::new(),
-            committed: Set::new(),
-        }
+    fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
+        Msg::PrePrepare { tx, request, work }
     }
 
-    fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
-        if let Some(opened) = self.store.start(log) {
-            cx.force(opened);
-        }
-    }
-
-    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
+    fn on_request(site: &mut Site<Self>, request: RequestId, op: Op, cx: &mut Cx<Site<Self>>) {
         // `commit()` does not ask what came of `prepare()`.
-        if let Some((tx, running)) = self.refused.remove(&request) {
-            return self.commit(tx, running, cx);
+        if let Some((tx, running)) = site.state.refused.remove(&request) {
+            return site.commit(tx, running, cx);
         }
-        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
-        for (to, work) in parts {
-            cx.send(to, Msg::PrePrepare { tx, request, work });
-        }
+        site.begin(request, op, cx);
     }
 
-    fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
+    fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
             Msg::PrePrepare { tx, request, work } => {
-                let values = self.store.prepare(tx, request, &work).map(|(prepared, values)| {
+                let values = site.store.prepare(tx, request, &work).map(|(prepared, values)| {
                     cx.force(prepared);
                     values
                 });
                 cx.send(from, Msg::Ready { tx, values });
             }
             Msg::Ready { tx, values } => {
-                let Some(ready) = self.desk.answer(tx, from, values) else { return };
+                let Some(ready) = site.desk.answer(tx, from, values) else { return };
                 let decision = ready.then_some(Outcome::Commit);
-                let Some(running) = self.desk.close(tx, decision) else { return };
+                let Some(running) = site.desk.close(tx, decision) else { return };
                 if ready {
-                    return self.commit(tx, running, cx);
+                    return site.commit(tx, running, cx);
                 }
                 cx.fail(running.request, "not all are ready");
-                self.refused.insert(running.request, (tx, running));
+                site.state.refused.insert(running.request, (tx, running));
             }
             // Also where nothing was prepared.
             Msg::Commit { tx, request } => {
-                if self.committed.insert(tx) {
-                    let committed = self.store.commit(tx);
+                if site.state.committed.insert(tx) {
+                    let committed = site.store.commit(tx);
                     let nothing = || Record::Committed { tx, request, writes: Vec::new() };
                     cx.force(committed.unwrap_or_else(nothing));
                 }
                 cx.send(from, Msg::Confirm { tx });
             }
             Msg::Confirm { tx } => {
-                let Some((running, confirms)) = self.confirms.get_mut(&tx) else { return };
+                let Some((running, confirms)) = site.state.confirms.get_mut(&tx) else { return };
                 confirms.insert(from);
                 if confirms.len() == running.parts.len()
-                    && let Some((running, _)) = self.confirms.remove(&tx)
+                    && let Some((running, _)) = site.state.confirms.remove(&tx)
                 {
-                    cx.reply(running.request, self.desk.committed(&running));
+                    cx.reply(running.request, site.desk.committed(&running));
                 }
             }
         }
     }
 
-    fn on_timer(&mut self, tx: TxId, cx: &mut Cx<Self>) {
-        if let Some((running, _)) = self.confirms.remove(&tx) {
+    fn on_timer(site: &mut Site<Self>, tx: TxId, cx: &mut Cx<Site<Self>>) {
+        if let Some((running, _)) = site.state.confirms.remove(&tx) {
             cx.fail(running.request, "not everybody has confirmed");
         }
     }
@@ -157,19 +113,6 @@ impl ThreePhaseCommitC {
         let request = running.request;
         running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx, request }));
         cx.set_timer(self.timeout, tx);
-        self.confirms.insert(tx, (running, Set::new()));
-    }
-}
-
-impl Observe for ThreePhaseCommitC {
-    type Durable = Durable;
-    type View = View;
-
-    fn durable(log: &[Record]) -> Durable {
-        ledger::durable(log)
-    }
-
-    fn view(&self) -> View {
-        ledger::view(&self.desk, &self.store)
+        self.state.confirms.insert(tx, (running, Set::new()));
     }
 }

@@ -12,95 +12,51 @@
 //!
 //! Breaks on a calm run: AC1 and AC2, with one veto.
 
-use super::commit::{Action, Config, Durable, Key, Op, Ret, TxId, View};
-pub use super::ledger::Record;
-use super::ledger::{self, Desk, Store};
+use super::commit::TxId;
+use super::ledger::{Record, Site, Version, Work};
 use macros::Deserialize;
-use node::{Cx, Map, Node, NodeId, Observe, RequestId};
+use node::{Cx, Map, NodeId, RequestId};
 use serde::Serialize;
 
-/// What they say to each other.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Coordinator: can you execute this?
-    Check {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// What is to be done.
-        work: Vec<(Key, Action)>,
-    },
+    Check { tx: TxId, request: RequestId, work: Work },
     /// Participant: `prepare` or `reject`.
-    Ack {
-        /// The transaction.
-        tx: TxId,
-        /// The answer, which nobody uses.
-        can: bool,
-    },
+    Ack { tx: TxId, can: bool },
     /// Coordinator: execute.
-    Execute {
-        /// The transaction.
-        tx: TxId,
-    },
+    Execute { tx: TxId },
     /// Participant: what it read, or that it did not execute.
-    Result {
-        /// The transaction.
-        tx: TxId,
-        /// Of one that executed.
-        values: Option<Vec<i64>>,
-    },
+    Result { tx: TxId, values: Option<Vec<i64>> },
 }
 
-/// Coordinator or participant.
-pub struct TwoPhaseCommitA {
-    desk: Desk,
-    store: Store,
-    checked: Map<TxId, (RequestId, Vec<(Key, Action)>)>,
+/// A coordinator or a participant.
+pub type TwoPhaseCommitA = Site<Rules>;
+
+#[derive(Default)]
+pub struct Rules {
+    checked: Map<TxId, (RequestId, Work)>,
     acks: Map<TxId, Vec<NodeId>>,
 }
 
-impl Node for TwoPhaseCommitA {
-    type Config = Config;
-    type Op = Op;
-    type Ret = Ret;
+impl Version for Rules {
     type Msg = Msg;
-    type Record = Record;
-    type Timer = TxId;
 
-    fn new(_: NodeId, config: &Config) -> Self {
-        Self {
-            desk: Desk::new(config),
-            store: Store::new(config),
-            checked: Map::new(),
-            acks: Map::new(),
-        }
+    fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
+        Msg::Check { tx, request, work }
     }
 
-    fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
-        if let Some(opened) = self.store.start(log) {
-            cx.force(opened);
-        }
-    }
-
-    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
-        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
-        for (to, work) in parts {
-            cx.send(to, Msg::Check { tx, request, work });
-        }
-    }
-
-    fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
+    fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
             Msg::Check { tx, request, work } => {
-                let can = self.store.can_execute(&work).is_some();
-                self.checked.insert(tx, (request, work));
+                let can = site.store.can_execute(&work).is_some();
+                site.state.checked.insert(tx, (request, work));
                 cx.send(from, Msg::Ack { tx, can });
             }
             // Whatever they have answered, `commit()` asks each one again.
             Msg::Ack { tx, can: _ } => {
-                let Some(running) = self.desk.running(tx) else { return };
-                let acks = self.acks.entry(tx).or_default();
+                let Some(running) = site.desk.running(tx) else { return };
+                let acks = site.state.acks.entry(tx).or_default();
                 if !acks.contains(&from) {
                     acks.push(from);
                     if acks.len() == running.parts.len() {
@@ -109,10 +65,10 @@ impl Node for TwoPhaseCommitA {
                 }
             }
             Msg::Execute { tx } => {
-                let Some((request, work)) = self.checked.remove(&tx) else { return };
-                let values = match self.store.can_execute(&work) {
+                let Some((request, work)) = site.state.checked.remove(&tx) else { return };
+                let values = match site.store.can_execute(&work) {
                     Some((writes, values)) => {
-                        cx.force(self.store.execute(tx, request, writes));
+                        cx.force(site.store.execute(tx, request, writes));
                         Some(values)
                     }
                     None => {
@@ -123,29 +79,14 @@ impl Node for TwoPhaseCommitA {
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {
-                let Some(everywhere) = self.desk.answer(tx, from, values) else { return };
-                let Some(running) = self.desk.close(tx, None) else { return };
-                self.acks.remove(&tx);
+                let Some(everywhere) = site.desk.answer(tx, from, values) else { return };
+                let Some(running) = site.desk.close(tx, None) else { return };
+                site.state.acks.remove(&tx);
                 match everywhere {
-                    true => cx.reply(running.request, self.desk.committed(&running)),
+                    true => cx.reply(running.request, site.desk.committed(&running)),
                     false => cx.fail(running.request, "not executed everywhere"),
                 }
             }
         }
-    }
-
-    fn on_timer(&mut self, _: TxId, _: &mut Cx<Self>) {}
-}
-
-impl Observe for TwoPhaseCommitA {
-    type Durable = Durable;
-    type View = View;
-
-    fn durable(log: &[Record]) -> Durable {
-        ledger::durable(log)
-    }
-
-    fn view(&self) -> View {
-        ledger::view(&self.desk, &self.store)
     }
 }

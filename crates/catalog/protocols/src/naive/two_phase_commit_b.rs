@@ -13,88 +13,50 @@
 //! Breaks on a calm run: AC1, with one veto or one empty account; and an effect is durable before
 //! there is a decision. A crash of a participant after another one has executed does the same.
 
-use super::commit::{Action, Config, Durable, Key, Op, Outcome, Ret, TxId, View};
-pub use super::ledger::Record;
-use super::ledger::{self, Desk, Store};
+use super::commit::{Outcome, TxId};
+use super::ledger::{Record, Site, Version, Work};
 use macros::Deserialize;
-use node::{Cx, Node, NodeId, Observe, RequestId};
+use node::{Cx, NodeId, RequestId};
 use serde::Serialize;
 
-/// What they say to each other.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Coordinator: execute this.
-    Submit {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// What is to be done.
-        work: Vec<(Key, Action)>,
-    },
+    Submit { tx: TxId, request: RequestId, work: Work },
     /// Participant: what it read, or that the execution failed.
-    Result {
-        /// The transaction.
-        tx: TxId,
-        /// Of one that executed.
-        values: Option<Vec<i64>>,
-    },
+    Result { tx: TxId, values: Option<Vec<i64>> },
     /// Coordinator: all results agree.
-    Confirm {
-        /// The transaction.
-        tx: TxId,
-    },
+    Confirm { tx: TxId },
     /// Coordinator: they do not.
-    Cancel {
-        /// The transaction.
-        tx: TxId,
-    },
+    Cancel { tx: TxId },
 }
 
-/// Coordinator or participant.
-pub struct TwoPhaseCommitB {
-    desk: Desk,
-    store: Store,
-}
+/// A coordinator or a participant.
+pub type TwoPhaseCommitB = Site<Rules>;
 
-impl Node for TwoPhaseCommitB {
-    type Config = Config;
-    type Op = Op;
-    type Ret = Ret;
+#[derive(Default)]
+pub struct Rules;
+
+impl Version for Rules {
     type Msg = Msg;
-    type Record = Record;
-    type Timer = TxId;
 
-    fn new(_: NodeId, config: &Config) -> Self {
-        Self { desk: Desk::new(config), store: Store::new(config) }
+    fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
+        Msg::Submit { tx, request, work }
     }
 
-    fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
-        if let Some(opened) = self.store.start(log) {
-            cx.force(opened);
-        }
-    }
-
-    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
-        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
-        for (to, work) in parts {
-            cx.send(to, Msg::Submit { tx, request, work });
-        }
-    }
-
-    fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
+    fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
             // Executed at once: this is the commit, whatever is decided later.
             Msg::Submit { tx, request, work } => {
-                let values = self.store.can_execute(&work).map(|(writes, values)| {
-                    cx.force(self.store.execute(tx, request, writes));
+                let values = site.store.can_execute(&work).map(|(writes, values)| {
+                    cx.force(site.store.execute(tx, request, writes));
                     values
                 });
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {
-                if let Some(all) = self.desk.answer(tx, from, values) {
-                    self.decide(tx, all, cx);
+                if let Some(all) = site.desk.answer(tx, from, values) {
+                    site.decide(tx, all, cx);
                 }
             }
             Msg::Confirm { .. } => {}
@@ -102,8 +64,6 @@ impl Node for TwoPhaseCommitB {
             Msg::Cancel { tx } => cx.force(Record::Aborted { tx }),
         }
     }
-
-    fn on_timer(&mut self, _: TxId, _: &mut Cx<Self>) {}
 }
 
 impl TwoPhaseCommitB {
@@ -117,18 +77,5 @@ impl TwoPhaseCommitB {
             Outcome::Commit => cx.reply(running.request, self.desk.committed(&running)),
             Outcome::Abort => cx.fail(running.request, "the results do not agree"),
         }
-    }
-}
-
-impl Observe for TwoPhaseCommitB {
-    type Durable = Durable;
-    type View = View;
-
-    fn durable(log: &[Record]) -> Durable {
-        ledger::durable(log)
-    }
-
-    fn view(&self) -> View {
-        ledger::view(&self.desk, &self.store)
     }
 }

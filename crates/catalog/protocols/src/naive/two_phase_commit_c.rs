@@ -12,73 +12,38 @@
 //!
 //! Breaks on a calm run: AC1 and AC2. P commits while Q never prepared.
 
-use super::commit::{Action, Config, Durable, Key, Op, Outcome, Ret, TxId, View};
-pub use super::ledger::Record;
-use super::ledger::{self, Desk, Store};
+use super::commit::{Outcome, TxId};
+use super::ledger::{Record, Site, Version, Work};
 use macros::Deserialize;
-use node::{Cx, Node, NodeId, Observe, RequestId};
+use node::{Cx, NodeId, RequestId};
 use serde::Serialize;
 
-/// What they say to each other.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// From where the request came in: here is your part. (In the article it is just there.)
-    Part {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// What is to be done.
-        work: Vec<(Key, Action)>,
-    },
+    Part { tx: TxId, request: RequestId, work: Work },
     /// Participant: I am prepared.
-    Prepared {
-        /// The transaction.
-        tx: TxId,
-        /// What it read.
-        values: Vec<i64>,
-    },
+    Prepared { tx: TxId, values: Vec<i64> },
     /// Coordinator, to whoever calls.
-    Committed {
-        /// The transaction.
-        tx: TxId,
-    },
+    Committed { tx: TxId },
 }
 
-/// Coordinator or participant.
-pub struct TwoPhaseCommitC {
-    desk: Desk,
-    store: Store,
-}
+/// A coordinator or a participant.
+pub type TwoPhaseCommitC = Site<Rules>;
 
-impl Node for TwoPhaseCommitC {
-    type Config = Config;
-    type Op = Op;
-    type Ret = Ret;
+#[derive(Default)]
+pub struct Rules;
+
+impl Version for Rules {
     type Msg = Msg;
-    type Record = Record;
-    type Timer = TxId;
 
-    fn new(_: NodeId, config: &Config) -> Self {
-        Self { desk: Desk::new(config), store: Store::new(config) }
+    fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
+        Msg::Part { tx, request, work }
     }
 
-    fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
-        if let Some(opened) = self.store.start(log) {
-            cx.force(opened);
-        }
-    }
-
-    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
-        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
-        for (to, work) in parts {
-            cx.send(to, Msg::Part { tx, request, work });
-        }
-    }
-
-    fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
+    fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
-            Msg::Part { tx, request, work } => match self.store.prepare(tx, request, &work) {
+            Msg::Part { tx, request, work } => match site.store.prepare(tx, request, &work) {
                 Some((prepared, values)) => {
                     cx.force(prepared);
                     cx.send(from, Msg::Prepared { tx, values });
@@ -87,32 +52,17 @@ impl Node for TwoPhaseCommitC {
             },
             // The first call is as good as the last one: nobody knows how many there will be.
             Msg::Prepared { tx, values } => {
-                self.desk.answer(tx, from, Some(values));
-                if let Some(running) = self.desk.close(tx, Some(Outcome::Commit)) {
-                    cx.reply(running.request, self.desk.committed(&running));
+                site.desk.answer(tx, from, Some(values));
+                if let Some(running) = site.desk.close(tx, Some(Outcome::Commit)) {
+                    cx.reply(running.request, site.desk.committed(&running));
                 }
                 cx.send(from, Msg::Committed { tx });
             }
             Msg::Committed { tx } => {
-                if let Some(committed) = self.store.commit(tx) {
+                if let Some(committed) = site.store.commit(tx) {
                     cx.force(committed);
                 }
             }
         }
-    }
-
-    fn on_timer(&mut self, _: TxId, _: &mut Cx<Self>) {}
-}
-
-impl Observe for TwoPhaseCommitC {
-    type Durable = Durable;
-    type View = View;
-
-    fn durable(log: &[Record]) -> Durable {
-        ledger::durable(log)
-    }
-
-    fn view(&self) -> View {
-        ledger::view(&self.desk, &self.store)
     }
 }

@@ -10,73 +10,38 @@
 //!
 //! Breaks on a calm run: nothing ever ends, and nothing is ever applied; AC1 and AC2 with one veto.
 
-use super::commit::{Action, Config, Durable, Key, Op, Outcome, Ret, TxId, View};
-pub use super::ledger::Record;
-use super::ledger::{self, Desk, Store};
+use super::commit::{Outcome, TxId};
+use super::ledger::{Record, Site, Version, Work};
 use macros::Deserialize;
-use node::{Cx, Node, NodeId, Observe, RequestId};
+use node::{Cx, NodeId, RequestId};
 use serde::Serialize;
 
-/// What they say to each other.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Coordinator: prepare this.
-    Prepare {
-        /// The transaction.
-        tx: TxId,
-        /// Its operation.
-        request: RequestId,
-        /// What is to be done.
-        work: Vec<(Key, Action)>,
-    },
+    Prepare { tx: TxId, request: RequestId, work: Work },
     /// Participant, prepared, to the coordinator: commit.
-    Commit {
-        /// The transaction.
-        tx: TxId,
-        /// What it read.
-        values: Vec<i64>,
-    },
+    Commit { tx: TxId, values: Vec<i64> },
     /// Participant, not prepared, to the coordinator: roll back.
-    Rollback {
-        /// The transaction.
-        tx: TxId,
-    },
+    Rollback { tx: TxId },
 }
 
-/// Coordinator or participant.
-pub struct TwoPhaseCommitE {
-    desk: Desk,
-    store: Store,
-}
+/// A coordinator or a participant.
+pub type TwoPhaseCommitE = Site<Rules>;
 
-impl Node for TwoPhaseCommitE {
-    type Config = Config;
-    type Op = Op;
-    type Ret = Ret;
+#[derive(Default)]
+pub struct Rules;
+
+impl Version for Rules {
     type Msg = Msg;
-    type Record = Record;
-    type Timer = TxId;
 
-    fn new(_: NodeId, config: &Config) -> Self {
-        Self { desk: Desk::new(config), store: Store::new(config) }
+    fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
+        Msg::Prepare { tx, request, work }
     }
 
-    fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
-        if let Some(opened) = self.store.start(log) {
-            cx.force(opened);
-        }
-    }
-
-    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
-        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
-        for (to, work) in parts {
-            cx.send(to, Msg::Prepare { tx, request, work });
-        }
-    }
-
-    fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
+    fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
-            Msg::Prepare { tx, request, work } => match self.store.prepare(tx, request, &work) {
+            Msg::Prepare { tx, request, work } => match site.store.prepare(tx, request, &work) {
                 Some((prepared, values)) => {
                     cx.force(prepared);
                     cx.send(from, Msg::Commit { tx, values });
@@ -88,33 +53,18 @@ impl Node for TwoPhaseCommitE {
             },
             // Decided, on record, and told to the client alone.
             Msg::Commit { tx, values } => {
-                self.desk.answer(tx, from, Some(values));
-                if let Some(running) = self.desk.close(tx, Some(Outcome::Commit)) {
+                site.desk.answer(tx, from, Some(values));
+                if let Some(running) = site.desk.close(tx, Some(Outcome::Commit)) {
                     let (request, writers) = (running.request, running.writers.clone());
                     cx.force(Record::Decided { tx, request, writers });
-                    cx.reply(request, self.desk.committed(&running));
+                    cx.reply(request, site.desk.committed(&running));
                 }
             }
             Msg::Rollback { tx } => {
-                if let Some(running) = self.desk.close(tx, Some(Outcome::Abort)) {
+                if let Some(running) = site.desk.close(tx, Some(Outcome::Abort)) {
                     cx.fail(running.request, "rolled back");
                 }
             }
         }
-    }
-
-    fn on_timer(&mut self, _: TxId, _: &mut Cx<Self>) {}
-}
-
-impl Observe for TwoPhaseCommitE {
-    type Durable = Durable;
-    type View = View;
-
-    fn durable(log: &[Record]) -> Durable {
-        ledger::durable(log)
-    }
-
-    fn view(&self) -> View {
-        ledger::view(&self.desk, &self.store)
     }
 }

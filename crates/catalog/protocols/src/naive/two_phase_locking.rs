@@ -19,88 +19,67 @@
 //! - Upon `Locked` from all: `Commit`. If somebody cannot: `Abort`.
 //! - Upon either: do it, give the locks to who waits.
 
-use super::commit::{Action, Config, Durable, Key, Op, Outcome, Ret, TxId, View};
-use super::ledger::{self, Desk, Record, Store};
+use super::commit::{Outcome, TxId};
+use super::ledger::{Site, Version, Work};
 use macros::Deserialize;
-use node::{Cx, Node, NodeId, Observe, RequestId};
+use node::{Cx, NodeId, RequestId};
 use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    Lock { tx: TxId, request: RequestId, work: Vec<(Key, Action)> },
+    Lock { tx: TxId, request: RequestId, work: Work },
     Locked { tx: TxId, values: Option<Vec<i64>> },
     Commit { tx: TxId },
     Abort { tx: TxId },
 }
 
-type Asked = (TxId, RequestId, Vec<(Key, Action)>);
+/// A coordinator or a participant.
+pub type TwoPhaseLocking = Site<Rules>;
 
-/// Coordinator or participant.
-pub struct TwoPhaseLocking {
-    desk: Desk,
-    store: Store,
+#[derive(Default)]
+pub struct Rules {
     /// Locks that are asked for, in the order in which they came.
-    waiting: Vec<Asked>,
+    waiting: Vec<(TxId, RequestId, Work)>,
 }
 
-impl Node for TwoPhaseLocking {
-    type Config = Config;
-    type Op = Op;
-    type Ret = Ret;
+impl Version for Rules {
     type Msg = Msg;
-    type Record = Record;
-    type Timer = ();
 
-    fn new(_: NodeId, config: &Config) -> Self {
-        Self { desk: Desk::new(config), store: Store::new(config), waiting: Vec::new() }
+    fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
+        Msg::Lock { tx, request, work }
     }
 
-    fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
-        if let Some(opened) = self.store.start(log) {
-            cx.force(opened);
-        }
-    }
-
-    fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
-        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
-        for (to, work) in parts {
-            cx.send(to, Msg::Lock { tx, request, work });
-        }
-    }
-
-    fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
+    fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
             Msg::Lock { tx, request, work } => {
-                self.waiting.push((tx, request, work));
-                self.lock(cx);
+                site.state.waiting.push((tx, request, work));
+                site.lock(cx);
             }
             Msg::Locked { tx, values } => {
-                if let Some(all) = self.desk.answer(tx, from, values) {
-                    self.finish(tx, all, cx);
+                if let Some(all) = site.desk.answer(tx, from, values) {
+                    site.finish(tx, all, cx);
                 }
             }
             Msg::Commit { tx } => {
-                if let Some(committed) = self.store.commit(tx) {
+                if let Some(committed) = site.store.commit(tx) {
                     cx.force(committed);
-                    self.lock(cx);
+                    site.lock(cx);
                 }
             }
             Msg::Abort { tx } => {
-                cx.force(self.store.abort(tx));
-                self.lock(cx);
+                cx.force(site.store.abort(tx));
+                site.lock(cx);
             }
         }
     }
-
-    fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
 }
 
 impl TwoPhaseLocking {
     /// Who finds its locks free takes them; the others wait.
     fn lock(&mut self, cx: &mut Cx<Self>) {
-        for (tx, request, work) in std::mem::take(&mut self.waiting) {
+        for (tx, request, work) in std::mem::take(&mut self.state.waiting) {
             if self.store.is_locked(&work) {
-                self.waiting.push((tx, request, work));
+                self.state.waiting.push((tx, request, work));
                 continue;
             }
             let values = self.store.prepare(tx, request, &work).map(|(prepared, values)| {
@@ -121,18 +100,5 @@ impl TwoPhaseLocking {
             true => cx.reply(running.request, self.desk.committed(&running)),
             false => cx.fail(running.request, "somebody cannot"),
         }
-    }
-}
-
-impl Observe for TwoPhaseLocking {
-    type Durable = Durable;
-    type View = View;
-
-    fn durable(log: &[Record]) -> Durable {
-        ledger::durable(log)
-    }
-
-    fn view(&self) -> View {
-        ledger::view(&self.desk, &self.store)
     }
 }

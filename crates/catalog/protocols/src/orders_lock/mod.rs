@@ -62,7 +62,7 @@ mod tests;
 mod worker;
 
 use super::orders::{Cause, Config, Durable, End, Locks, Move, Op, Order, Ret, Role, Step, View};
-use crate::{LeaseLock, lease};
+use crate::{LeaseLock, lease_lock};
 use book::Book;
 use macros::Deserialize;
 use node::{Cx, Effect, Node, NodeId, Observe, RequestId};
@@ -181,13 +181,13 @@ fn embedded(cx: &mut Context, run: impl FnOnce(&mut Cx<LeaseLock>)) {
 }
 
 /// What the lock server is told of its installation, and holders of leases.
-fn lease_config(locks: &Locks) -> lease::Config {
-    lease::Config {
-        role: lease::Role::LockServer,
+fn lease_config(locks: &Locks) -> lease_lock::Config {
+    lease_lock::Config {
+        role: lease_lock::Role::LockServer,
         server: locks.server,
         ttl: locks.ttl,
         drift_ppm: locks.drift_ppm,
-        ..lease::Config::default()
+        ..lease_lock::Config::default()
     }
 }
 

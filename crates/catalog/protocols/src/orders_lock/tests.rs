@@ -15,7 +15,7 @@ const WORKERS: [NodeId; 2] = [NodeId(4), NodeId(5)];
 const TTL: Duration = Duration::from_millis(100);
 const ORDER: Order = Order { number: 7, customer: 1, item: 0, quantity: 2 };
 const NUMBER: u32 = ORDER.number;
-const X: lease::Object = lease::Object(NUMBER as u8);
+const X: lease_lock::Object = lease_lock::Object(NUMBER as u8);
 
 fn config(role: Role) -> Config {
     let locks = Locks { server: SERVER, workers: WORKERS.to_vec(), ttl: TTL, drift_ppm: 0 };
@@ -57,7 +57,7 @@ fn worker(fence: u64, state: Option<(Order, Stage)>) -> (Machine<OrdersLock>, Ef
 fn granted(nth: u32, fence: u64) -> Msg {
     let mut server = machine(Role::LockServer);
     for earlier in 1..fence {
-        let acquire = LeaseLock::acquire(lease::Object(200 + earlier as u8), (1, 0), TTL);
+        let acquire = LeaseLock::acquire(lease_lock::Object(200 + earlier as u8), (1, 0), TTL);
         server.deliver(NodeId(50 + earlier as u16), Msg::Lock(acquire));
     }
     let effects = server.deliver(WORKERS[0], Msg::Lock(LeaseLock::acquire(X, (1, nth), TTL)));

@@ -5,10 +5,8 @@ use node::testing::Cluster;
 use node::{Answer, NodeId};
 use protocols::commit::{Action, Item, Op, Outcome};
 use protocols::naive::{
-    three_phase_commit_a::ThreePhaseCommitA, three_phase_commit_b::ThreePhaseCommitB,
-    three_phase_commit_c::ThreePhaseCommitC, two_phase_commit_a::TwoPhaseCommitA,
-    two_phase_commit_b::TwoPhaseCommitB, two_phase_commit_c::TwoPhaseCommitC,
-    two_phase_commit_d::TwoPhaseCommitD, two_phase_commit_e::TwoPhaseCommitE,
+    ThreePhaseCommitA, ThreePhaseCommitB, ThreePhaseCommitC, TwoPhaseCommitA, TwoPhaseCommitB,
+    TwoPhaseCommitC, TwoPhaseCommitD, TwoPhaseCommitE,
 };
 
 const A: NodeId = NodeId(1);

@@ -2,7 +2,7 @@
 
 use node::testing::{self, Cluster};
 use node::{Answer, Dice, Effect, Node, NodeId, Observe, RequestId, variant};
-use protocols::commit::{Config, Durable, Key, Op, Ret, Role, View};
+use protocols::commit::{Action, Config, Durable, Item, Key, Op, Ret, Role, View};
 
 /// What these tests need of a protocol.
 pub trait Commit:
@@ -122,4 +122,12 @@ pub fn sent<N: Commit>(net: &Cluster<N>) -> Vec<String> {
 /// How many messages of these kinds were sent.
 pub fn count<N: Commit>(net: &Cluster<N>, kinds: &[&str]) -> usize {
     sent(net).iter().filter(|kind| kinds.contains(&kind.as_str())).count()
+}
+
+/// Adds 1 to k0 of every participant; the one named vetoes.
+pub fn free_votes(participants: u16, no: Option<u16>) -> Op {
+    let item = |at, key, action| Item { at, key, action };
+    let mut items: Vec<_> = (0..participants).map(|at| item(at, key(0), Action::Add(1))).collect();
+    items.extend(no.map(|at| item(at, key(1), Action::Veto)));
+    Op { items }
 }

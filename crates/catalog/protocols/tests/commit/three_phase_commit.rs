@@ -1,7 +1,7 @@
 //! The rules of three-phase commit, one by one: each test quotes what it holds the protocol to.
 
 use crate::net::{
-    COORDINATOR, answers, ask, bank, call, count, fire, forces, heal, key, marks, sent,
+    COORDINATOR, answers, ask, bank, call, count, fire, forces, free_votes, heal, key, marks, sent,
 };
 use node::testing::Cluster;
 use node::{Answer, NodeId};
@@ -14,14 +14,6 @@ const P1: NodeId = NodeId(1);
 const P2: NodeId = NodeId(2);
 const P3: NodeId = NodeId(3);
 const TX: TxId = TxId { coordinator: COORDINATOR, incarnation: 1, seq: 0 };
-
-/// Adds 1 to k0 of every participant; the one named vetoes.
-fn free_votes(participants: u16, no: Option<u16>) -> Op {
-    let item = |at, key, action| Item { at, key, action };
-    let mut items: Vec<_> = (0..participants).map(|at| item(at, key(0), Action::Add(1))).collect();
-    items.extend(no.map(|at| item(at, key(1), Action::Veto)));
-    Op { items }
-}
 
 /// Three participants in `w`, and a coordinator that is gone before it heard of it.
 fn waiting() -> Tpc {

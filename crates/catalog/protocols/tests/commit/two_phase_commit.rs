@@ -1,6 +1,8 @@
 //! The rules of two-phase commit, one by one: each test quotes what it holds the protocol to.
 
-use crate::net::{COORDINATOR, answers, ask, bank, call, count, forces, heal, key, marks, with};
+use crate::net::{
+    COORDINATOR, answers, ask, bank, call, count, forces, free_votes, heal, key, marks, with,
+};
 use node::testing::Cluster;
 use node::{Answer, NodeId};
 use protocols::commit::{Action, Config, Item, Key, Op, Outcome, Reading, Ret, TxId};
@@ -20,14 +22,6 @@ fn tx(incarnation: u32, seq: u32) -> TxId {
 /// Moves 3 from k0 of the first participant to k0 of the second.
 fn transfer() -> Op {
     Op::transfer((0, key(0)), (1, key(0)), 3)
-}
-
-/// Adds 1 to k0 of every participant; the one named vetoes.
-fn free_votes(participants: u16, no: Option<u16>) -> Op {
-    let item = |at, key, action| Item { at, key, action };
-    let mut items: Vec<_> = (0..participants).map(|at| item(at, key(0), Action::Add(1))).collect();
-    items.extend(no.map(|at| item(at, key(1), Action::Veto)));
-    Op { items }
 }
 
 fn ok(number: u32) -> (node::RequestId, Answer<Ret>) {

@@ -230,9 +230,7 @@ fn wound_wait_holds_on_every_walk() {
 #[test]
 fn the_exhibits_do_not_survive() {
     use protocols::naive::{
-        two_phase_commit_a::TwoPhaseCommitA, two_phase_commit_b::TwoPhaseCommitB,
-        two_phase_commit_c::TwoPhaseCommitC, two_phase_commit_d::TwoPhaseCommitD,
-        two_phase_commit_e::TwoPhaseCommitE,
+        TwoPhaseCommitA, TwoPhaseCommitB, TwoPhaseCommitC, TwoPhaseCommitD, TwoPhaseCommitE,
     };
     fn breaks<N: Commit>() -> bool {
         let walk = |seed| walk::<N>(seed, Locking::NoWait, &mut BTreeMap::new());
