@@ -159,14 +159,16 @@ fn one_node(protocol: &Protocol, planted: &[Copy]) -> String {
         let _ = write!(
             makers,
             "(super::{bug}, |id, config| {{\n        put_on({on});\n        \
-             Node::{variant}(super::{module}::Node::new(id, config))\n    }}), "
+             Node::{variant}(node::Node::new(id, config))\n    }}), "
         );
     }
     let count = planted.len();
+    // With the feature `subset`, the enum may have only the correct protocol.
+    let lint = if count == 0 { "#[expect(unreachable_patterns)]\n" } else { "" };
     format!(
-        "/// The copies of `{name}` as one node.\npub mod {name} {{\n    \
+        "/// The copies of `{name}` as one node.\n{lint}pub mod {name} {{\n    \
          use super::{{Bug, copies::{{hand_over, put_on}}}};\n    \
-         use node::{{Cx, Node as _, NodeId, Observe, RequestId}};\n    {parameter}\
+         use node::{{Cx, NodeId, Observe, RequestId}};\n    {parameter}\
          any_of!({right}: {variants});\n    \
          /// Makes a node, as `Node::new` does.\n    \
          pub type Make = fn(NodeId, &<{right} as node::Node>::Config) -> Node;\n    \
