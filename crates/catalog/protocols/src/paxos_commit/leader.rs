@@ -4,10 +4,8 @@ use super::*;
 use node::{Map, Set};
 use std::time::Duration;
 
-/// A leader that has led one transaction for so long assumes that acceptors are overloaded.
-const PATIENCE: Duration = Duration::from_secs(7);
-/// Its pauses then grow up to this.
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// The backoff stops growing here, so that a transaction ends soon after a long partition.
+const MAX_BACKOFF: Duration = Duration::from_secs(4);
 
 /// One that brings transactions to their end. All of it is volatile.
 pub struct Leader {
@@ -22,13 +20,13 @@ struct Attempt {
     /// The highest round that it has heard of.
     highest: u32,
     phase: Phase,
-    /// The sum of its pauses.
-    waited: Duration,
+    /// How many ballots above 0 this leader has started.
+    retries: u32,
 }
 
 impl Attempt {
     fn new(group: Group, phase: Phase) -> Self {
-        Self { group, ballot: Ballot::ZERO, highest: 0, phase, waited: Duration::ZERO }
+        Self { group, ballot: Ballot::ZERO, highest: 0, phase, retries: 0 }
     }
 }
 
@@ -110,10 +108,10 @@ impl Leader {
         self.lead(tx, cx);
     }
 
-    /// 3.6 A ballot above all that it has seen. The pauses grow, each by chance, so that of two
-    /// leaders one gets its turn.
+    /// 3.6 Starts a ballot above all that it has seen, and waits with randomised exponential
+    /// backoff. The jitter lets one of two leaders finish. The growth keeps ballots, each of which
+    /// costs every acceptor a force, from arriving faster than the disks can take them.
     pub(super) fn lead(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
-        let least = self.least_pause();
         let Some(attempt) = self.attempts.get_mut(&tx) else { return };
         let round = attempt.highest.max(attempt.ballot.round) + 1;
         attempt.ballot = Ballot { round, incarnation: cx.incarnation(), leader: cx.me() };
@@ -121,19 +119,11 @@ impl Leader {
         for &to in &attempt.group.acceptors {
             cx.send(to, Msg::Phase1a { tx, ballot: attempt.ballot });
         }
-        let pause = least.max(self.pause * (1 << round.min(2)));
-        let part = cx.dice().below(1000) as u32;
-        let pause = pause + pause / 1000 * part;
-        attempt.waited = attempt.waited.saturating_add(pause);
-        cx.set_timer(pause, Timer::Lead(tx));
-    }
-
-    /// Each ballot costs every acceptor a force. Once ballots come faster than its disk takes them,
-    /// every answer is late and causes another ballot. Only slowing all transactions ends that.
-    fn least_pause(&self) -> Duration {
-        let waited = self.attempts.values().map(|attempt| attempt.waited).max();
-        let waited = waited.filter(|waited| *waited >= PATIENCE).unwrap_or_default();
-        (waited / 8).min(LONGEST_PAUSE)
+        attempt.retries = attempt.retries.saturating_add(1);
+        let backoff = self.pause.saturating_mul(2u32.saturating_pow(attempt.retries));
+        let backoff = backoff.min(MAX_BACKOFF.max(self.pause));
+        let jitter = backoff / 1000 * cx.dice().below(1000) as u32;
+        cx.set_timer(backoff.saturating_add(jitter), Timer::Lead(tx));
     }
 
     /// 3.6 With 1b of a majority, it knows what may have been chosen.

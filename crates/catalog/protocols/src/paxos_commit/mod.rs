@@ -26,8 +26,8 @@
 //! - 3.6 The coordinator without a decision in time, and who receives an Inquiry about a
 //!   transaction that it neither leads nor knows the end of, takes a ballot above all it has seen
 //!   and sends 1a. With 1b of a majority: an instance in which nobody has accepted anything is
-//!   free, and Aborted is proposed for it; otherwise the vote of the highest ballot. Again, with
-//!   growing pauses, until it is decided.
+//!   free, and Aborted is proposed for it; otherwise the vote of the highest ballot. It retries
+//!   with randomised exponential backoff until the transaction is decided.
 //! - 3.7 Nothing of a leader is durable. A ballot names its leader's incarnation, so that one that
 //!   has restarted never leads a ballot twice.
 //!

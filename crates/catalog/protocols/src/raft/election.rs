@@ -1,9 +1,6 @@
-//! Elections: rules 4.1 and 4.3.
+//! Elections: Pre-Vote, and rules 4.1 and 4.3.
 
 use super::*;
-
-/// A server gives way when its refusals have cost so much. Most duels end sooner by chance.
-const PATIENCE: Duration = Duration::from_millis(2500);
 
 impl<M: Machine> Raft<M> {
     /// Waits for a leader or for votes, not equally long everywhere, so that seldom two servers
@@ -15,7 +12,7 @@ impl<M: Machine> Raft<M> {
         cx.set_background_timer(shortest.saturating_add(more), Timer::Election);
     }
 
-    /// Nobody leads: stands for election, unless it has been removed or was never added.
+    /// Starts a Pre-Vote, unless this server has been removed or was never added.
     pub(super) fn on_election_timeout(&mut self, cx: &mut Cx<Self>) {
         if let Role::Leader(_) = self.role {
             return;
@@ -25,6 +22,50 @@ impl<M: Machine> Raft<M> {
         if removed {
             return self.follow(None, cx);
         }
+        self.role = Role::PreCandidate { votes: Members::default().with(self.me) };
+        for server in self.others().iter() {
+            cx.send(server, Msg::RequestPreVote { term: self.term + 1, last: self.log.last() });
+        }
+        self.count_votes(cx);
+    }
+
+    /// Answers whether this server would vote for the candidate in `term`. Changes no state.
+    pub(super) fn on_request_pre_vote(
+        &self,
+        candidate: NodeId,
+        term: Term,
+        last: Position,
+        cx: &mut Cx<Self>,
+    ) {
+        if self.hears_a_leader(cx) {
+            return;
+        }
+        let granted = term > self.term && self.is_up_to_date(last);
+        cx.send(candidate, Msg::PreVote { term: if granted { term } else { self.term }, granted });
+    }
+
+    /// Counts a granted pre-vote, or adopts the newer term of a refusal.
+    pub(super) fn on_pre_vote(
+        &mut self,
+        from: NodeId,
+        term: Term,
+        granted: bool,
+        cx: &mut Cx<Self>,
+    ) {
+        if !granted && term > self.term {
+            self.follow(None, cx);
+            self.enter(term, None, cx);
+        } else if let Role::PreCandidate { votes } = &mut self.role
+            && term == self.term + 1
+        {
+            *votes = votes.with(from);
+            self.count_votes(cx);
+        }
+    }
+
+    /// Starts the election of the next term.
+    fn stand(&mut self, cx: &mut Cx<Self>) {
+        self.await_election(cx);
         // 4.1 Its vote for itself is on disk before anyone hears of the term.
         self.enter(self.term + 1, Some(self.me), cx);
         self.role = Role::Candidate { votes: Members::default().with(self.me) };
@@ -48,16 +89,9 @@ impl<M: Machine> Raft<M> {
         let newer = term > self.term;
         // 4.1 One vote in a term; a vote for the same candidate may be told again.
         let free = newer || self.voted_for.is_none_or(|voted| voted == candidate);
-        // 4.3 A log that lacks a committed entry is older than those of a majority.
-        let own = self.log.last();
-        let up_to_date = (last.term, last.index) >= (own.term, own.index);
+        let up_to_date = self.is_up_to_date(last);
         let granted = term >= self.term && free && up_to_date;
-        if granted {
-            self.refused = Duration::ZERO;
-        } else if up_to_date && last != own && !self.members.contains(candidate) {
-            self.give_way(cx);
-        }
-        if newer {
+        if newer || granted {
             self.follow(None, cx);
         }
         // 4.1 Forced before the answer leaves.
@@ -89,10 +123,10 @@ impl<M: Machine> Raft<M> {
     }
 
     fn count_votes(&mut self, cx: &mut Cx<Self>) {
-        if let Role::Candidate { votes } = self.role
-            && self.members.majority(votes)
-        {
-            self.lead(cx);
+        match self.role {
+            Role::PreCandidate { votes } if self.members.majority(votes) => self.stand(cx),
+            Role::Candidate { votes } if self.members.majority(votes) => self.lead(cx),
+            _ => {}
         }
     }
 
@@ -126,13 +160,9 @@ impl<M: Machine> Raft<M> {
         matches!(self.role, Role::Leader(_)) || self.heard.is_some_and(recently)
     }
 
-    /// A server with an old configuration never asks a candidate that is not in it. So that one
-    /// learns of each term too late, and finds the vote taken, however often it stands.
-    fn give_way(&mut self, cx: &mut Cx<Self>) {
-        self.refused = self.refused.saturating_add(self.config.election);
-        if self.refused >= PATIENCE {
-            // Twice the longest time until the other stands again.
-            cx.set_background_timer(self.config.election.saturating_mul(4), Timer::Election);
-        }
+    /// 4.3 A log that lacks a committed entry is older than those of a majority.
+    fn is_up_to_date(&self, last: Position) -> bool {
+        let own = self.log.last();
+        (last.term, last.index) >= (own.term, own.index)
     }
 }

@@ -8,6 +8,9 @@
 //!   then by its index.
 //! - It does not listen to candidates while it hears from a leader (thesis 4.2.3): a server that
 //!   has been removed and does not know it must not disturb the others.
+//! - Pre-Vote (thesis 9.6): a server increments its term only after a majority has said that it
+//!   would vote for it. So a server that cannot win, because it is partitioned or its log or
+//!   configuration is stale, does not raise the term and outbid one that can.
 //!
 //! **Replication** (`replication.rs`, thesis 3.5, 3.6)
 //! - 4.2 A follower forces new entries before it acknowledges them; a leader counts itself only
@@ -45,15 +48,13 @@
 //! - A leader sends entries without waiting for earlier ones to be acknowledged (thesis 10.2.1).
 //! - A snapshot is one message, and every server makes its own when its log has grown long.
 //! - A new server counts from the moment it is added; nobody waits until it has caught up.
-//! - There is no Pre-Vote (thesis 9.6). A server that keeps refusing a newer log from outside of
-//!   its configuration puts off its own election instead.
 //! - A leader that steps down sends those who wait on to others. Their commands
 //!   may be in the log; sessions make it harmless to ask again.
 //!
 //! # Costs
 //!
 //! In a cluster of N without faults a command takes 2(N − 1) messages and one force at each
-//! server; a query 2(N − 1) messages and no force; an election 4(N − 1) messages, two forces at
+//! server; a query 2(N − 1) messages and no force; an election 6(N − 1) messages, two forces at
 //! the leader (its vote, its no-op) and two at each follower.
 //!
 //! # What it promises
@@ -137,6 +138,20 @@ pub enum Msg<M: Machine> {
         /// What became of the entries.
         outcome: Outcome,
     },
+    /// A pre-candidate: would you vote for me?
+    RequestPreVote {
+        /// The term that it would stand in: one above its own.
+        term: Term,
+        /// The last entry of its log.
+        last: Position,
+    },
+    /// The answer.
+    PreVote {
+        /// The requested term if granted, otherwise the voter's.
+        term: Term,
+        /// Whether it would vote for the pre-candidate.
+        granted: bool,
+    },
 }
 
 /// What became of entries at a follower.
@@ -183,6 +198,8 @@ pub enum Timer {
 enum Role<C> {
     /// It does what the leader says, once it knows who that is.
     Follower { leader: Option<NodeId> },
+    /// It asks whether it could win the next term.
+    PreCandidate { votes: Members },
     /// It wants to lead.
     Candidate { votes: Members },
     /// It leads.
@@ -230,9 +247,6 @@ pub struct Raft<M: Machine> {
     role: Role<M::Command>,
     /// When it last heard from a leader, on its own clock.
     heard: Option<Duration>,
-    /// An election timeout for each newer log from outside of its configuration that it has
-    /// refused, since it last gave a vote or heard from a leader.
-    refused: Duration,
 }
 
 impl<M: Machine> Node for Raft<M> {
@@ -258,7 +272,6 @@ impl<M: Machine> Node for Raft<M> {
             state: State::default(),
             role: Role::Follower { leader: None },
             heard: None,
-            refused: Duration::ZERO,
         }
     }
 
@@ -278,7 +291,7 @@ impl<M: Machine> Node for Raft<M> {
     }
 
     fn on_request(&mut self, request: RequestId, op: Self::Op, cx: &mut Cx<Self>) {
-        if let Role::Follower { .. } | Role::Candidate { .. } = self.role {
+        if !matches!(self.role, Role::Leader(_)) {
             return cx.retry(request, self.known_leader());
         }
         match op {
@@ -293,6 +306,8 @@ impl<M: Machine> Node for Raft<M> {
 
     fn on_message(&mut self, from: NodeId, msg: Msg<M>, cx: &mut Cx<Self>) {
         match msg {
+            Msg::RequestPreVote { term, last } => self.on_request_pre_vote(from, term, last, cx),
+            Msg::PreVote { term, granted } => self.on_pre_vote(from, term, granted, cx),
             Msg::RequestVote { term, last } => self.on_request_vote(from, term, last, cx),
             Msg::Vote { term, granted } => self.on_vote(from, term, granted, cx),
             Msg::Append { term, round, prev, entries, commit } => {
@@ -331,7 +346,7 @@ impl<M: Machine> Raft<M> {
     fn known_leader(&self) -> Option<NodeId> {
         match self.role {
             Role::Follower { leader } => leader,
-            Role::Candidate { .. } | Role::Leader(_) => None,
+            Role::PreCandidate { .. } | Role::Candidate { .. } | Role::Leader(_) => None,
         }
     }
 

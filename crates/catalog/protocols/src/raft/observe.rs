@@ -23,7 +23,7 @@ impl<M: Machine> Observe for Raft<M> {
     fn view(&self) -> View {
         let open = match &self.role {
             Role::Leader(leader) => leader.waiting.len() + leader.reads.len(),
-            Role::Follower { .. } | Role::Candidate { .. } => 0,
+            Role::Follower { .. } | Role::PreCandidate { .. } | Role::Candidate { .. } => 0,
         };
         let term = self.log.term_at(self.commit).unwrap_or_default();
         View {

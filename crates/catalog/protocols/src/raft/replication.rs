@@ -81,7 +81,6 @@ impl<M: Machine> Raft<M> {
         }
         self.heard = Some(cx.now());
         self.await_election(cx);
-        self.refused = Duration::ZERO;
         true
     }
 

@@ -2,7 +2,7 @@
 
 use super::super::replicated::{Machine as _, RegisterAnswer, RegisterCommand, Registers};
 use super::*;
-use node::testing::Machine;
+use node::testing::{Cluster, Machine};
 use node::{Answer, Effect, EffectKind};
 
 type Server = Raft<Registers>;
@@ -68,10 +68,16 @@ fn with(entries: &[Entry<Command>]) -> Machine<Server> {
     server(config(), &[term].into_iter().chain(entries).collect::<Vec<_>>())
 }
 
+/// Times out in term 1 and receives B's pre-vote. Returns the effects of the latter.
+fn stand(server: &mut Machine<Server>) -> Effects {
+    server.fire(Timer::Election);
+    server.deliver(B, Msg::PreVote { term: 2, granted: true })
+}
+
 /// The leader of the next term, by B's vote.
 fn leader(entries: &[Entry<Command>]) -> Machine<Server> {
     let mut leader = with(entries);
-    leader.fire(Timer::Election);
+    stand(&mut leader);
     leader.deliver(B, Msg::Vote { term: 2, granted: true });
     assert!(leader.view().leads);
     leader
@@ -122,7 +128,7 @@ fn rule_4_1_a_vote_is_forced_before_it_is_told_and_given_once_in_a_term() {
 fn rule_4_1_a_candidate_forces_its_vote_for_itself_first() {
     let mut a = with(&[no_op(1)]);
     let ask = |to| Effect::Send(to, Msg::RequestVote { term: 2, last: at(1, 1) });
-    assert_eq!(a.fire(Timer::Election), [forced(2, Some(A)), ask(B), ask(C)]);
+    assert_eq!(stand(&mut a), [forced(2, Some(A)), ask(B), ask(C)]);
     assert_eq!(a.deliver(B, Msg::Vote { term: 1, granted: true }), [], "an old vote");
     assert_eq!(a.deliver(B, Msg::Vote { term: 2, granted: false }), []);
     assert_eq!(a.deliver(C, Msg::Vote { term: 3, granted: false }), [forced(3, None)]);
@@ -141,29 +147,81 @@ fn rule_4_3_no_vote_for_an_older_log() {
 }
 
 #[test]
-fn a_candidate_gives_way_to_a_newer_log_that_it_never_asks() {
-    for (rival, last, round) in [(D, at(2, 1), Some(24)), (D, at(1, 1), None), (B, at(2, 1), None)]
-    {
-        let mut a = with(&[no_op(1)]);
-        a.ignore = &[EffectKind::Send];
-        let waits = (2..40).position(|term| {
-            a.fire(Timer::Election);
-            !a.deliver(rival, Msg::RequestVote { term, last }).is_empty()
-        });
-        assert_eq!(waits, round, "{rival} at {last:?}");
+fn pre_vote_the_term_stays_until_a_majority_would_vote() {
+    let mut a = with(&[no_op(1)]);
+    let ask = |to| Effect::Send(to, Msg::RequestPreVote { term: 2, last: at(1, 1) });
+    for _ in 0..3 {
+        assert_eq!(a.fire(Timer::Election), [ask(B), ask(C)]);
     }
+    assert_eq!(a.deliver(B, Msg::PreVote { term: 1, granted: false }), []);
+    assert_eq!(a.deliver(B, Msg::PreVote { term: 1, granted: true }), [], "an earlier Pre-Vote");
+    assert_eq!(a.deliver(D, Msg::PreVote { term: 2, granted: true }), [], "not a member");
+    assert_eq!(a.deliver(C, Msg::PreVote { term: 2, granted: true })[0], forced(2, Some(A)));
+    assert_eq!(a.deliver(B, Msg::PreVote { term: 2, granted: true }), [], "not a vote");
+}
+
+#[test]
+fn pre_vote_is_granted_for_a_newer_term_and_an_up_to_date_log_and_changes_nothing() {
+    let mut a = with(&[no_op(1)]);
+    a.ignore = &[];
+    for (term, last, granted) in [(5, at(1, 1), true), (5, at(0, 0), false), (1, at(9, 1), false)] {
+        for from in [B, C] {
+            let answer = Msg::PreVote { term: if granted { term } else { 1 }, granted };
+            let effects = a.deliver(from, Msg::RequestPreVote { term, last });
+            assert_eq!(effects, [Effect::Send(from, answer)]);
+        }
+    }
+    assert_eq!(a.view().term, 1);
+}
+
+#[test]
+fn pre_vote_a_refusal_teaches_the_newer_term() {
+    let mut a = with(&[]);
+    a.fire(Timer::Election);
+    assert_eq!(a.deliver(B, Msg::PreVote { term: 2, granted: false }), [forced(2, None)]);
+    assert_eq!(a.deliver(C, Msg::PreVote { term: 2, granted: true }), []);
+}
+
+#[test]
+fn pre_vote_ends_with_a_message_from_the_leader_or_a_vote_for_another() {
+    let heartbeat = Msg::Append { term: 1, round: 0, prev: at(0, 0), entries: vec![], commit: 0 };
+    for msg in [heartbeat, Msg::RequestVote { term: 1, last: at(0, 0) }] {
+        let mut a = with(&[]);
+        a.fire(Timer::Election);
+        a.deliver(C, msg);
+        assert_eq!(a.deliver(B, Msg::PreVote { term: 2, granted: true }), []);
+    }
+}
+
+/// B's stale configuration is {B, C}, so B never asks A, which needs B's vote. Without Pre-Vote,
+/// B takes its own vote in each term before A asks for it.
+#[test]
+fn pre_vote_a_stale_server_that_always_times_out_first_does_not_block_the_election() {
+    let of = |members: [NodeId; 2]| Config { members: members.to_vec(), ..config() };
+    let mut net: Cluster<Server> = Cluster::new([of([A, B]), of([B, C]), of([A, B])]);
+    for id in [A, C] {
+        net[id].log = vec![Record::Term { term: 1, voted_for: None }, Record::Entry(no_op(1))];
+        net.start(id);
+    }
+    for id in [B, B, B, A] {
+        net.fire(id, Timer::Election);
+        net.settle();
+    }
+    assert!(net[A].view().leads);
 }
 
 #[test]
 fn who_hears_from_a_leader_does_not_listen_to_candidates() {
-    let mut a = with(&[]);
-    append(&mut a, at(0, 0), &[], 0);
-    let ask = Msg::RequestVote { term: 9, last: at(9, 9) };
-    a.now = Duration::from_nanos(99_999_999);
-    assert_eq!(a.deliver(C, ask.clone()), []);
-    a.now = Duration::from_millis(100);
-    assert_eq!(a.deliver(C, ask.clone()).len(), 2);
-    assert_eq!(leader(&[]).deliver(C, ask), [], "a leader hears itself");
+    let (term, last) = (9, at(9, 9));
+    for ask in [Msg::RequestVote { term, last }, Msg::RequestPreVote { term, last }] {
+        let mut a = with(&[]);
+        append(&mut a, at(0, 0), &[], 0);
+        a.now = Duration::from_nanos(99_999_999);
+        assert_eq!(a.deliver(C, ask.clone()), []);
+        a.now = Duration::from_millis(100);
+        assert_ne!(a.deliver(C, ask.clone()), []);
+        assert_eq!(leader(&[]).deliver(C, ask), [], "a leader hears itself");
+    }
 }
 
 #[test]
@@ -375,7 +433,7 @@ fn rule_4_10_entries_behind_an_installed_snapshot_stay_only_if_they_agree() {
 fn a_leader_sends_its_snapshot_to_who_is_behind_it() {
     let config = Config { compact_after: 1, ..config() };
     let mut a = server(config.clone(), &[Record::Term { term: 1, voted_for: None }]);
-    a.fire(Timer::Election);
+    stand(&mut a);
     a.deliver(B, Msg::Vote { term: 2, granted: true });
     matches(&mut a, B, 0, 1);
     a.fire(Timer::Heartbeat);

@@ -1,10 +1,13 @@
 //! The rules of Paxos Commit, one by one: each test quotes what it holds the protocol to.
 
-use crate::net::{COORDINATOR, agreed, answers, ask, call, count, forces, heal, key, marks, sent};
+use crate::net::{
+    COORDINATOR, agreed, answers, ask, call, count, forces, free_votes, heal, key, marks, sent,
+};
 use node::testing::Cluster;
-use node::{Answer, NodeId};
-use protocols::commit::{Action, Config, Item, Op, Outcome, Reading, Ret, TxId};
-use protocols::paxos_commit::{Ballot, Msg, PaxosCommit, Vote};
+use node::{Answer, Dice, Effect, NodeId};
+use protocols::commit::{Config, Op, Outcome, Reading, Ret, TxId};
+use protocols::paxos_commit::{Ballot, Msg, PaxosCommit, Timer, Vote};
+use std::time::Duration;
 
 type Agreed = Cluster<PaxosCommit>;
 
@@ -15,14 +18,6 @@ const A1: NodeId = NodeId(3);
 const A2: NodeId = NodeId(4);
 const A3: NodeId = NodeId(5);
 const TX: TxId = TxId { coordinator: COORDINATOR, incarnation: 1, seq: 0 };
-
-/// Adds 1 to k0 of every participant; the one named vetoes.
-fn free_votes(participants: u16, no: Option<u16>) -> Op {
-    let item = |at, key, action| Item { at, key, action };
-    let mut items: Vec<_> = (0..participants).map(|at| item(at, key(0), Action::Add(1))).collect();
-    items.extend(no.map(|at| item(at, key(1), Action::Veto)));
-    Op { items }
-}
 
 fn cluster(participants: u16, acceptors: u16) -> Agreed {
     agreed(1, participants, acceptors, &Config::default())
@@ -302,4 +297,33 @@ fn inquired(net: &mut Agreed, to: NodeId) {
     let group = protocols::paxos_commit::Group { participants, acceptors };
     net.wire.push((P2, to, Msg::Inquiry { tx: TX, group }));
     net.settle();
+}
+
+/// Lets the coordinator's ballots time out unanswered, and returns how long it waited after each.
+fn backoffs(seed: u64, resend_interval: Duration, ballots: usize) -> Vec<Duration> {
+    let mut net: Agreed = agreed(1, 2, 3, &Config { resend_interval, ..Config::default() });
+    net[COORDINATOR].dice = Dice::new(seed);
+    ask(&mut net, 0, &free_votes(2, None));
+    let wait = |_| match net.fire(COORDINATOR, Timer::Lead(TX)).pop() {
+        Some(Effect::SetTimer { after, .. }) => after,
+        other => panic!("expected a timer, found {other:?}"),
+    };
+    (0..ballots).map(wait).collect()
+}
+
+#[test]
+fn the_backoff_doubles_with_each_ballot_up_to_a_limit() {
+    let least = [100, 200, 400, 800, 1_600, 3_200].into_iter().chain([4_000; 40]);
+    for (waited, least) in backoffs(1, Duration::from_millis(50), 46).into_iter().zip(least) {
+        assert!((least..2 * least).contains(&waited.as_millis()), "{waited:?}, not {least} ms");
+    }
+    let minute = Duration::from_secs(60);
+    assert!(backoffs(1, minute, 1)[0] >= minute, "never below the configured interval");
+}
+
+#[test]
+fn the_backoff_is_randomised() {
+    let first = |seed| backoffs(seed, Duration::from_millis(50), 1)[0].as_millis();
+    let waits: Vec<u128> = (0..50).map(first).collect();
+    assert!(waits.iter().any(|wait| *wait < 120) && waits.iter().any(|wait| *wait > 180));
 }

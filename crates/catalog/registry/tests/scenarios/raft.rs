@@ -51,7 +51,7 @@ fn what_a_calm_command_and_a_calm_query_cost() {
     assert_eq!(paid(of(1)), costs(&messages));
 }
 
-/// An election: 4(N − 1) messages with the no-op's, two forces at each server.
+/// An election: 6(N − 1) messages with the no-op's, two forces at each server.
 #[test]
 fn what_a_calm_election_costs() {
     let (outcome, record) = judge_recorded(&raft_register(), &calm(&[]));
@@ -60,6 +60,8 @@ fn what_a_calm_election_costs() {
     let elected = record.events.iter().find(beats).expect("a leader").at;
     let others = SERVERS - 1;
     let expected = [
+        ("send RequestPreVote", others),
+        ("send PreVote", others),
         ("send RequestVote", others),
         ("send Vote", others),
         ("send Append", others),
