@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
-use world::{Direction, FaultKind, Faults, Network};
+use world::{Direction, FaultKind, Faults, Network, parts};
 
 /// What happens to one frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -27,24 +27,6 @@ pub(crate) struct Fate {
     pub(crate) corrupt: bool,
 }
 
-/// An active partition.
-struct Cut {
-    fault: usize,
-    nodes: Vec<NodeId>,
-    direction: Direction,
-}
-
-impl Cut {
-    fn blocks(&self, from: NodeId, to: NodeId) -> bool {
-        let (out, into) = (self.nodes.contains(&from), self.nodes.contains(&to));
-        match self.direction {
-            Direction::Both => out != into,
-            Direction::Into => into && !out,
-            Direction::OutOf => out && !into,
-        }
-    }
-}
-
 struct Slow {
     fault: usize,
     from: NodeId,
@@ -55,7 +37,8 @@ struct Slow {
 struct State {
     network: Network,
     dice: Dice,
-    cuts: Vec<Cut>,
+    /// The active partitions, with the same meaning as in the simulation.
+    cuts: parts::Links,
     slow: Vec<Slow>,
     /// The paused nodes, with the responsible faults.
     stopped: BTreeMap<NodeId, usize>,
@@ -86,7 +69,7 @@ impl Links {
         let state = State {
             network: network.clone(),
             dice: Dice::new(mix(seed, LINK_KEY)),
-            cuts: Vec::new(),
+            cuts: parts::Links::new(network, seed, 0),
             slow: Vec::new(),
             stopped: BTreeMap::new(),
             addresses: BTreeMap::new(),
@@ -113,7 +96,7 @@ impl Links {
     }
 
     pub(crate) fn cut(&self, fault: usize, nodes: Vec<NodeId>, direction: Direction) {
-        self.state.borrow_mut().cuts.push(Cut { fault, nodes, direction });
+        self.state.borrow_mut().cuts.cut(fault, nodes, direction);
     }
 
     pub(crate) fn slow(&self, fault: usize, from: NodeId, to: NodeId, by: Duration) {
@@ -123,7 +106,7 @@ impl Links {
     /// Ends a partition or a slow link.
     pub(crate) fn lift(&self, fault: usize) {
         let state = &mut *self.state.borrow_mut();
-        state.cuts.retain(|cut| cut.fault != fault);
+        state.cuts.lift(fault);
         state.slow.retain(|slow| slow.fault != fault);
     }
 
@@ -140,7 +123,7 @@ impl Links {
     pub(crate) fn heal(&self) {
         let state = &mut *self.state.borrow_mut();
         state.network = state.network.calm();
-        state.cuts.clear();
+        state.cuts.heal();
         state.slow.clear();
     }
 
@@ -197,8 +180,8 @@ impl Links {
     pub(crate) fn arrive(&self, from: NodeId, to: NodeId, bare: bool, fate: Fate) -> bool {
         let state = &mut *self.state.borrow_mut();
         state.in_flight -= 1;
-        if let Some(cut) = state.cuts.iter().find(|cut| cut.blocks(from, to)) {
-            state.effective.insert(cut.fault);
+        if let Some(fault) = state.cuts.cut_by(from, to) {
+            state.effective.insert(fault);
             return false;
         }
         if bare {
