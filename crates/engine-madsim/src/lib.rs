@@ -20,7 +20,7 @@
 //!
 //! # Faults
 //!
-//! Every kind of [`FaultKind`](world::FaultKind) works over our network. Three differ in what they touch:
+//! Every kind of fault works over our network. Three differ in what they touch:
 //!
 //! - `power_loss` and `torn_write` take bytes and not records: any of those that were not synced,
 //!   and of the names that were not synced.

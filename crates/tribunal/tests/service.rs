@@ -251,7 +251,7 @@ fn a_run_without_an_end_is_a_finding() {
         trial.clients(1, asks, spin).await;
         Verdict::Holds
     });
-    assert!(text.contains("VIOLATED   livelock: the run does not end within 1s"), "{text}");
+    assert!(text.contains("VIOLATED   livelock: the run did not end within 1s"), "{text}");
 }
 
 /// A body that waits for what never comes is ended by the clock of the run.

@@ -33,7 +33,7 @@ pub(crate) struct Arguments {
     pub(crate) input: String,
     /// The output format
     #[arg(long = "as", value_name = "FORMAT", default_value = "html")]
-    format: Format,
+    output_format: Format,
     /// The output file [default: under target/tribunal/view]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -99,7 +99,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     };
     let default = || {
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        paste::target().join(DIRECTORY).join(format!("{name}.{}", arguments.format.extension()))
+        paste::target()
+            .join(DIRECTORY)
+            .join(format!("{name}.{}", arguments.output_format.extension()))
     };
     let out = arguments.out.clone().unwrap_or_else(default);
     page::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
@@ -115,7 +117,7 @@ fn is_history(name: &str) -> bool {
 }
 
 fn render_history(arguments: &Arguments) -> Result<String, Failure> {
-    if arguments.format != Format::Html {
+    if arguments.output_format != Format::Html {
         let shown = &arguments.input;
         return Err(Failure::usage(format!("{shown} is a history: expected --as html")));
     }
@@ -126,7 +128,7 @@ fn render_case(registry: &Registry, arguments: &Arguments, path: &Path) -> Resul
     let text = repro::read(path)?;
     let name = repro::header(path, &text)?.case.scenario;
     let replay = load(registry, path)?;
-    let needs_details = matches!(arguments.format, Format::Html | Format::Json);
+    let needs_details = matches!(arguments.output_format, Format::Html | Format::Json);
     let inside = match needs_details {
         true => Inside::of(find(registry, &name)?, path, &text),
         false => Inside::default(),
@@ -144,5 +146,5 @@ fn render_case(registry: &Registry, arguments: &Arguments, path: &Path) -> Resul
         events: &replay.events,
         inside: &inside,
     };
-    Ok(arguments.format.render(&run, &replay))
+    Ok(arguments.output_format.render(&run, &replay))
 }

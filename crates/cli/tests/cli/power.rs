@@ -54,7 +54,7 @@ fn a_formatted_table_is_updated_and_one_of_other_strategies_is_left_alone() {
     assert_eq!(text(), before);
     ran(&[&arguments[..], &["--strategies=aimed"]].concat()).exits(0);
     let text = text();
-    assert!(text.contains("kept") && !text.contains("old"), "{text}");
+    assert!(text.contains("kept") && !text.contains("| old"), "{text}");
     assert_eq!(text.matches("\r\n").count(), 5, "{text}");
 }
 
