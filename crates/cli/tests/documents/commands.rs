@@ -136,7 +136,9 @@ impl Reader {
             INFO [2021-02-21 11:41:52,402] jepsen worker 0 - jepsen.util 0 :invoke :write 1\n\
             INFO [2021-02-21 11:41:52,409] jepsen worker 0 - jepsen.util 0 :ok :write 1\n";
         let bank = "{:process 0, :type :invoke, :f :read}\n\
-                    {:process 0, :type :ok, :f :read, :value {0 5, 1 5}}\n";
+                    {:process 0, :type :ok, :f :read, :value {0 5, 1 5}}\n\
+                    {:process 0, :type :invoke, :f :read}\n\
+                    {:process 0, :type :ok, :f :read, :value {0 4, 1 6}}\n";
         for (name, text) in [
             ("history.edn", history),
             ("history.plume", "w(0,1,0,0)\nr(0,1,1,1)\n"),
