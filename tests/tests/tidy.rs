@@ -209,7 +209,8 @@ fn files(ending: &str) -> Vec<File> {
             let (path, name) = (entry.path(), entry.file_name());
             let name = name.to_string_lossy();
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                if !name.starts_with('.') && name != "target" && name != "artifacts" {
+                let generated = ["target", "artifacts", "node_modules"].contains(&&*name);
+                if !name.starts_with('.') && !generated {
                     walk(root, &path, ending, found);
                 }
             } else if name.ends_with(ending) {
