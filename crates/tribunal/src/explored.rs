@@ -71,7 +71,10 @@ pub(crate) fn trial<S: Scenario>(
     repros: PathBuf,
     show: Show,
 ) -> Explored {
-    let budget = &Budget { only: show.alone.or(budget.only), ..with_env_overrides(budget.clone()) };
+    let expects_pass =
+        budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
+    let budget = crate::overrides::apply(budget.clone(), expects_pass);
+    let budget = &Budget { only: show.alone.or(budget.only), ..budget };
     let engine = budget.narrow.engine.as_ref();
     // A planted bug would change the verdicts of the saved cases.
     let contradicted = match budget.narrow.mutant {
@@ -83,8 +86,6 @@ pub(crate) fn trial<S: Scenario>(
     };
     let drafts = Drafts::new(&repros, &Scenario::name(scenario), &budget.narrow);
     // An expected failure gets less time for shrinking.
-    let expects_pass =
-        budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
     let usual = Effort::default();
     let time = if expects_pass { usual.time } else { usual.time.min(EXPECTED_SHRINK_TIME) };
     let effort = Effort { time, ..usual };
@@ -109,31 +110,11 @@ pub(crate) fn trial<S: Scenario>(
     Explored { report, exhibit, contradicted, repros, again: show.again, inside }
 }
 
-/// Applies `TRIBUNAL_CAMPAIGN` and `TRIBUNAL_SEEDS`, with which a nightly job runs new and more
-/// cases.
-fn with_env_overrides(mut budget: Budget) -> Budget {
-    if budget.only.is_none() {
-        budget.campaign = budget.campaign.or_else(|| env_number("TRIBUNAL_CAMPAIGN"));
-        budget.seeds = env_number("TRIBUNAL_SEEDS").unwrap_or(budget.seeds);
-    }
-    budget
-}
-
 /// Reads `TRIBUNAL_SEED`, which selects a single case to run.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
 fn alone() -> Option<Seed> {
     let seed = std::env::var("TRIBUNAL_SEED").ok()?.parse();
     Some(seed.unwrap_or_else(|error| panic!("TRIBUNAL_SEED: {error}")))
-}
-
-/// Reads a number from the environment.
-#[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
-fn env_number(name: &str) -> Option<u64> {
-    let value = std::env::var(name).ok()?;
-    match value.parse() {
-        Ok(env_number) => Some(env_number),
-        Err(_) => panic!("{name}={value:?}: expected a number"),
-    }
 }
 
 /// Returns the directory of the package under test.
