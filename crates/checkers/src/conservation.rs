@@ -138,7 +138,8 @@ impl<A: Ord + Debug> Ledger<A> {
 
 /// Something set aside under a name, to be kept or given back: stock for an order, money for a
 /// charge. In every state kept + given back ≤ reserved, and at the end they are equal.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
+#[derive_where::derive_where(Default)]
 pub struct Reservations<I> {
     open: BTreeMap<I, Reservation>,
 }

@@ -12,6 +12,7 @@ mod judge;
 mod lineage;
 mod numbered;
 mod online;
+mod options;
 mod order;
 mod part;
 mod report;
@@ -25,7 +26,8 @@ mod validate;
 
 pub use explain::{Explanation, Told};
 pub use online::Online;
-pub use report::{Budget, Consistency, Method, Options, PartReport, Report};
+pub use options::{Budget, Consistency, Method, Options};
+pub use report::{PartReport, Report};
 pub use validate::validate;
 
 use crate::{Model, Verdict};

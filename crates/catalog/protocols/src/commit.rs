@@ -14,7 +14,7 @@
 //! - AC5 termination: after heal every participant decides.
 
 use macros::Deserialize;
-use node::{Incarnation, NodeId, RequestId};
+use node::{Incarnation, Map, NodeId, RequestId};
 use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
@@ -37,15 +37,9 @@ impl fmt::Debug for TxId {
     }
 }
 
-/// An account, or any other number that one participant keeps.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Key(pub u16);
-
-impl fmt::Debug for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "k{}", self.0)
-    }
+id! {
+    /// An account, or any other number that one participant keeps.
+    Key(u16), "k{}"
 }
 
 /// What is to be done with a key.
@@ -124,6 +118,34 @@ fn sorted(numbers: impl Iterator<Item = u16>) -> Vec<u16> {
     numbers.sort_unstable();
     numbers.dedup();
     numbers
+}
+
+/// The new balances and the values read by one participant's work.
+pub type Executed = (Vec<(Key, i64)>, Vec<i64>);
+
+/// Evaluates one participant's work without applying it. Returns `None` on a locked key, a negative
+/// balance or a veto.
+pub fn execute(
+    work: &[(Key, Action)],
+    balances: &Map<Key, i64>,
+    locks: &Map<Key, TxId>,
+) -> Option<Executed> {
+    let (mut writes, mut values) = (Map::new(), Vec::new());
+    for (key, action) in work {
+        if locks.contains_key(key) {
+            return None;
+        }
+        let balance = writes.get(key).or(balances.get(key)).copied().unwrap_or(0);
+        match action {
+            Action::Add(amount) => {
+                let balance = balance.checked_add(*amount).filter(|balance| *balance >= 0)?;
+                writes.insert(*key, balance);
+            }
+            Action::Read => values.push(balance),
+            Action::Veto => return None,
+        }
+    }
+    Some((writes.into_iter().collect(), values))
 }
 
 /// What a Read item saw.

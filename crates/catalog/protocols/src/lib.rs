@@ -6,18 +6,31 @@
 //! protocols or scenarios share these, they stand beside the folders: `commit`, `orders`,
 //! `replicated`, `stock` and `transactions`.
 
+#![expect(missing_docs, reason = "a protocol's rules explain the fields of its messages")]
+
+/// Defines an identifier: a newtype that is serialized as its number and has a short `Debug` form.
+macro_rules! id {
+    ($(#[$doc:meta])* $name:ident($number:ty), $format:literal) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
+        #[serde(transparent)]
+        pub struct $name(pub $number);
+
+        impl std::fmt::Debug for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(f, $format, self.0)
+            }
+        }
+    };
+}
+
+pub mod backoff;
 pub mod commit;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod conditional_requests;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod coordination;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod data_sync;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod idempotency;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod lease_lock;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod login;
 pub mod naive;
 mod optimistic;
@@ -27,22 +40,18 @@ mod orders_saga;
 mod orders_tcc;
 pub mod paxos_commit;
 mod percolator;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod pipeline;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod product_page;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod queue;
 mod raft;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod redlock;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod register;
 pub mod replicated;
 mod row_lock;
-#[expect(missing_docs, reason = "its rules explain the fields of its messages")]
 pub mod sharded_kv;
 pub mod stock;
+#[cfg(test)]
+mod testing;
 pub mod three_phase_commit;
 pub mod transactions;
 pub mod two_phase_commit;

@@ -10,15 +10,9 @@ use std::time::Duration;
 /// How many of each item there are at first.
 pub const OPENING: i64 = 3;
 
-/// What is sold.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Item(pub u8);
-
-impl fmt::Debug for Item {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "item {}", self.0)
-    }
+id! {
+    /// What is sold.
+    Item(u8), "item {}"
 }
 
 /// What is kept of an item.

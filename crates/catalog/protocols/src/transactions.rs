@@ -16,15 +16,9 @@ use std::time::Duration;
 /// What is in an account that nobody has changed.
 pub const OPENING: i64 = 10;
 
-/// An object. It has a list, which is empty at first; a register is one of a single element.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Key(pub u8);
-
-impl fmt::Debug for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "k{}", self.0)
-    }
+id! {
+    /// An object. It has a list, which is empty at first; a register is one of a single element.
+    Key(u8), "k{}"
 }
 
 /// What each key has; nothing where it is not named.

@@ -1,12 +1,12 @@
 //! A bank over two-phase commit: transfers between accounts at different participants, and
 //! `read_all`, which must always see the same sum.
 
-use crate::commit::{self, Cast, Commit, Judge};
+use crate::commit::{self, Cast, Commit};
 use crate::paxos_commit;
 use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
 use checkers::conservation::Ledger;
-use explorer::{CaseFor, Pending, Run, Scenario, Shape};
+use explorer::{CaseFor, Run, Scenario, Shape};
 use history::Outcome;
 use node::{Dice, NodeId};
 use proptest::prelude::*;
@@ -14,7 +14,6 @@ use protocols::commit::{Action, Config, Item, Key, Locking, Op, Ret, Role};
 use protocols::naive::TwoPhaseLocking;
 use protocols::paxos_commit::PaxosCommit;
 use protocols::two_phase_commit::TwoPhaseCommit;
-use world::Scene;
 
 /// Accounts at each participant.
 const ACCOUNTS: u16 = 2;
@@ -110,6 +109,7 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
     type Node = N;
 
     common_methods!();
+    commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
@@ -145,10 +145,6 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
         }
     }
 
-    fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
-        Cast::of(nodes).coordinators
-    }
-
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         commit::losable(nodes)
     }
@@ -170,15 +166,6 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
         commit::is_addressed(case)
             && commit::has_majority(case)
             && case.calls.iter().all(|call| call.op.items.iter().map(amount).sum::<i64>() == 0)
-    }
-
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut judge = Judge::default();
-        move |scene: &dyn Scene<N>| judge.step(scene)
-    }
-
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
-        commit::in_doubt(scene)
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {

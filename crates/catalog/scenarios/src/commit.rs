@@ -289,3 +289,22 @@ pub fn is_addressed(case: &Case<Op, Config>) -> bool {
         cast.coordinators.contains(&call.to) && call.op.items.iter().all(|item| exists(item.at))
     })
 }
+
+/// Implements the methods of `Scenario` that are the same for every commit scenario.
+macro_rules! commit_methods {
+    () => {
+        fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
+            Cast::of(nodes).coordinators
+        }
+
+        fn invariant(&self) -> impl FnMut(&dyn world::Scene<Self::Node>) -> Verdict {
+            let mut judge = commit::Judge::default();
+            move |scene: &dyn world::Scene<Self::Node>| judge.step(scene)
+        }
+
+        fn pending(&self, scene: &dyn world::Scene<Self::Node>) -> Vec<explorer::Pending> {
+            commit::in_doubt(scene)
+        }
+    };
+}
+pub(crate) use commit_methods;

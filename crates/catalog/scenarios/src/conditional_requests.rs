@@ -10,7 +10,7 @@
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
-use checkers::idempotency::{Answer, Idempotency};
+use crate::updates::Updates;
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, Event, History, Outcome, What};
@@ -140,14 +140,7 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        for node in run.ids() {
-            let running = run.state(node).map(|state| state.view().running).unwrap_or_default();
-            if let Some(request) = running.first() {
-                let message = format!("{node} still runs {request:?} at the end");
-                return Verdict::violated("progress", "operation never ends", message);
-            }
-        }
-        Verdict::Holds
+        crate::none_running(run.ids(), |node| run.state(node)?.view().running.first().copied())
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
@@ -156,7 +149,7 @@ where
             let mut seen = Seen::default();
             let judged = seen.hear(&run.history().events);
             Verdict::from(
-                judged.and_then(|()| seen.look(&durable)).and_then(|()| seen.operations.end()),
+                judged.and_then(|()| seen.look(&durable)).and_then(|()| seen.updates.checker.end()),
             )
         })
     }
@@ -194,49 +187,16 @@ fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> His
 }
 
 /// What was asked and told, and what was written.
+#[derive(Default)]
 struct Seen {
-    /// By call, which is unique in a case.
-    operations: Idempotency<u32, Op, Ret>,
-    asked: Map<u32, (u32, Op)>,
+    updates: Updates<Op, Ret>,
     records: Map<Patient, Vec<Entry>>,
-    heard: usize,
     looked: usize,
-}
-
-impl Default for Seen {
-    fn default() -> Self {
-        Self {
-            operations: Idempotency::new(),
-            asked: Map::new(),
-            records: Map::new(),
-            heard: 0,
-            looked: 0,
-        }
-    }
 }
 
 impl Seen {
     fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
-        for event in &events[self.heard..] {
-            match &event.what {
-                What::Invoke(op) if !matches!(op, Op::Look { .. }) => {
-                    self.asked.insert(event.op, (event.call, *op));
-                    self.operations.asked(event.call, *op);
-                }
-                What::Ok(ret) => self.answered(event.op, Answer::Done(ret.clone()))?,
-                What::Fail(_) => self.answered(event.op, Answer::Failed)?,
-                What::Invoke(_) | What::Info => {}
-            }
-        }
-        self.heard = events.len();
-        Ok(())
-    }
-
-    fn answered(&mut self, op: u32, answer: Answer<Ret>) -> Judged {
-        match self.asked.get(&op) {
-            Some(&(call, op)) => self.operations.answered(call, op, answer),
-            None => Ok(()), // to a look
-        }
+        self.updates.read(events, |op| matches!(op, Op::Look { .. }))
     }
 
     fn look(&mut self, durable: &Durable) -> Judged {
@@ -244,7 +204,7 @@ impl Seen {
             let before = self.records.entry(written.patient).or_default();
             match written.entries.strip_prefix(&before[..]) {
                 Some([]) => {} // the same again, which changes nothing
-                Some([entry]) => self.operations.effect(entry.by.call)?,
+                Some([entry]) => self.updates.checker.effect(entry.by.call)?,
                 _ => {
                     let (patient, after) = (written.patient, &written.entries);
                     let message = format!("{patient:?} had {before:?}, and then {after:?}");

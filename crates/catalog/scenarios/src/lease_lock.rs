@@ -147,11 +147,7 @@ where
     }
 
     fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
-        let mut rest = nodes.to_vec();
-        (node > STORE && nodes.len() > 3).then(|| {
-            rest.remove(node.index());
-            rest
-        })
+        (node > STORE && nodes.len() > 3).then(|| crate::without(nodes, node))
     }
 
     fn role(&self, _: &[Config], node: NodeId) -> String {

@@ -23,8 +23,10 @@ pub mod three_phase_commit;
 pub mod transactions;
 pub mod trial;
 pub mod two_phase_commit;
+mod updates;
 
-use node::NodeId;
+use checkers::Verdict;
+use node::{NodeId, RequestId};
 
 /// Whether a case is of a cluster as generators draw them: every node is told what the first one
 /// is, but for what `told` makes of its place, and every call goes to one of the `entries`.
@@ -37,4 +39,25 @@ fn is_drawn<Op, C: Clone + PartialEq>(
     let mut nodes = (0..).map(NodeId).zip(&case.nodes);
     nodes.all(|(node, config)| *config == told(node, first.clone()))
         && case.calls.iter().all(|call| entries.contains(&call.to))
+}
+
+/// Reports the first node that still runs a request at the end of the run.
+fn none_running(
+    nodes: impl Iterator<Item = NodeId>,
+    running: impl Fn(NodeId) -> Option<RequestId>,
+) -> Verdict {
+    for node in nodes {
+        if let Some(request) = running(node) {
+            let message = format!("{node} still runs {request:?} at the end");
+            return Verdict::violated("progress", "operation never ends", message);
+        }
+    }
+    Verdict::Holds
+}
+
+/// Returns the configurations of all nodes but `node`.
+fn without<C: Clone>(nodes: &[C], node: NodeId) -> Vec<C> {
+    let mut rest = nodes.to_vec();
+    rest.remove(node.index());
+    rest
 }

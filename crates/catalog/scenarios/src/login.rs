@@ -102,11 +102,7 @@ where
     }
 
     fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
-        let mut rest = nodes.to_vec();
-        (node > RESOURCE && nodes.len() > 3).then(|| {
-            rest.remove(node.index());
-            rest
-        })
+        (node > RESOURCE && nodes.len() > 3).then(|| crate::without(nodes, node))
     }
 
     fn role(&self, _: &[Config], node: NodeId) -> String {

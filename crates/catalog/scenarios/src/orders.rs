@@ -392,6 +392,7 @@ impl Book {
 }
 
 /// What was asked and told, and what has been done and undone.
+#[derive(Default)]
 struct Seen {
     orders: Idempotency<u32, (), Ret>,
     asked: Map<u32, u32>,
@@ -401,20 +402,6 @@ struct Seen {
     /// Of each order, the steps that are done and not undone.
     done: Map<u32, Set<Step>>,
     ends: Map<u32, End>,
-}
-
-impl Default for Seen {
-    fn default() -> Self {
-        Self {
-            orders: Idempotency::new(),
-            asked: Map::new(),
-            heard: 0,
-            books: Map::new(),
-            claims: Reservations::new(),
-            done: Map::new(),
-            ends: Map::new(),
-        }
-    }
 }
 
 impl Seen {

@@ -12,17 +12,16 @@
 //! end, nothing is made or lost; what is sold, paid and shipped is the same; and each order is
 //! open, shipped or called off, and not two of these.
 
-use crate::commit::{self, Cast, Commit, Judge};
+use crate::commit::{self, Cast, Commit};
 use crate::trial::{Trial, common_methods};
 use checkers::{Anomaly, Judged, Verdict};
-use explorer::{CaseFor, Pending, Run, Scenario, Shape};
+use explorer::{CaseFor, Run, Scenario, Shape};
 use history::Outcome;
 use node::{Dice, Map, NodeId};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Ret, Role};
 use protocols::naive::TwoPhaseCommitD;
 use protocols::two_phase_commit::TwoPhaseCommit;
-use world::Scene;
 
 /// How many orders, items and customers there are.
 const ORDERS: u16 = 8;
@@ -144,6 +143,7 @@ impl<N: Commit> Scenario for Trial<N, Orders> {
     type Node = N;
 
     common_methods!();
+    commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
@@ -160,10 +160,6 @@ impl<N: Commit> Scenario for Trial<N, Orders> {
     /// An order is whole, and a report leaves nothing out.
     fn fit(&self, op: &mut Op, _: &[Config]) {
         *op = whole(op);
-    }
-
-    fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
-        Cast::of(nodes).coordinators
     }
 
     /// Each participant has what no other one has.
@@ -187,15 +183,6 @@ impl<N: Commit> Scenario for Trial<N, Orders> {
             && case.nodes == cluster(coordinators, timing)
             && commit::is_addressed(case)
             && case.calls.iter().all(|call| call.op == whole(&call.op))
-    }
-
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut judge = Judge::default();
-        move |scene: &dyn Scene<N>| judge.step(scene)
-    }
-
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
-        commit::in_doubt(scene)
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {

@@ -230,6 +230,7 @@ where
 }
 
 /// What was asked, committed and told.
+#[derive(Default)]
 struct Seen {
     /// What each client read and wrote.
     pages: Cache<Actor, Page>,
@@ -243,20 +244,6 @@ struct Seen {
     commits: usize,
     /// How many events have been looked at for what is asked, and for what is told.
     events: [usize; 2],
-}
-
-impl Default for Seen {
-    fn default() -> Self {
-        Self {
-            pages: Cache::new(),
-            operations: Idempotency::new(),
-            asked: Map::new(),
-            committed: Map::new(),
-            heard: Map::new(),
-            commits: 0,
-            events: [0; 2],
-        }
-    }
 }
 
 impl Seen {

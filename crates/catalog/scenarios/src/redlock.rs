@@ -169,11 +169,8 @@ where
     }
 
     fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
-        let mut rest = nodes.to_vec();
-        (Some(node) > store(nodes) && holders(nodes).count() > 1).then(|| {
-            rest.remove(node.index());
-            rest
-        })
+        (Some(node) > store(nodes) && holders(nodes).count() > 1)
+            .then(|| crate::without(nodes, node))
     }
 
     fn role(&self, nodes: &[Config], node: NodeId) -> String {

@@ -108,14 +108,9 @@ where
 
     /// Operations at live front ends end.
     fn progress(&self, run: &Run<N>) -> Verdict {
-        for node in run.ids().filter(|node| !run.is_retired(*node)) {
-            let running = run.state(node).map(|state| state.view().running).unwrap_or_default();
-            if let Some(request) = running.first() {
-                let message = format!("{node} still runs {request:?} at the end");
-                return Verdict::violated("progress", "operation never ends", message);
-            }
-        }
-        Verdict::Holds
+        crate::none_running(run.ids().filter(|node| !run.is_retired(*node)), |node| {
+            run.state(node)?.view().running.first().copied()
+        })
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {

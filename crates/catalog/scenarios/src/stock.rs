@@ -10,8 +10,8 @@
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::updates::Updates;
 use checkers::conservation::Ledger;
-use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::{Actor, Event, History, What};
@@ -181,14 +181,9 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        for node in run.ids() {
-            let running = run.state(node).map(|state| state.view().running).unwrap_or_default();
-            if let Some(request) = running.iter().next() {
-                let message = format!("{node} still runs {request:?} at the end");
-                return Verdict::violated("progress", "operation never ends", message);
-            }
-        }
-        Verdict::Holds
+        crate::none_running(run.ids(), |node| {
+            run.state(node)?.view().running.iter().next().copied()
+        })
     }
 
     /// Rows that are locked for operations that no worker runs any more.
@@ -206,7 +201,7 @@ where
             let mut seen = Seen::default();
             let judged = seen.hear(&run.history().events);
             Verdict::from(
-                judged.and_then(|()| seen.look(&durable)).and_then(|()| seen.operations.end()),
+                judged.and_then(|()| seen.look(&durable)).and_then(|()| seen.updates.checker.end()),
             )
         })
     }
@@ -230,53 +225,25 @@ fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> His
 
 /// What was asked and told, and what was written.
 struct Seen {
-    /// By call, which is unique in a case.
-    operations: Idempotency<u32, Op, Ret>,
+    updates: Updates<Op, Ret>,
     stock: Ledger<Item>,
-    asked: Map<u32, (u32, Op)>,
-    heard: usize,
     looked: usize,
 }
 
 impl Default for Seen {
     fn default() -> Self {
-        Self {
-            operations: Idempotency::new(),
-            stock: Ledger::new([]),
-            asked: Map::new(),
-            heard: 0,
-            looked: 0,
-        }
+        Self { updates: Updates::default(), stock: Ledger::new([]), looked: 0 }
     }
 }
 
 impl Seen {
     fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
-        for event in &events[self.heard..] {
-            match &event.what {
-                What::Invoke(op) if !op.only_reads() => {
-                    self.asked.insert(event.op, (event.call, *op));
-                    self.operations.asked(event.call, *op);
-                }
-                What::Ok(ret) => self.answered(event.op, Answer::Done(*ret))?,
-                What::Fail(_) => self.answered(event.op, Answer::Failed)?,
-                What::Invoke(_) | What::Info => {}
-            }
-        }
-        self.heard = events.len();
-        Ok(())
-    }
-
-    fn answered(&mut self, op: u32, answer: Answer<Ret>) -> Judged {
-        match self.asked.get(&op) {
-            Some(&(call, op)) => self.operations.answered(call, op, answer),
-            None => Ok(()), // to a look
-        }
+        self.updates.read(events, Op::only_reads)
     }
 
     fn look(&mut self, durable: &Durable) -> Judged {
         for written in &durable.written[self.looked..] {
-            self.operations.effect(written.operation.call)?;
+            self.updates.checker.effect(written.operation.call)?;
             self.stock.balance(&written.item, written.row.stock)?;
         }
         self.looked = durable.written.len();

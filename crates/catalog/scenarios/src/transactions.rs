@@ -370,14 +370,9 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        for node in run.ids() {
-            let running = run.state(node).map(|state| state.view().running).unwrap_or_default();
-            if let Some(request) = running.iter().next() {
-                let message = format!("{node} still runs {request:?} at the end");
-                return Verdict::violated("progress", "operation never ends", message);
-            }
-        }
-        Verdict::Holds
+        crate::none_running(run.ids(), |node| {
+            run.state(node)?.view().running.iter().next().copied()
+        })
     }
 
     /// Locks of operations that no worker runs any more.

@@ -1,10 +1,10 @@
 //! Two-phase commit on trial, with either presumption: free votes over one to four participants,
 //! AC1 to AC5.
 
-use crate::commit::{self, Cast, Commit, Judge};
+use crate::commit::{self, Cast, Commit};
 use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
-use explorer::{CaseFor, Pending, Run, Scenario, Shape};
+use explorer::{CaseFor, Run, Scenario, Shape};
 use node::{Dice, NodeId};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Presume};
@@ -12,7 +12,7 @@ use protocols::naive::{
     TwoPhaseCommitA, TwoPhaseCommitB, TwoPhaseCommitC, TwoPhaseCommitD, TwoPhaseCommitE,
 };
 use protocols::two_phase_commit::TwoPhaseCommit;
-use world::{Case, Scene};
+use world::Case;
 
 /// Keys of each participant.
 const KEYS: u16 = 16;
@@ -121,6 +121,7 @@ impl<N: Commit> Scenario for Trial<N, FreeVotes> {
     type Node = N;
 
     common_methods!();
+    commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
         any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
@@ -141,10 +142,6 @@ impl<N: Commit> Scenario for Trial<N, FreeVotes> {
         op.items.iter_mut().for_each(|item| item.at %= participants);
     }
 
-    fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
-        Cast::of(nodes).coordinators
-    }
-
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         commit::losable(nodes)
     }
@@ -159,15 +156,6 @@ impl<N: Commit> Scenario for Trial<N, FreeVotes> {
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         commit::is_addressed(case) && commit::has_majority(case) && (self.setup.keeps)(case)
-    }
-
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut judge = Judge::default();
-        move |scene: &dyn Scene<N>| judge.step(scene)
-    }
-
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
-        commit::in_doubt(scene)
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {

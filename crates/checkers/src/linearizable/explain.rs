@@ -2,8 +2,8 @@
 
 use super::frontier::Stop;
 use super::judge::Wrong;
+use super::options::Options;
 use super::part::{OPEN, Part};
-use super::report::Options;
 use super::search::Search;
 use super::sweep::{Line, Sweep};
 use super::taken;

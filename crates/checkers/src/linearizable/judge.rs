@@ -12,8 +12,8 @@
 //!   left, and just-in-time linearization the rest.
 
 use super::frontier::Stop;
+use super::options::{Method, Options};
 use super::part::Part;
-use super::report::{Method, Options};
 use super::search::{End, Search};
 use super::sweep::Sweep;
 use super::taken::{Taken, Words};
@@ -53,7 +53,7 @@ pub(super) enum Outcome {
     Unknown(GaveUp),
 }
 
-/// What shows that there is no order; [`told`](super::explain::told) has the words.
+/// Evidence that no order exists.
 pub(super) enum Wrong {
     /// The completion of this operation.
     Culprit(usize),

@@ -3,8 +3,8 @@
 //! histories [`check`](super::check) is faster, which is compiled for each.
 
 use super::explain::Words;
+use super::options::{Budget, Options};
 use super::part::{Part, Span};
-use super::report::{Budget, Options};
 use super::{told, turns};
 use crate::{Decision, Model, Verdict};
 use history::{Event, History, Operation, What};

@@ -7,7 +7,7 @@
 
 use super::explain::{list, or};
 use super::frontier::{Frontier, Stop};
-use super::report::Budget;
+use super::options::Budget;
 use crate::{Anomaly, Model, Verdict};
 use derive_where::derive_where;
 use history::{Actor, Event, What};

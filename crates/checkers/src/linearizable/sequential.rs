@@ -5,8 +5,8 @@
 //! it is NP-complete even for registers; this is for histories of a few hundred operations.
 
 use super::judge::GaveUp;
+use super::options::Options;
 use super::part::{Call, OPEN, Part};
-use super::report::Options;
 use crate::{Anomaly, Model, Verdict};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 //! growing budgets. So a hard object cannot hide an easy violation in another.
 
 use super::judge::{GaveUp, Judged, Outcome, judge};
+use super::options::Options;
 use super::part::Part;
-use super::report::Options;
 use crate::Model;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

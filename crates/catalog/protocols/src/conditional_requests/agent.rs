@@ -3,12 +3,9 @@
 
 use super::conditions::{NOT_MODIFIED, PRECONDITION_FAILED, PRECONDITION_REQUIRED};
 use super::{Context, Exchange, Method, Msg, Request, Response, Timer};
+use crate::backoff::{doubled, jittered};
 use crate::conditional_requests::{Config, Entry, Op, Patient, Ret, View};
 use node::{Map, RequestId};
-use std::time::Duration;
-
-/// How often a time is doubled, at most.
-const MAX_DOUBLINGS: u32 = 10;
 
 /// A record as it was read: what stood there, and under which tag; none if it was not there.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -48,10 +45,6 @@ pub struct Agent {
     copies: Map<Patient, Copy>,
     /// Exchanges of this life.
     exchanges: u32,
-}
-
-fn doubled(time: Duration, times: u32) -> Duration {
-    time * (1 << times.min(MAX_DOUBLINGS))
 }
 
 impl Agent {
@@ -178,8 +171,7 @@ impl Agent {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         task.conflicts += 1;
         task.phase = Phase::Pausing;
-        let longest = doubled(self.config.backoff, task.conflicts - 1);
-        let pause = Duration::from_nanos(cx.dice().below(longest.as_nanos() as u64 + 1));
+        let pause = jittered(self.config.backoff, task.conflicts - 1, cx.dice());
         cx.set_timer(pause, Timer::Next(request));
     }
 

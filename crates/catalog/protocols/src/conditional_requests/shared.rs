@@ -7,15 +7,9 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// A patient's record.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Patient(pub u8);
-
-impl fmt::Debug for Patient {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "patient {}", self.0)
-    }
+id! {
+    /// A patient's record.
+    Patient(u8), "patient {}"
 }
 
 /// An entry of a record: by which request, and what it says.

@@ -3,9 +3,9 @@
 use super::conditions::evaluate;
 use super::*;
 use crate::conditional_requests::Role;
+use crate::testing::ms;
 use node::testing::Machine;
 use node::{Answer, Effect, EffectKind};
-use std::time::Duration;
 
 type Effects = Vec<Effect<ConditionalRequests>>;
 
@@ -14,10 +14,6 @@ const AGENT: NodeId = NodeId(1);
 const ANN: Patient = Patient(0);
 const ADD: Op = Op::Add { patient: ANN, dose: 5 };
 const LOOK: Op = Op::Look { patient: ANN };
-
-fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}
 
 fn config(role: Role) -> Config {
     let (think, patience, backoff) = (ms(2), ms(50), ms(5));

@@ -3,6 +3,7 @@
 use super::tree::{Kind, Result};
 use super::*;
 use crate::replicated::Machine as _;
+use crate::testing::request;
 use node::testing::{Cluster, Machine, answers, sent};
 use std::time::Duration;
 
@@ -30,10 +31,6 @@ fn cluster() -> Cluster<ZooKeeper> {
     let mut cluster = Cluster::new(roles.map(config));
     assert!(cluster.expire(SERVER, "Ensemble"), "nobody has stood for election yet");
     cluster
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn swap(value: u32) -> Op {

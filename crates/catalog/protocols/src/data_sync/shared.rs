@@ -11,15 +11,9 @@ use std::time::Duration;
 /// When something happened, by a hybrid logical clock: time, a counter, a node's number.
 pub type Stamp = <Hybrid as Clock>::Stamp;
 
-/// A record that every replica has.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Key(pub u8);
-
-impl fmt::Debug for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "record {}", self.0)
-    }
+id! {
+    /// A record that every replica has.
+    Key(u8), "record {}"
 }
 
 /// The name of a write: the replica that took it, and which of that replica's writes it is, from 1.

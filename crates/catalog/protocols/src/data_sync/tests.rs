@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::{Machine, sent};
 use node::{Answer, Effect, EffectKind};
 
@@ -9,7 +10,6 @@ type Effects = Vec<Effect<AntiEntropy>>;
 const ANN: NodeId = NodeId(0);
 const BOB: NodeId = NodeId(1);
 const CAROL: NodeId = NodeId(2);
-const CLIENT: NodeId = NodeId(9);
 const KEY: Key = Key(0);
 const UNIT: Duration = Duration::from_millis(10);
 const INTERVAL: Duration = Duration::from_millis(50);
@@ -17,10 +17,6 @@ const THOUGHT: Duration = Duration::from_millis(5);
 
 fn config() -> Config {
     Config { replicas: 3, unit: UNIT, interval: INTERVAL, thought: THOUGHT }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: CLIENT, call }
 }
 
 fn dot(node: NodeId, nth: u64) -> Dot {

@@ -1,12 +1,10 @@
 //! The store: accounts, and a row for each key, in one log.
 
 use super::{Context, Msg, Outcome, Record, Timer};
+use crate::backoff::doubled;
 use crate::idempotency::{Config, Key, Op, Ret, View};
 use node::{Map, NodeId, RequestId};
 use std::time::Duration;
-
-/// How often a row's lease is doubled, at most.
-const MAX_DOUBLINGS: u32 = 10;
 
 /// What is known of a key (8.1).
 #[derive(Clone, Copy, Debug)]
@@ -159,7 +157,7 @@ impl Store {
     /// Each worker of a row has twice the time of the one before, or workers with too little of it
     /// could overtake each other for ever.
     fn lease(&self, fence: u32) -> Duration {
-        self.config.lease * (1 << (fence - 1).min(MAX_DOUBLINGS))
+        doubled(self.config.lease, fence - 1)
     }
 
     /// The row's worker has had its time: another one takes it over, under a greater fence (8.5).

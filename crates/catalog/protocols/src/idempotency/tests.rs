@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::idempotency::Body;
+use crate::testing::request;
 use node::Effect;
 use node::testing::{self, Machine};
 use std::slice::from_ref;
@@ -30,10 +31,6 @@ fn config(role: Role) -> Config {
 
 fn pay(number: u32, amount: u32, by_card: bool) -> Op {
     Op { key: Key { tenant: 1, number }, body: Body { amount, by_card } }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn machine(role: Role) -> Machine<IdempotencyKey> {

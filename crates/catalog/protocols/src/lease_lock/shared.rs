@@ -43,18 +43,11 @@
 use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, RequestId};
 use serde::Serialize;
-use std::fmt;
 use std::time::Duration;
 
-/// An object of the store, and the lock of that name.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Object(pub u8);
-
-impl fmt::Debug for Object {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "x{}", self.0)
-    }
+id! {
+    /// An object of the store, and the lock of that name.
+    Object(u8), "x{}"
 }
 
 /// What clients ask (`Increment`), and the steps that a holder records.

@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::ms;
 use node::testing::{Cluster, Machine, answers, forced, sent};
 use node::{Answer, Effect};
 
@@ -15,10 +16,6 @@ const TTL: Duration = Duration::from_secs(1);
 
 fn config(role: Role) -> Config {
     Config { role, ttl: TTL, drift_ppm: 100_000, compact: 8, ..Config::default() }
-}
-
-fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
 }
 
 fn request(client: u16, call: u32) -> RequestId {

@@ -8,18 +8,11 @@
 use macros::Deserialize;
 use node::{Map, NodeId, RequestId};
 use serde::Serialize;
-use std::fmt;
 use std::time::Duration;
 
-/// An account, to which one device may be logged in.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Account(pub u8);
-
-impl fmt::Debug for Account {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "u{}", self.0)
-    }
+id! {
+    /// An account, to which one device may be logged in.
+    Account(u8), "u{}"
 }
 
 /// What clients ask their device.

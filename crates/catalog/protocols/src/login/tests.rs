@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::{Machine, answers, forced, sent};
 use node::{Answer, Effect};
 
@@ -28,10 +29,6 @@ fn sessions(device: &Machine<Sessions>) -> Vec<u64> {
         View::Device { sessions, .. } => sessions.into_values().collect(),
         View::Durable => Vec::new(),
     }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn login(call: u32, life: Incarnation) -> Msg {

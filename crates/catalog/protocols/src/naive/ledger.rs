@@ -1,7 +1,8 @@
 //! Honest plumbing that the commit exhibits share: what is wrong with them is not here.
 
 use super::commit::{
-    Action, Config, Decided, Durable, Key, Op, Outcome, Prepared, Reading, Ret, Role, TxId, View,
+    Action, Config, Decided, Durable, Executed, Key, Op, Outcome, Prepared, Reading, Ret, Role,
+    TxId, View, execute,
 };
 use macros::Deserialize;
 use node::{Cx, Data, Map, Node, NodeId, Observe, RequestId};
@@ -158,9 +159,6 @@ pub(super) struct Store {
     prepared: Map<TxId, (RequestId, Vec<(Key, i64)>)>,
 }
 
-/// New balances, and what was read.
-pub(super) type Executed = (Vec<(Key, i64)>, Vec<i64>);
-
 impl Store {
     pub(super) fn new(config: &Config) -> Self {
         let balances = match &config.role {
@@ -193,22 +191,7 @@ impl Store {
 
     /// What the work would do, if nothing stands against it: a veto, a lock, an empty account.
     pub(super) fn can_execute(&self, work: &[(Key, Action)]) -> Option<Executed> {
-        let (mut writes, mut values) = (Map::new(), Vec::new());
-        for (key, action) in work {
-            if self.locks.contains_key(key) {
-                return None;
-            }
-            let balance = writes.get(key).or(self.balances.get(key)).copied().unwrap_or(0);
-            match action {
-                Action::Add(amount) => {
-                    let balance = balance.checked_add(*amount).filter(|balance| *balance >= 0)?;
-                    writes.insert(*key, balance);
-                }
-                Action::Read => values.push(balance),
-                Action::Veto => return None,
-            }
-        }
-        Some((writes.into_iter().collect(), values))
+        execute(work, &self.balances, &self.locks)
     }
 
     /// Changes the balances; the record is to be forced.

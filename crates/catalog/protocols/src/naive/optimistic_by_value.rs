@@ -19,7 +19,8 @@
 //! - Upon its value: compute; `CompareAndSet` **if the stock is what it was**.
 //! - Upon `Ok`: reply. Upon `Changed`: `Get` it again.
 
-use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
+use super::optimistic_get_set::{OptimisticGetSet, Record, Timer};
+use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
@@ -31,16 +32,6 @@ pub enum Msg {
     CompareAndSet { request: RequestId, op: Op, stock: i64, row: Row, ret: Ret },
     Ok { request: RequestId, ret: Ret },
     Changed { request: RequestId, op: Op },
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub enum Record {
-    Set { request: RequestId, item: Item, row: Row },
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub enum Timer {
-    Computed { request: RequestId, op: Op, row: Row },
 }
 
 /// One node of a stock keeper.
@@ -124,12 +115,7 @@ impl Observe for OptimisticByValue {
     type View = View;
 
     fn durable(log: &[Record]) -> Durable {
-        let written = log.iter().map(|Record::Set { request, item, row }| Written {
-            operation: *request,
-            item: *item,
-            row: *row,
-        });
-        Durable { written: written.collect() }
+        OptimisticGetSet::durable(log)
     }
 
     fn view(&self) -> View {

@@ -47,13 +47,10 @@
 mod tests;
 
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
+use crate::backoff::{doubled, jittered};
 use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
-use std::time::Duration;
-
-/// How often a time is doubled, at most.
-const MAX_DOUBLINGS: u32 = 10;
 
 /// Counts a row's writes.
 pub type Version = u64;
@@ -192,10 +189,6 @@ struct Task {
     unanswered: u32,
 }
 
-fn doubled(time: Duration, times: u32) -> Duration {
-    time * (1 << times.min(MAX_DOUBLINGS))
-}
-
 /// Between clients and the store.
 #[derive(Debug)]
 pub struct Worker {
@@ -267,8 +260,7 @@ impl Worker {
             return self.fail(attempt.operation, "too many conflicts", cx);
         }
         task.phase = Phase::Pausing;
-        let longest = doubled(backoff, task.conflicts - 1);
-        let pause = Duration::from_nanos(cx.dice().below(longest.as_nanos() as u64 + 1));
+        let pause = jittered(backoff, task.conflicts - 1, cx.dice());
         cx.set_timer(pause, Timer::Next(attempt.operation));
     }
 

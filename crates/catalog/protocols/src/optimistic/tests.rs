@@ -2,8 +2,10 @@
 
 use super::*;
 use crate::stock::OPENING;
+use crate::testing::request;
 use node::testing::Machine;
 use node::{Answer, Effect, EffectKind};
+use std::time::Duration;
 
 const STORE: NodeId = NodeId(0);
 const WORKER: NodeId = NodeId(1);
@@ -16,10 +18,6 @@ const THINK: Duration = Duration::from_millis(2);
 fn config(role: Role) -> Config {
     let backoff = Duration::from_millis(5);
     Config { role, store: STORE, think: THINK, patience: PATIENCE, backoff, attempts: 2 }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn attempt(call: u32, nth: u32) -> Attempt {

@@ -1,6 +1,8 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::orders::{self, NUMBER, ORDER, SHIPPING};
+use crate::testing::request;
 use node::testing::Machine;
 use node::{Answer, EffectKind};
 use std::time::Duration;
@@ -8,31 +10,13 @@ use std::time::Duration;
 type Effects = Vec<Effect<OrdersLock>>;
 
 const SERVER: NodeId = NodeId(0);
-const STOCK: NodeId = NodeId(1);
-const PAYMENT: NodeId = NodeId(2);
-const SHIPPING: NodeId = NodeId(3);
 const WORKERS: [NodeId; 2] = [NodeId(4), NodeId(5)];
 const TTL: Duration = Duration::from_millis(100);
-const ORDER: Order = Order { number: 7, customer: 1, item: 0, quantity: 2 };
-const NUMBER: u32 = ORDER.number;
 const X: lease_lock::Object = lease_lock::Object(NUMBER as u8);
 
 fn config(role: Role) -> Config {
     let locks = Locks { server: SERVER, workers: WORKERS.to_vec(), ttl: TTL, drift_ppm: 0 };
-    Config {
-        role,
-        stock: STOCK,
-        payment: PAYMENT,
-        shipping: SHIPPING,
-        opening: 3,
-        resend: Duration::from_millis(10),
-        patience: Duration::from_millis(50),
-        locks: Some(locks),
-    }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
+    Config { patience: Duration::from_millis(50), locks: Some(locks), ..orders::config(role) }
 }
 
 /// It says what is forced, sent and replied.

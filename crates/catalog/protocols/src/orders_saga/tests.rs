@@ -1,35 +1,14 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::orders::{NUMBER, ORDER, PAYMENT, SHIPPING, STOCK, config};
+use crate::testing::request;
 use node::testing::{Machine, answers, forced, sent};
 use node::{Answer, Effect};
-use std::time::Duration;
 
 type Effects = Vec<Effect<Saga>>;
 
 const ORCHESTRATOR: NodeId = NodeId(0);
-const STOCK: NodeId = NodeId(1);
-const PAYMENT: NodeId = NodeId(2);
-const SHIPPING: NodeId = NodeId(3);
-const ORDER: Order = Order { number: 7, customer: 1, item: 0, quantity: 2 };
-const NUMBER: u32 = ORDER.number;
-
-fn config(role: Role) -> Config {
-    Config {
-        role,
-        stock: STOCK,
-        payment: PAYMENT,
-        shipping: SHIPPING,
-        opening: 3,
-        resend: Duration::from_millis(10),
-        patience: Duration::from_millis(100),
-        locks: None,
-    }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
-}
 
 fn machine(role: Role) -> Machine<Saga> {
     let me = match role {

@@ -1,12 +1,10 @@
 //! The participant: rules 3.2 and 3.7.
 
 use super::*;
+use crate::commit::execute;
 use node::{Map, Set};
 use std::iter;
 use std::time::Duration;
-
-/// New balances, and what was read.
-type Executed = (Vec<(Key, i64)>, Vec<i64>);
 
 /// One that votes.
 pub struct Participant {
@@ -106,7 +104,7 @@ impl Participant {
             return;
         }
         let Group { participants, acceptors } = group.clone();
-        let vote = match self.execute(work) {
+        let vote = match execute(work, &self.balances, &self.locks) {
             // 1.20
             _ if self.applied.contains(&request) => Vote::Already,
             None => Vote::Aborted,
@@ -128,27 +126,6 @@ impl Participant {
             let (votes, participants) = (vec![(self.me, vote.clone())], participants.clone());
             cx.send(to, Msg::Phase2a { tx, ballot: Ballot::ZERO, votes, participants });
         }
-    }
-
-    /// New balances and what was read; nothing if a key is locked, a balance would be negative, or
-    /// somebody vetoes.
-    fn execute(&self, work: &[(Key, Action)]) -> Option<Executed> {
-        let (mut writes, mut values) = (Map::new(), Vec::new());
-        for (key, action) in work {
-            if self.locks.contains_key(key) {
-                return None;
-            }
-            let balance = writes.get(key).or(self.balances.get(key)).copied().unwrap_or(0);
-            match action {
-                Action::Add(amount) => {
-                    let balance = balance.checked_add(*amount).filter(|balance| *balance >= 0)?;
-                    writes.insert(*key, balance);
-                }
-                Action::Read => values.push(balance),
-                Action::Veto => return None,
-            }
-        }
-        Some((writes.into_iter().collect(), values))
     }
 
     /// 3.7 The outcome, from any leader. Who has not voted yet will not.

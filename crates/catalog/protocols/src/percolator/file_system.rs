@@ -8,7 +8,7 @@ use super::super::transactions::Key;
 use super::super::transactions::file_system::{
     DIRECTORIES, GONE, NAMES, NOTHING, ROOT, attributes, directory, entry, is_directory, number,
 };
-use super::run::{Rows, Stop};
+use super::rows::{Rows, Stop};
 
 fn get(rows: &mut Rows<'_>, row: Key) -> Result<i64, Stop> {
     rows.get(row).map(|list| number(row, &list))

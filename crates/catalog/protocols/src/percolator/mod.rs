@@ -86,6 +86,7 @@ mod file_system;
 mod on_call;
 mod oracle;
 mod parcels;
+mod rows;
 mod run;
 mod tablet;
 #[cfg(test)]

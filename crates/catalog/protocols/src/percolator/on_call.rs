@@ -3,7 +3,7 @@
 
 use super::super::transactions::Key;
 use super::super::transactions::patients::{doctors, is_on_call};
-use super::run::{Rows, Stop};
+use super::rows::{Rows, Stop};
 
 pub(super) fn leave(rows: &mut Rows<'_>, doctor: Key) -> Result<(), Stop> {
     let mut stay = 0;

@@ -3,7 +3,7 @@
 
 use super::super::transactions::Key;
 use super::super::transactions::parcels::{Parcel, Stage, stock};
-use super::run::{Rows, Stop};
+use super::rows::{Rows, Stop};
 
 /// Changes what is in a warehouse.
 fn change(

@@ -1,10 +1,13 @@
 //! Each test quotes the rule that it is about.
+//!
+//! The result of an odd-numbered request is stored on the first tablet, like the key `X`.
 
 use super::super::transactions::file_system::{entry, read_directories};
 use super::super::transactions::parcels::{PARCELS, Stage};
 use super::super::transactions::patients::doctors;
 use super::super::transactions::{Action, Key, Step};
 use super::*;
+use crate::testing::request;
 use node::testing::{Cluster, Machine, answers, forced, sent};
 use node::{Answer, Effect};
 use std::time::Duration;
@@ -36,11 +39,6 @@ fn config(role: Role) -> Config {
 fn cluster(isolation: Isolation) -> Cluster<Percolator> {
     let roles = [Role::Oracle, Role::Tablet, Role::Tablet, Role::Worker, Role::Worker];
     Cluster::new(roles.map(|role| Config { isolation, ..config(role) }))
-}
-
-/// Its answer is at the first tablet if its number is odd, as that of `X` is.
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn tx(start_ts: Ts) -> Tx {

@@ -1,15 +1,13 @@
 //! A worker: runs transactions, and knows nothing durable.
 
-use super::run::{Rows, Stop, run};
+use super::rows::{Rows, Stop};
+use super::run::run;
 use super::{
     Config, Context, Fate, Isolation, Lists, Msg, Op, Question, Ret, Row, Timer, Ts, Tx, Value,
     View, primary,
 };
+use crate::backoff::{doubled, jittered};
 use node::{Map, NodeId, RequestId, Set};
-use std::time::Duration;
-
-/// How often a time is doubled, at most.
-const MAX_DOUBLINGS: u32 = 10;
 
 /// What an operation waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -45,10 +43,6 @@ struct Task {
     conflicts: u32,
     /// How often it has asked again in this phase.
     repeats: u32,
-}
-
-fn doubled(time: Duration, times: u32) -> Duration {
-    time * (1 << times.min(MAX_DOUBLINGS))
 }
 
 /// Between clients and rows.
@@ -297,8 +291,7 @@ impl Worker {
             cx.mark("given up after conflicts");
             return self.fail(request, "too many conflicts", cx);
         }
-        let longest = doubled(self.config.backoff, conflicts - 1);
-        let pause = Duration::from_nanos(cx.dice().below(longest.as_nanos() as u64 + 1));
+        let pause = jittered(self.config.backoff, conflicts - 1, cx.dice());
         cx.set_timer(pause, Timer::Next(request));
     }
 

@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::{Cluster, Machine, answers, forced, sent};
 use node::{Answer, Effect};
 use std::time::Duration;
@@ -33,10 +34,6 @@ fn cluster(workers: usize) -> Cluster<PartitionedLog> {
 
 fn broker() -> Machine<PartitionedLog> {
     Machine::new(BROKER, config(Role::Broker))
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn add(value: u32) -> Op {

@@ -10,15 +10,9 @@ use std::time::Duration;
 /// Counts a page's writes; 0 is the page that was there at the start.
 pub type Version = u64;
 
-/// A product's page.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
-#[serde(transparent)]
-pub struct Page(pub u8);
-
-impl fmt::Debug for Page {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "page {}", self.0)
-    }
+id! {
+    /// A product's page.
+    Page(u8), "page {}"
 }
 
 /// What stands on a page, and as which version of it.

@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::Machine;
 use node::{Answer, Effect, EffectKind};
 use std::time::Duration;
@@ -8,7 +9,6 @@ use std::time::Duration;
 const DATABASE: NodeId = NodeId(0);
 const CACHE: NodeId = NodeId(1);
 const ASKER: NodeId = NodeId(5);
-const CLIENT: NodeId = NodeId(9);
 const PAGE: Page = Page(0);
 const READ: Op = Op::Read { page: PAGE };
 const WRITE: Op = Op::Write { page: PAGE, price: 7 };
@@ -28,10 +28,6 @@ fn config(role: Role) -> Config {
         patience: PATIENCE,
         pause: PAUSE,
     }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: CLIENT, call }
 }
 
 fn task(call: u32, life: Incarnation) -> Task {

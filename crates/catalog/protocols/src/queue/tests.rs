@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::{Machine, sent};
 use node::{Answer, Effect};
 use std::slice::from_ref;
@@ -29,10 +30,6 @@ fn config(role: Role) -> Config {
         retention: RETENTION,
         compact_after: 2,
     }
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn credit(account: u16) -> Job {

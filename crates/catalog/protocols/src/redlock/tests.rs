@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::ms;
 use node::Effect;
 use node::testing::{Machine, sent};
 
@@ -13,10 +14,6 @@ const VALIDITY: Duration = Duration::from_millis(860);
 fn config(role: Role) -> Config {
     let drift_ppm = 140_000;
     Config { role, ttl: TTL, drift_ppm, work: ms(500), ..Config::default() }
-}
-
-fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
 }
 
 fn token(seq: u32) -> Token {

@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::Machine;
 use node::{Answer as Told, Effect, EffectKind};
 
@@ -16,10 +17,6 @@ const THINK: Duration = Duration::from_millis(2);
 const PATIENCE: Duration = Duration::from_millis(50);
 const IDLE: Duration = Duration::from_millis(52);
 const LOCK: Statement = Statement::SelectForUpdate { item: ITEM };
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
-}
 
 fn attempt(call: u32, nth: u32) -> Attempt {
     Attempt { operation: request(call), life: 1, nth }

@@ -2,11 +2,9 @@
 
 use super::{Answer, Attempt, Conn, Context, Msg, Statement, Timer};
 use super::{Config, Op, Ret, Row, View};
+use crate::backoff::doubled;
 use node::{Map, RequestId};
 use std::time::Duration;
-
-/// How often a time is doubled, at most.
-const MAX_DOUBLINGS: u32 = 10;
 
 /// What an operation waits for.
 #[derive(Clone, Copy, Debug)]
@@ -157,7 +155,7 @@ impl Worker {
     /// Twice as long after each answer that has not come, or a slow network ends every attempt.
     fn patience(&self, request: RequestId) -> Duration {
         let unanswered = self.tasks.get(&request).map_or(0, |task| task.unanswered);
-        self.config.patience * (1 << unanswered.min(MAX_DOUBLINGS))
+        doubled(self.config.patience, unanswered)
     }
 
     fn close(&mut self, request: RequestId, cx: &mut Context) {

@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::{Cluster, Machine, answers, forced, sent};
 use node::{Answer, Effect};
 use std::time::Duration;
@@ -23,10 +24,6 @@ fn cluster() -> Cluster<Shards> {
 
 fn server(node: NodeId) -> Machine<Shards> {
     Machine::new(node, config(Role::Server))
-}
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn write(value: u32) -> Op {

@@ -1,11 +1,9 @@
 //! The participant: rules 2.2, 2.4 and 2.5.
 
 use super::*;
+use crate::commit::execute;
 use node::{Map, Set};
 use std::time::Duration;
-
-/// New balances, and what was read.
-type Executed = (Vec<(Key, i64)>, Vec<i64>);
 
 /// One that votes.
 pub struct Participant {
@@ -141,7 +139,7 @@ impl Participant {
         if self.txs.contains_key(&tx) {
             return;
         }
-        let Some((writes, values)) = self.execute(work) else {
+        let Some((writes, values)) = execute(work, &self.balances, &self.locks) else {
             self.abort(tx, cx);
             return cx.send(tx.coordinator, Msg::Vote { tx, vote: Vote::No });
         };
@@ -153,27 +151,6 @@ impl Participant {
         self.txs.insert(tx, Transaction::Open(open));
         cx.send(tx.coordinator, Msg::Vote { tx, vote: Vote::Yes { values } });
         cx.set_timer(self.bound * 5, tx);
-    }
-
-    /// New balances and what was read; nothing if a key is locked, a balance would be negative, or
-    /// somebody vetoes.
-    fn execute(&self, work: &[(Key, Action)]) -> Option<Executed> {
-        let (mut writes, mut values) = (Map::new(), Vec::new());
-        for (key, action) in work {
-            if self.locks.contains_key(key) {
-                return None;
-            }
-            let balance = writes.get(key).or(self.balances.get(key)).copied().unwrap_or(0);
-            match action {
-                Action::Add(amount) => {
-                    let balance = balance.checked_add(*amount).filter(|balance| *balance >= 0)?;
-                    writes.insert(*key, balance);
-                }
-                Action::Read => values.push(balance),
-                Action::Veto => return None,
-            }
-        }
-        Some((writes.into_iter().collect(), values))
     }
 
     /// 2.2 All have voted Yes, says whoever leads.

@@ -1,6 +1,7 @@
 //! Each test quotes the rule that it is about.
 
 use super::*;
+use crate::testing::request;
 use node::testing::Machine;
 use node::{Answer, Effect, EffectKind};
 use std::time::Duration;
@@ -14,10 +15,6 @@ const ITEM: Item = Item(0);
 const SELL: Op = Op::Sell { item: ITEM };
 const SOLD: Ret = Ret::Sold { number: 1 };
 const PATIENCE: Duration = Duration::from_millis(50);
-
-fn request(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
-}
 
 fn attempt(call: u32, nth: u32) -> Attempt {
     Attempt { operation: request(call), life: 1, nth }

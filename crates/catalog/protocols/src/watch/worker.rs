@@ -2,15 +2,8 @@
 
 use super::{Attempt, Command, Conn, Context, Key, Msg, Reply, Timer, Value};
 use super::{Config, Op, Ret, Row, View};
+use crate::backoff::{doubled, jittered};
 use node::{Map, RequestId};
-use std::time::Duration;
-
-/// How often a time is doubled, at most.
-const MAX_DOUBLINGS: u32 = 10;
-
-fn doubled(time: Duration, times: u32) -> Duration {
-    time * (1 << times.min(MAX_DOUBLINGS))
-}
 
 /// What an operation waits for.
 #[derive(Clone, Copy, Debug)]
@@ -144,8 +137,7 @@ impl Worker {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         task.conflicts += 1;
         task.phase = Phase::Pausing;
-        let longest = doubled(self.config.backoff, task.conflicts - 1);
-        let pause = Duration::from_nanos(cx.dice().below(longest.as_nanos() as u64 + 1));
+        let pause = jittered(self.config.backoff, task.conflicts - 1, cx.dice());
         cx.set_timer(pause, Timer::Next(request));
     }
 

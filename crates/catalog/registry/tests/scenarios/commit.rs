@@ -1,9 +1,10 @@
 //! Two-phase commit and the bank: what calm runs cost, small campaigns, and what must be found.
 
 use crate::{
-    breaks, calm_case, campaign, copies_do_no_harm, holds, holds_with_few, planted, signatures,
+    breaks, calls, campaign, copies_do_no_harm, holds, holds_with_few, jittery_case, ms, planted,
+    run_ok, signatures,
 };
-use explorer::{AnyScenario, Budget, Narrow, Progress, explore, judge, judge_recorded};
+use explorer::{AnyScenario, Budget, Narrow, Progress, explore, judge};
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Presume, Ret, Role, View};
 use scenarios::bank::{bank, in_any_order, wound_wait};
@@ -14,8 +15,8 @@ use scenarios::two_phase_commit::{
 };
 use std::time::Duration;
 use world::TraceEvent;
-use world::case::{Case, Clients};
-use world::{Address, Call, Edge, Fault, Faults, Happening, Kind, Network, Origin, Place};
+use world::case::Case;
+use world::{Address, Edge, Fault, Faults, Happening, Kind, Origin, Place};
 
 const COORDINATOR: NodeId = NodeId(0);
 
@@ -32,26 +33,23 @@ fn calm(participants: u16, ops: Vec<Op>) -> Case<Op, Config> {
     let mut nodes = vec![config(Role::Coordinator { participants: ids, acceptors: Vec::new() })];
     let balances = vec![(Key(0), 10), (Key(1), 10)];
     nodes.resize(usize::from(participants) + 1, config(Role::Participant { balances }));
-    let calls = (0..).zip(ops).map(|(id, op)| Call {
-        id,
-        at: Duration::from_secs(3 * u64::from(id)),
-        client: 0,
-        to: COORDINATOR,
-        op,
-    });
-    Case {
-        end_at: Duration::from_secs(60),
-        sync: Duration::from_micros(200),
-        clients: Clients { count: 1, give_up: Duration::from_secs(1), deduplicated: false },
-        network: Network { slowest: Duration::from_millis(1), ..Network::default() },
-        ..calm_case("two_phase_commit", nodes, calls.collect())
-    }
+    let calls = calls(COORDINATOR, ms(0), ms(3_000), &ops);
+    jittery_case("two_phase_commit", nodes, calls, Duration::from_secs(60))
 }
 
 /// An action of every participant, on a key that no other one of them uses.
-fn votes(actions: &[Action]) -> Op {
+pub(crate) fn votes(actions: &[Action]) -> Op {
     let items = (0..).zip(actions).map(|(at, action)| Item { at, key: Key(0), action: *action });
     Op { items: items.collect() }
+}
+
+pub(crate) fn sends(record: &explorer::Record) -> usize {
+    record.events.iter().filter(|event| event.what == Happening::Send).count()
+}
+
+pub(crate) fn forces(record: &explorer::Record, node: usize) -> usize {
+    let forced = |event: &&TraceEvent| event.what == Happening::Force && event.node.index() == node;
+    record.events.iter().filter(forced).count()
 }
 
 /// Messages from Prepare on, forces of the coordinator, and forces of each participant.
@@ -70,23 +68,17 @@ fn cost_presuming(presume: Presume, op: Op) -> Cost {
     let participants = op.participants().len();
     let mut case = calm(participants as u16, vec![op]);
     case.nodes.iter_mut().for_each(|node| node.presume = presume);
-    let (outcome, record) = judge_recorded(&two_phase_commit(), &case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&two_phase_commit(), &case);
     let (_, ok) = outcome.operations;
     assert_eq!(ok, u32::from(!case.calls[0].op.items.iter().any(|i| i.action == Action::Veto)));
     let counted = ["Prepare", "Vote", "Decision", "Ack", "Inquiry", "PeerAsk", "PeerTell"];
     let sent = |event: &&TraceEvent| {
         event.what == Happening::Send && counted.iter().any(|name| event.text.starts_with(name))
     };
-    let forces = |node: usize| {
-        let forced =
-            |event: &&TraceEvent| event.what == Happening::Force && event.node.index() == node;
-        record.events.iter().filter(forced).count()
-    };
     Cost {
         messages: record.events.iter().filter(sent).count(),
-        coordinator: forces(0),
-        participants: (1..=participants).map(forces).collect(),
+        coordinator: forces(&record, 0),
+        participants: (1..=participants).map(|node| forces(&record, node)).collect(),
     }
 }
 

@@ -1,11 +1,10 @@
 //! Records behind HTTP: what calm requests cost, a small campaign, and what must be found.
 
-use crate::{breaks, calm_case, copies_do_no_harm, holds, ms};
-use explorer::judge_recorded;
+use crate::{breaks, calls, calm_case, effects, ms, run_ok};
 use node::NodeId;
 use protocols::conditional_requests::{Config, Op, Patient, Role};
 use scenarios::conditional_requests::{conditional_requests, on_reads, retried};
-use world::{Call, Case, Happening, Origin};
+use world::{Case, Happening, Origin};
 
 const ORIGIN: NodeId = NodeId(0);
 const AGENT: NodeId = NodeId(1);
@@ -14,8 +13,6 @@ const ADD: Op = Op::Add { patient: Patient(0), dose: 5 };
 
 /// An origin and an agent; a message takes 1 ms, and the calls come 100 ms apart.
 fn calm(ops: &[Op]) -> Case<Op, Config> {
-    let calls =
-        (0..).zip(ops).map(|(id, op)| Call { id, at: ms(100) * id, client: 0, to: AGENT, op: *op });
     let nodes = [Role::Origin, Role::Agent].map(|role| Config {
         role,
         origin: ORIGIN,
@@ -24,24 +21,15 @@ fn calm(ops: &[Op]) -> Case<Op, Config> {
         backoff: ms(5),
         attempts: 4,
     });
-    calm_case("conditional_requests", nodes.to_vec(), calls.collect())
+    calm_case("conditional_requests", nodes.to_vec(), calls(AGENT, ms(0), ms(100), ops))
 }
 
 /// What the last call of a calm case costs, in order: who sends or writes what.
 #[track_caller]
 fn costs(ops: &[Op], expected: &[(NodeId, Happening, &str)]) {
-    let (outcome, record) = judge_recorded(&conditional_requests(), &calm(ops));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (_, record) = run_ok(&conditional_requests(), &calm(ops));
     let last = Some(Origin::Call(ops.len() as u32 - 1));
-    let costs = [Happening::Send, Happening::Force, Happening::Persist, Happening::Snapshot];
-    let events = record.events.iter().filter(|event| event.origin == last);
-    let costly = events.filter(|event| costs.contains(&event.what));
-    let name = |text: &str| text.split(|c: char| !c.is_alphanumeric()).next().map(str::to_owned);
-    let paid: Vec<(NodeId, Happening, String)> = costly
-        .map(|event| (event.node, event.what, name(&event.text).unwrap_or_default()))
-        .collect();
-    let paid: Vec<_> = paid.iter().map(|(node, what, name)| (*node, *what, &name[..])).collect();
-    assert_eq!(paid, expected);
+    assert_eq!(effects(record.events.iter().filter(|event| event.origin == last)), expected);
 }
 
 const EXCHANGE: [(NodeId, Happening, &str); 2] =
@@ -66,15 +54,7 @@ fn an_entry_costs_4_messages_and_1_force() {
     costs(&[ADD, ADD], &expected);
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&conditional_requests());
-}
-
-#[test]
-fn a_message_that_is_handled_twice_does_no_harm() {
-    copies_do_no_harm(&conditional_requests());
-}
+small_campaigns!(conditional_requests());
 
 #[test]
 fn without_a_condition_updates_are_lost() {

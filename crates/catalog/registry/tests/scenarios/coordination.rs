@@ -1,26 +1,18 @@
 //! What locks and decisions cost, their trial in small, and what comes of plain nodes and of reads
 //! without a sync.
 
-use crate::{calm_case, campaign, copies_do_no_harm, costs, holds, ms, paid, signatures};
-use explorer::{Narrow, judge_recorded};
+use crate::{calls, calm_case, campaign, costs, ms, paid, run_ok, signatures};
+use explorer::Narrow;
 use node::NodeId;
 use protocols::commit::Outcome;
 use protocols::coordination::{Config, Op, Role};
 use protocols::replicated;
 use scenarios::coordination::{coordination, plain_nodes, without_sync};
-use world::Call;
 use world::case::Case;
 
 /// Three servers, a store and a worker, a message takes 1 ms; the calls come 300 ms apart, the
 /// first one when there is a leader.
 fn case(ops: &[Op]) -> Case<Op, Config> {
-    let call = |(id, op): (u32, &Op)| Call {
-        id,
-        at: ms(300) * (id + 1),
-        client: 0,
-        to: NodeId(4),
-        op: *op,
-    };
     let ensemble = replicated::Config {
         members: (0..3).map(NodeId).collect(),
         election: ms(60),
@@ -39,15 +31,14 @@ fn case(ops: &[Op]) -> Case<Op, Config> {
         sync: true,
         ensemble: ensemble.clone(),
     });
-    calm_case("coordination", nodes.to_vec(), (0..).zip(ops).map(call).collect())
+    calm_case("coordination", nodes.to_vec(), calls(NodeId(4), ms(300), ms(300), ops))
 }
 
 /// What the last of some calm operations costs, but for what servers say to each other and for
 /// pings.
 #[track_caller]
 fn last_costs(ops: &[Op], expected: &[(&str, usize)]) {
-    let (outcome, record) = judge_recorded(&coordination(), &case(ops));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (_, record) = run_ok(&coordination(), &case(ops));
     let begun = ms(300) * ops.len() as u32;
     let last = record.events.iter().filter(|event| u128::from(event.at) >= begun.as_nanos());
     let mut paid = paid(last);
@@ -77,15 +68,7 @@ fn what_calm_operations_cost() {
     last_costs(&[decide, inquire], &[command, answered, look, seen]);
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&coordination());
-}
-
-#[test]
-fn a_message_that_is_handled_twice_does_no_harm() {
-    copies_do_no_harm(&coordination());
-}
+small_campaigns!(coordination());
 
 /// A follower has not heard of the decision yet. Its saved case is as small as it gets: to make one
 /// small takes as long as all other tests of this file.

@@ -1,7 +1,7 @@
 //! Data synchronisation: what calm writes and rounds cost, a small campaign, what must be found.
 
-use crate::{breaks, calm_case, campaign, costs, finds, ms, paid};
-use explorer::{AnyScenario, Narrow, judge_recorded};
+use crate::{breaks, calm_case, campaign, costs, finds, ms, paid, run_ok};
+use explorer::{AnyScenario, Narrow};
 use node::NodeId;
 use protocols::data_sync::{Config, Key, Op};
 use scenarios::data_sync::{data_sync, lamport, wall_clock};
@@ -31,8 +31,7 @@ fn calm(ops: &[(Duration, Op)], rounds: u32) -> Case<Op, Config> {
 /// What these calls and rounds cost, of what goes back to one of these.
 #[track_caller]
 fn pays(ops: &[(Duration, Op)], rounds: u32, origins: &[Origin], expected: &[(&str, usize)]) {
-    let (outcome, record) = judge_recorded(&data_sync(), &calm(ops, rounds));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (_, record) = run_ok(&data_sync(), &calm(ops, rounds));
     let of = |event: &&TraceEvent| event.origin.is_some_and(|origin| origins.contains(&origin));
     assert_eq!(paid(record.events.iter().filter(of)), costs(expected));
 }

@@ -1,13 +1,10 @@
 //! The lease lock's costs, its trial in small, and what its judges must and must not say.
 
-use crate::{breaks, calm_case, holds, ms};
-use explorer::{Outcome, Record, Scenario, judge_recorded};
-use node::{EffectKind, Node, NodeId};
-use protocols::lease_lock::{Config, Object, Op, Ret, Role};
-use scenarios::lease_lock::{
-    LeaseLocks, first_free_node, lease_lock, redis, smallest_id, unfenced,
-};
-use scenarios::trial::Trial;
+use crate::{breaks, calm_case, effects, holds, ms, run, signature};
+use explorer::Outcome;
+use node::{EffectKind, NodeId};
+use protocols::lease_lock::{Config, Object, Op, Role};
+use scenarios::lease_lock::{first_free_node, lease_lock, redis, smallest_id, unfenced};
 use std::time::Duration;
 use world::{
     Address, Call, Case, Clients, Edge, EffectPattern, Fault, Happening, Kind, Origin, Place,
@@ -48,19 +45,6 @@ fn pause_before_the_write(lasts: Duration) -> Fault {
     Fault { id: 0, place, kind: Kind::Pause { node, lasts } }
 }
 
-fn run<N>(scenario: &Trial<N, LeaseLocks>, case: &Case<Op, Config>) -> (Outcome, Record)
-where
-    N: Node<Config = Config, Op = Op, Ret = Ret>,
-    Trial<N, LeaseLocks>: Scenario<Node = N>,
-{
-    assert!(scenario.valid(case), "the scenario does not accept this case");
-    judge_recorded(scenario, case)
-}
-
-fn signature(outcome: &Outcome) -> Option<String> {
-    outcome.verdict.anomaly().map(|anomaly| anomaly.signature())
-}
-
 fn marked(outcome: &Outcome, mark: &str) -> bool {
     outcome.marks.iter().any(|(known, _)| *known == mark)
 }
@@ -70,14 +54,6 @@ fn marked(outcome: &Outcome, mark: &str) -> bool {
 fn what_a_calm_increment_costs() {
     let (outcome, record) = run(&lease_lock(), &case(&[ms(0)], Vec::new()));
     assert!(outcome.verdict.holds(), "{}", outcome.verdict);
-    let name = |text: &str| text.split(|c: char| !c.is_alphanumeric()).next().map(str::to_owned);
-    let costs = [Happening::Send, Happening::Force, Happening::Persist, Happening::Snapshot];
-    let paid: Vec<(NodeId, Happening, String)> = record
-        .events
-        .iter()
-        .filter(|event| costs.contains(&event.what))
-        .map(|event| (event.node, event.what, name(&event.text).unwrap_or_default()))
-        .collect();
     let [holder, _] = HOLDERS;
     let expected = [
         (holder, Happening::Send, "Acquire"),
@@ -92,7 +68,7 @@ fn what_a_calm_increment_costs() {
         (holder, Happening::Send, "Release"),
         (LOCK, Happening::Persist, "Ended"),
     ];
-    assert_eq!(paid, expected.map(|(node, what, name)| (node, what, name.to_owned())));
+    assert_eq!(effects(&record.events), expected);
 }
 
 /// 5.7: the hold of a paused holder ends at its bound, not when it next runs.
@@ -100,7 +76,6 @@ fn what_a_calm_increment_costs() {
 fn a_pause_longer_than_the_lease_is_no_violation() {
     let case = case(&[ms(0), ms(50)], vec![pause_before_the_write(ms(400))]);
     let (outcome, record) = run(&lease_lock(), &case);
-    assert!(record.missed.is_empty(), "{:?}", record.missed);
     assert!(outcome.verdict.holds(), "{}", outcome.verdict);
     assert!(marked(&outcome, "a lease ran out at the lock server"));
     assert!(marked(&outcome, "a smaller token was refused"), "{:?}", outcome.marks);
@@ -142,8 +117,7 @@ fn a_late_release_deletes_the_next_holders_key() {
         case(&[ms(0), ms(50)], vec![Fault { id: 0, place: Place::Message(release), kind: late }]);
     case.calls.push(Call { id: 2, at: ms(155), ..case.calls[0].clone() });
     case.scenario = "naive::lock_redis".into();
-    let (outcome, record) = run(&redis(), &case);
-    assert!(record.missed.is_empty(), "{:?}", record.missed);
+    let (outcome, _) = run(&redis(), &case);
     assert_eq!(signature(&outcome).as_deref(), Some("lock / lost update"));
     case.scenario = "naive::lease_lock_unfenced".into();
     let (outcome, _) = run(&unfenced(), &case);

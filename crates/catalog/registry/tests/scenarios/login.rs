@@ -1,11 +1,9 @@
 //! What exclusive logins cost, their trial in small, and the lock that is none.
 
-use crate::{breaks, calm_case, costs, holds, ms, paid};
-use explorer::{Outcome, Record, Scenario, judge_recorded};
-use node::{Node, NodeId};
-use protocols::login::{Account, Config, Op, Ret, Role};
-use scenarios::login::{Logins, lock, login};
-use scenarios::trial::Trial;
+use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
+use node::NodeId;
+use protocols::login::{Account, Config, Op, Role};
+use scenarios::login::{lock, login};
 use std::time::Duration;
 use world::{Address, Call, Case, Clients, Fault, Kind, Origin, Place};
 
@@ -32,17 +30,6 @@ fn case(calls: &[(u16, Duration, Op)]) -> Case<Op, Config> {
             (0..).zip(calls).map(call).collect(),
         )
     }
-}
-
-fn run<N>(scenario: &Trial<N, Logins>, case: &Case<Op, Config>) -> (Outcome, Record)
-where
-    N: Node<Config = Config, Op = Op, Ret = Ret>,
-    Trial<N, Logins>: Scenario<Node = N>,
-{
-    assert!(scenario.valid(case), "the scenario does not accept this case");
-    let (outcome, record) = judge_recorded(scenario, case);
-    assert!(record.missed.is_empty(), "{:?}", record.missed);
-    (outcome, record)
 }
 
 /// What the last call of a calm case costs, nodes together.
@@ -89,10 +76,6 @@ fn late_act(by: Duration) -> Case<Op, Config> {
     let act = Address { from: DEVICES[0], to: NodeId(1), origin: Origin::Call(1), nth: 1 };
     case.faults = vec![Fault { id: 0, place: Place::Message(act), kind: Kind::Delay { by } }];
     case
-}
-
-fn signature(outcome: &Outcome) -> Option<String> {
-    outcome.verdict.anomaly().map(|anomaly| anomaly.signature())
 }
 
 #[test]

@@ -1,5 +1,20 @@
 //! Scenarios on trial in small: what calm runs cost, what holds, and what must be found.
 
+/// Defines the tests that correct scenarios hold, also when a handler runs twice.
+macro_rules! small_campaigns {
+    ($($scenario:expr),+) => {
+        #[test]
+        fn a_small_campaign_holds() {
+            $(crate::holds(&$scenario);)+
+        }
+
+        #[test]
+        fn a_message_that_is_handled_twice_does_no_harm() {
+            $(crate::copies_do_no_harm(&$scenario);)+
+        }
+    };
+}
+
 // One test program: each would link every engine and protocol again.
 mod bytes;
 mod commit;
@@ -26,8 +41,11 @@ mod stock;
 mod three_phase_commit;
 mod transactions;
 
-use explorer::{AnyScenario, Budget, Narrow, Progress, Report};
-use node::{Map, Set};
+use explorer::{
+    AnyScenario, Budget, CaseFor, Narrow, Outcome, Progress, Record, Report, Scenario,
+    judge_recorded,
+};
+use node::{Map, NodeId, Set};
 use std::time::Duration;
 use world::case::{CASE_VERSION, Case, Clients};
 use world::{Call, FaultKind, Faults, Happening, Network, Seed, TraceEvent};
@@ -56,6 +74,49 @@ fn calm_case<Op, Config>(
         calls,
         faults: Vec::new(),
     }
+}
+
+/// Like [`calm_case`], but with random latencies of up to 1 ms, slow syncs and a longer run.
+fn jittery_case<Op, Config>(
+    scenario: &str,
+    nodes: Vec<Config>,
+    calls: Vec<Call<Op>>,
+    end_at: Duration,
+) -> Case<Op, Config> {
+    Case {
+        end_at,
+        sync: Duration::from_micros(200),
+        clients: Clients { count: 1, give_up: ms(1_000), deduplicated: false },
+        network: Network { slowest: ms(1), ..Network::default() },
+        ..calm_case(scenario, nodes, calls)
+    }
+}
+
+/// Returns one call of client 0 to `to` per operation, at `first` and then every `interval`.
+fn calls<Op: Clone>(to: NodeId, first: Duration, interval: Duration, ops: &[Op]) -> Vec<Call<Op>> {
+    let call = |(id, op)| Call { id, at: first + interval * id, client: 0, to, op };
+    (0..).zip(ops.iter().cloned()).map(call).collect()
+}
+
+/// Runs a case that must hold, and records its trace.
+#[track_caller]
+fn run_ok<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> (Outcome, Record) {
+    let (outcome, record) = judge_recorded(scenario, case);
+    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    (outcome, record)
+}
+
+/// Runs a valid case whose faults must all be injected, and records its trace.
+#[track_caller]
+fn run<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> (Outcome, Record) {
+    assert!(scenario.valid(case), "the scenario does not accept this case");
+    let (outcome, record) = judge_recorded(scenario, case);
+    assert!(record.missed.is_empty(), "{:?}", record.missed);
+    (outcome, record)
+}
+
+fn signature(outcome: &Outcome) -> Option<String> {
+    outcome.verdict.anomaly().map(|anomaly| anomaly.signature())
 }
 
 fn campaign(scenario: &dyn AnyScenario, seeds: u64, narrow: Narrow) -> Report {
@@ -151,13 +212,22 @@ fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize
     }
 }
 
-/// How many messages of each kind the servers sent, and how many records of each they forced.
+/// Lists the sends and log writes among `events`: the node, the effect and the variant's name.
+fn effects<'a>(
+    events: impl IntoIterator<Item = &'a TraceEvent>,
+) -> Vec<(NodeId, Happening, &'a str)> {
+    let costly = [Happening::Send, Happening::Force, Happening::Persist, Happening::Snapshot];
+    let name =
+        |text: &'a str| text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
+    let events = events.into_iter().filter(|event| costly.contains(&event.what));
+    events.map(|event| (event.node, event.what, name(&event.text))).collect()
+}
+
+/// Counts the sends and log writes among `events`, by kind and variant.
 fn paid<'a>(events: impl Iterator<Item = &'a TraceEvent>) -> Map<String, usize> {
     let mut paid = Map::new();
-    let costs = [Happening::Send, Happening::Force, Happening::Persist, Happening::Snapshot];
-    for event in events.filter(|event| costs.contains(&event.what)) {
-        let name = event.text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
-        *paid.entry(format!("{} {name}", event.what)).or_default() += 1;
+    for (_, what, name) in effects(events) {
+        *paid.entry(format!("{what} {name}")).or_default() += 1;
     }
     paid
 }

@@ -1,7 +1,7 @@
 //! Orders: what a calm saga costs, a small campaign, and what must be found.
 
-use crate::{breaks, calm_case, copies_do_no_harm, finds, holds, holds_with_few, ms};
-use explorer::{Scenario, judge_recorded};
+use crate::{breaks, calm_case, effects, finds, holds_with_few, ms, run_ok};
+use explorer::Scenario;
 use node::NodeId;
 use protocols::orders::{Config, Locks, Op, Order, Role};
 use scenarios::orders::{lock_only, locked, saga, tcc, undo_in_memory, without_rows};
@@ -40,20 +40,13 @@ fn costs(case: &Case<Op, Config>, expected: &[(NodeId, Happening, &str)]) {
 }
 
 #[track_caller]
-fn paid<S>(scenario: &S, case: &Case<Op, Config>, expected: &[(NodeId, Happening, &str)])
-where
-    S: Scenario,
-    S::Node: node::Node<Op = Op, Config = Config>,
-{
-    let (outcome, record) = judge_recorded(scenario, case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
-    let costs = [Happening::Send, Happening::Force, Happening::Persist, Happening::Snapshot];
-    let paid = record.events.iter().filter(|event| costs.contains(&event.what));
-    let name = |text: &str| text.split(|c: char| !c.is_alphanumeric()).next().map(str::to_owned);
-    let paid: Vec<_> =
-        paid.map(|event| (event.node, event.what, name(&event.text).unwrap_or_default())).collect();
-    let paid: Vec<_> = paid.iter().map(|(node, what, name)| (*node, *what, &**name)).collect();
-    assert_eq!(paid, expected);
+fn paid<S: Scenario>(
+    scenario: &S,
+    case: &explorer::CaseFor<S>,
+    expected: &[(NodeId, Happening, &str)],
+) {
+    let (_, record) = run_ok(scenario, case);
+    assert_eq!(effects(&record.events), expected);
 }
 
 /// A call and its answer, with what each writes first.
@@ -208,12 +201,7 @@ fn what_an_order_by_try_confirm_cancel_costs() {
     }
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&saga());
-    holds(&tcc());
-    holds(&locked());
-}
+small_campaigns!(saga(), tcc(), locked());
 
 #[test]
 fn a_few_faults_do_not_break_it() {
@@ -231,13 +219,6 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
     ] {
         finds(&saga(), mutant, signature);
     }
-}
-
-#[test]
-fn a_message_that_is_handled_twice_does_no_harm() {
-    copies_do_no_harm(&saga());
-    copies_do_no_harm(&tcc());
-    copies_do_no_harm(&locked());
 }
 
 /// The exhibit shows its errors, and small.

@@ -1,11 +1,13 @@
 //! Orders by two-phase commit: what calm ones cost, a small campaign, and what must be found.
 
-use crate::{breaks, calm_case, campaign, costs, holds, holds_with_few, ms, paid, signatures};
-use explorer::{Narrow, judge_recorded};
+use crate::{
+    breaks, calls, calm_case, campaign, costs, holds, holds_with_few, ms, paid, run_ok, signatures,
+};
+use explorer::Narrow;
 use node::NodeId;
 use protocols::commit::{Config, Op};
 use scenarios::orders_2pc::{cancel, cluster, forgetful, orders_2pc, place, report};
-use world::{Call, Case};
+use world::Case;
 
 /// One client, one call after another, and no trouble at all.
 fn calm(ops: &[Op]) -> Case<Op, Config> {
@@ -15,24 +17,17 @@ fn calm(ops: &[Op]) -> Case<Op, Config> {
         compact_after: 1000,
         ..Config::default()
     };
-    let calls = (0..).zip(ops).map(|(id, op)| Call {
-        id,
-        at: ms(1_000) * (id + 1),
-        client: 0,
-        to: NodeId(0),
-        op: op.clone(),
-    });
+    let calls = calls(NodeId(0), ms(1_000), ms(1_000), ops);
     Case {
         heal_at: ms(5_000),
         end_at: ms(20_000),
-        ..calm_case("orders_2pc", cluster(1, &timing), calls.collect())
+        ..calm_case("orders_2pc", cluster(1, &timing), calls)
     }
 }
 
 #[track_caller]
 fn calm_costs(ops: &[Op], expected: &[(&str, usize)]) {
-    let (outcome, record) = judge_recorded(&orders_2pc(), &calm(ops));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (_, record) = run_ok(&orders_2pc(), &calm(ops));
     // The first boot writes what there is at first.
     let servers = record.events.iter().filter(|event| event.node < NodeId(4) && event.at > 0);
     assert_eq!(paid(servers), costs(expected));
@@ -74,8 +69,7 @@ fn a_small_campaign_holds() {
 #[test]
 fn an_order_ends_once() {
     let ops = [place(0), cancel(0), place(0), cancel(1), place(1), report()];
-    let (outcome, record) = judge_recorded(&orders_2pc(), &calm(&ops));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (_, record) = run_ok(&orders_2pc(), &calm(&ops));
     let told = |what: &str| {
         let told = |text: &str| text.starts_with(what);
         record.events.iter().filter(|event| event.node == NodeId(0) && told(&event.text)).count()

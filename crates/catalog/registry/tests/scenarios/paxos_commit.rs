@@ -1,15 +1,16 @@
 //! Paxos Commit: what calm runs cost, that it holds, and that nobody waits for the lost.
 
-use crate::{calm_case, copies_do_no_harm, holds, planted};
-use explorer::{Budget, Progress, explore, judge, judge_recorded};
+use crate::commit::{forces, sends, votes};
+use crate::{calls, copies_do_no_harm, holds, jittery_case, ms, planted, run_ok};
+use explorer::{Budget, Progress, explore, judge};
 use node::{NodeId, Set};
-use protocols::commit::{Action, Config, Item, Key, Op, Role};
+use protocols::commit::{Action, Config, Key, Op, Role};
 use scenarios::bank;
 use scenarios::paxos_commit::paxos_commit;
 use std::time::Duration;
-use world::case::{Case, Clients};
+use world::case::Case;
 use world::fault::EffectPattern;
-use world::{Call, Edge, Fault, Happening, Kind, Network, Place, TraceEvent};
+use world::{Edge, Fault, Kind, Place};
 
 const COORDINATOR: NodeId = NodeId(0);
 
@@ -26,36 +27,21 @@ fn calm(actions: &[Action], acceptors: u16) -> Case<Op, Config> {
     roles.extend(vec![participant; actions.len()]);
     roles.extend(vec![Role::Acceptor; usize::from(acceptors)]);
     let config = |role| Config { role, ..Config::default() };
-    let items = (0..).zip(actions).map(|(at, action)| Item { at, key: Key(0), action: *action });
-    let op = Op { items: items.collect() };
-    Case {
-        end_at: Duration::from_secs(20),
-        sync: Duration::from_micros(200),
-        clients: Clients { count: 1, give_up: Duration::from_secs(1), deduplicated: false },
-        network: Network { slowest: Duration::from_millis(1), ..Network::default() },
-        ..calm_case(
-            "paxos_commit",
-            roles.into_iter().map(config).collect(),
-            vec![Call { id: 0, at: Duration::ZERO, client: 0, to: COORDINATOR, op }],
-        )
-    }
+    jittery_case(
+        "paxos_commit",
+        roles.into_iter().map(config).collect(),
+        calls(COORDINATOR, ms(0), ms(0), &[votes(actions)]),
+        Duration::from_secs(20),
+    )
 }
 
 /// Messages, and the forces of each node.
 fn cost(actions: &[Action], acceptors: u16) -> (usize, Vec<usize>) {
     let case = calm(actions, acceptors);
-    let (outcome, record) = judge_recorded(&paxos_commit(), &case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&paxos_commit(), &case);
     let (_, ok) = outcome.operations;
     assert_eq!(ok, u32::from(!actions.contains(&Action::Veto)));
-    let count = |what, node: Option<usize>| {
-        let counts = |event: &&TraceEvent| {
-            event.what == what && node.is_none_or(|node| event.node.index() == node)
-        };
-        record.events.iter().filter(counts).count()
-    };
-    let forces = (0..case.nodes.len()).map(|node| count(Happening::Force, Some(node)));
-    (count(Happening::Send, None), forces.collect())
+    (sends(&record), (0..case.nodes.len()).map(|node| forces(&record, node)).collect())
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! What a transaction over a partitioned log costs, its trial in small, and what comes of epochs at
 //! which nobody looks, and of offsets that are committed apart.
 
-use crate::{breaks, calm_case, copies_do_no_harm, costs, holds, ms, paid};
-use explorer::judge_recorded;
+use crate::{breaks, calm_case, costs, ms, paid, run_ok};
 use node::NodeId;
 use protocols::pipeline::{Config, Offsets, Op, Role};
 use scenarios::pipeline::{offsets_apart, transactional, unfenced};
@@ -27,8 +26,7 @@ fn what_a_calm_transaction_costs() {
     let op = Op::Add { partition: 0, value: 7 };
     let call = Call { id: 0, at: ms(100), client: 0, to: NodeId(1), op };
     let case = calm_case("pipeline", nodes.map(config).to_vec(), vec![call]);
-    let (outcome, record) = judge_recorded(&transactional(), &case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&transactional(), &case);
     assert_eq!(outcome.operations, (1, 1));
     let mut all = paid(record.events.iter());
     // It looks for inputs as long as it lives.
@@ -52,15 +50,7 @@ fn what_a_calm_transaction_costs() {
     assert_eq!(all, costs(&expected));
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&transactional());
-}
-
-#[test]
-fn a_message_that_is_handled_twice_does_no_harm() {
-    copies_do_no_harm(&transactional());
-}
+small_campaigns!(transactional());
 
 /// Two workers have the same inputs, and both write.
 #[test]

@@ -1,12 +1,11 @@
 //! A cache beside a database: what calm reads and writes cost, a small campaign, and what must be
 //! found.
 
-use crate::{breaks, calm_case, copies_do_no_harm, finds, holds, ms};
-use explorer::judge_recorded;
+use crate::{breaks, calls, calm_case, effects, finds, ms, run_ok};
 use node::NodeId;
 use protocols::product_page::{Config, Op, Page, Role};
 use scenarios::product_page::{delete_then_write, double_delete, product_page};
-use world::{Call, Case, Happening, Origin};
+use world::{Case, Happening, Origin};
 
 const DATABASE: NodeId = NodeId(0);
 const CACHE: NodeId = NodeId(1);
@@ -17,8 +16,6 @@ const WRITE: Op = Op::Write { page: PAGE, price: 7 };
 
 /// A database, a cache and a front; a message takes 1 ms, and the calls come 100 ms apart.
 fn calm(ops: &[Op]) -> Case<Op, Config> {
-    let calls =
-        (0..).zip(ops).map(|(id, op)| Call { id, at: ms(100) * id, client: 0, to: FRONT, op: *op });
     let nodes = [Role::Database, Role::Cache, Role::Front].map(|role| Config {
         role,
         database: DATABASE,
@@ -29,25 +26,15 @@ fn calm(ops: &[Op]) -> Case<Op, Config> {
         patience: ms(50),
         pause: ms(5),
     });
-    calm_case("product_page", nodes.to_vec(), calls.collect())
+    calm_case("product_page", nodes.to_vec(), calls(FRONT, ms(0), ms(100), ops))
 }
 
-/// What a call of a calm case costs, in order: who sends or writes what.
-fn paid(ops: &[Op], call: u32) -> Vec<(NodeId, Happening, String)> {
-    let (outcome, record) = judge_recorded(&product_page(), &calm(ops));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
-    let name = |text: &str| text.split(|c: char| !c.is_alphanumeric()).next().map(str::to_owned);
-    let costs = [Happening::Send, Happening::Force, Happening::Persist, Happening::Snapshot];
-    let events = record.events.iter().filter(|event| event.origin == Some(Origin::Call(call)));
-    let costly = events.filter(|event| costs.contains(&event.what));
-    costly.map(|event| (event.node, event.what, name(&event.text).unwrap_or_default())).collect()
-}
-
+/// Asserts the sends and log writes of the last call, in order.
 #[track_caller]
 fn costs(ops: &[Op], expected: &[(NodeId, Happening, &str)]) {
-    let paid = paid(ops, ops.len() as u32 - 1);
-    let paid: Vec<_> = paid.iter().map(|(node, what, name)| (*node, *what, &name[..])).collect();
-    assert_eq!(paid, expected);
+    let (_, record) = run_ok(&product_page(), &calm(ops));
+    let last = Some(Origin::Call(ops.len() as u32 - 1));
+    assert_eq!(effects(record.events.iter().filter(|event| event.origin == last)), expected);
 }
 
 const MISS: [(NodeId, Happening, &str); 5] = [
@@ -87,10 +74,7 @@ fn a_write_costs_4_messages_and_1_force() {
     costs(&[READ, WRITE], &write);
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&product_page());
-}
+small_campaigns!(product_page());
 
 #[test]
 fn planted_bugs_are_found_by_the_property_that_they_break() {
@@ -99,11 +83,6 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
     finds(&product_page(), "lose_on_restart", "idempotency / double effect");
     finds(&product_page(), "forget_timer(Invalidate)", "cache / stale at rest");
     finds(&product_page(), "forget_timer(Next)", "progress / operation never ends");
-}
-
-#[test]
-fn a_message_that_is_handled_twice_does_no_harm() {
-    copies_do_no_harm(&product_page());
 }
 
 #[test]

@@ -1,15 +1,14 @@
 //! The queue: what a calm job costs, a small campaign, and what must be found.
 
 use crate::{
-    breaks, calm_case, copies_do_no_harm, costs, finds, holds, holds_with_few, paid as cost_of,
+    breaks, calls, costs, finds, holds_with_few, jittery_case, ms, paid as cost_of, run_ok,
 };
-use explorer::judge_recorded;
 use node::{Map, NodeId};
 use protocols::queue::{Config, Job, Op, Role};
 use scenarios::queue::{acknowledge_first, pop_then_process, queue};
 use std::time::Duration;
-use world::case::{Case, Clients};
-use world::{Call, Network, Origin};
+use world::Origin;
+use world::case::Case;
 
 const FRONT: NodeId = NodeId(2);
 
@@ -29,31 +28,20 @@ fn calm(waits: &[bool]) -> Case<Op, Config> {
     };
     let roles = [Role::Broker, Role::Store, Role::Front, Role::Worker];
     let job = Job { account: 0, amount: 5, poison: false };
-    let calls = (0..).zip(waits).map(|(id, wait)| Call {
-        id,
-        at: Duration::from_secs(1 + u64::from(id)),
-        client: 0,
-        to: FRONT,
-        op: Op { job, wait: *wait },
-    });
-    Case {
-        end_at: Duration::from_secs(6),
-        sync: Duration::from_micros(200),
-        clients: Clients { count: 1, give_up: Duration::from_secs(1), deduplicated: false },
-        network: Network { slowest: Duration::from_millis(1), ..Network::default() },
-        ..calm_case(
-            "queue",
-            roles.map(|role| Config { role, ..config.clone() }).to_vec(),
-            calls.collect(),
-        )
-    }
+    let ops: Vec<_> = waits.iter().map(|wait| Op { job, wait: *wait }).collect();
+    let calls = calls(FRONT, ms(1_000), ms(1_000), &ops);
+    jittery_case(
+        "queue",
+        roles.map(|role| Config { role, ..config.clone() }).to_vec(),
+        calls,
+        Duration::from_secs(6),
+    )
 }
 
 /// What nodes sent and wrote because of a call. The `Take` that comes with an `Ack` is for the next
 /// message, and stands for the one that waited for this message.
 fn paid(waits: &[bool], call: u32) -> Map<String, usize> {
-    let (outcome, record) = judge_recorded(&queue(), &calm(waits));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (_, record) = run_ok(&queue(), &calm(waits));
     cost_of(record.events.iter().filter(|event| event.origin == Some(Origin::Call(call))))
 }
 
@@ -81,10 +69,7 @@ fn a_reply_costs_5_messages_and_1_force_more() {
     assert_eq!(paid(&[true], 0), expected);
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&queue());
-}
+small_campaigns!(queue());
 
 #[test]
 fn a_few_faults_do_not_break_it() {
@@ -97,11 +82,6 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
     finds(&queue(), "send_before_force(Committed)", "delivery / lost");
     finds(&queue(), "lose_on_restart", "delivery / duplicate");
     finds(&queue(), "forget_timer(Lease)", "progress / queue not drained");
-}
-
-#[test]
-fn a_message_that_is_handled_twice_does_no_harm() {
-    copies_do_no_harm(&queue());
 }
 
 #[test]

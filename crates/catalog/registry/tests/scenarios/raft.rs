@@ -1,14 +1,16 @@
 //! Raft: what calm runs cost, small campaigns, what must be found, and what its judges must say.
 
-use crate::{breaks, calm_case, copies_do_no_harm, costs, finds, holds, ms, paid};
+use crate::{
+    breaks, calls, copies_do_no_harm, costs, finds, holds, jittery_case, ms, paid, run_ok,
+};
 use explorer::judge_recorded;
 use node::NodeId;
 use protocols::replicated::{Config, Op, RegisterCommand};
 use scenarios::raft::{raft_decisions, raft_lock, raft_register, single_server};
 use std::time::Duration;
-use world::case::{Case, Clients};
+use world::case::Case;
 use world::fault::Direction;
-use world::{Call, Fault, Happening, Kind, Network, Origin, Place, TraceEvent};
+use world::{Fault, Happening, Kind, Origin, Place, TraceEvent};
 
 const SERVERS: usize = 3;
 
@@ -21,28 +23,16 @@ fn calm(commands: &[RegisterCommand]) -> Case<Op<RegisterCommand>, Config> {
         batch: 4,
         compact_after: 0,
     };
-    let calls = (0..).zip(commands).map(|(id, command)| Call {
-        id,
-        at: Duration::from_secs(1 + u64::from(id)),
-        client: 0,
-        to: NodeId(0),
-        op: Op::Command(*command),
-    });
-    Case {
-        end_at: Duration::from_secs(6),
-        sync: Duration::from_micros(200),
-        clients: Clients { count: 1, give_up: Duration::from_secs(1), deduplicated: false },
-        network: Network { slowest: Duration::from_millis(1), ..Network::default() },
-        ..calm_case("raft_register", vec![config; SERVERS], calls.collect())
-    }
+    let ops: Vec<_> = commands.iter().copied().map(Op::Command).collect();
+    let calls = calls(NodeId(0), ms(1_000), ms(1_000), &ops);
+    jittery_case("raft_register", vec![config; SERVERS], calls, Duration::from_secs(6))
 }
 
 /// A command: 2(N − 1) messages, one force at each server. A query: the same messages, no force.
 #[test]
 fn what_a_calm_command_and_a_calm_query_cost() {
     let commands = [RegisterCommand::Write { key: 0, value: 5 }, RegisterCommand::Read { key: 0 }];
-    let (outcome, record) = judge_recorded(&raft_register(), &calm(&commands));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&raft_register(), &calm(&commands));
     assert_eq!(outcome.operations, (2, 2));
     let of = |call| record.events.iter().filter(move |e| e.origin == Some(Origin::Call(call)));
     let others = SERVERS - 1;
@@ -54,8 +44,7 @@ fn what_a_calm_command_and_a_calm_query_cost() {
 /// An election: 6(N − 1) messages with the no-op's, two forces at each server.
 #[test]
 fn what_a_calm_election_costs() {
-    let (outcome, record) = judge_recorded(&raft_register(), &calm(&[]));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (_, record) = run_ok(&raft_register(), &calm(&[]));
     let beats = |e: &&TraceEvent| e.what == Happening::Timer && e.text == "Heartbeat";
     let elected = record.events.iter().find(beats).expect("a leader").at;
     let others = SERVERS - 1;
@@ -95,8 +84,7 @@ fn a_leader_of_a_minority_serves_no_read() {
     let (direction, lasts) = (Direction::Both, ms(5_000));
     let kind = Kind::Cut { nodes: vec![leader, client], direction, lasts };
     case.faults = vec![Fault { id: 0, place: Place::At(ms(1_500)), kind }];
-    let (outcome, record) = judge_recorded(&raft_register(), &case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&raft_register(), &case);
     let ends = [Happening::Ok, Happening::Info];
     let answers = record.events.iter().filter(|e| ends.contains(&e.what));
     let told: Vec<(NodeId, &str)> = answers.map(|e| (e.node, e.text.as_str())).collect();

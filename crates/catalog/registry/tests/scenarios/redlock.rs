@@ -1,12 +1,10 @@
 //! Redlock's costs, its trial in small, and the three ways in which it breaks.
 
-use crate::{breaks, calm_case, costs, holds, ms, paid};
-use explorer::{Outcome, Record, Scenario, judge_recorded};
+use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
+use explorer::Scenario;
 use node::{EffectKind, NodeId};
-use protocols::Redlock;
 use protocols::redlock::{Config, Object, Op, Role};
-use scenarios::redlock::{Redlocks, amnesiac, clock_jump, redlock, unfenced};
-use scenarios::trial::Trial;
+use scenarios::redlock::{amnesiac, clock_jump, redlock, unfenced};
 use std::time::Duration;
 use world::{
     Address, Call, Case, Clients, Edge, EffectPattern, Fault, FaultKind, Kind, Origin, Place,
@@ -46,17 +44,6 @@ fn case(servers: u16, at: &[Duration]) -> Case<Op, Config> {
             calls.collect(),
         )
     }
-}
-
-fn run(scenario: &Trial<Redlock, Redlocks>, case: &Case<Op, Config>) -> (Outcome, Record) {
-    assert!(scenario.valid(case), "the scenario does not accept this case");
-    let (outcome, record) = judge_recorded(scenario, case);
-    assert!(record.missed.is_empty(), "{:?}", record.missed);
-    (outcome, record)
-}
-
-fn signature(outcome: &Outcome) -> Option<String> {
-    outcome.verdict.anomaly().map(|anomaly| anomaly.signature())
 }
 
 /// Acquire is 2N messages, and no lock server writes anything.

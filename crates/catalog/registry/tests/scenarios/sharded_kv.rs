@@ -1,24 +1,21 @@
 //! What a sharded store costs, its trial in small, and what comes of moves that nobody counts.
 
-use crate::{breaks, calm_case, copies_do_no_harm, costs, holds, ms, paid};
-use explorer::judge_recorded;
+use crate::{breaks, calls, calm_case, costs, ms, paid, run_ok};
 use node::NodeId;
 use protocols::sharded_kv::{Config, Op, Range, Role};
 use scenarios::sharded_kv::{sharded, without_epochs};
+use world::Origin;
 use world::case::Case;
-use world::{Call, Origin};
 
 /// An authority, two servers and a router, a message takes 1 ms; the calls come 100 ms apart.
 fn case(ops: &[Op]) -> Case<Op, Config> {
-    let call =
-        |(id, op): (u32, &Op)| Call { id, at: ms(100) * id, client: 0, to: NodeId(3), op: *op };
     let nodes = [Role::Authority, Role::Server, Role::Server, Role::Router].map(|role| Config {
         role,
         authority: NodeId(0),
         owners: vec![NodeId(1), NodeId(2)],
         resend: ms(50),
     });
-    calm_case("sharded_kv", nodes.to_vec(), (0..).zip(ops).map(call).collect())
+    calm_case("sharded_kv", nodes.to_vec(), calls(NodeId(3), ms(0), ms(100), ops))
 }
 
 /// A read takes 2 messages, a write 2 and 1 force, a move 6 and 3; by a map that is one move old it
@@ -27,8 +24,7 @@ fn case(ops: &[Op]) -> Case<Op, Config> {
 fn what_calm_operations_cost() {
     let (read, write) = (Op::Read { key: 0 }, |value| Op::Write { key: 0, value });
     let ops = [write(1), read, Op::Move { range: Range(0), to: NodeId(2) }, write(2), read];
-    let (outcome, record) = judge_recorded(&sharded(), &case(&ops));
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&sharded(), &case(&ops));
     assert_eq!(outcome.operations, (5, 5));
     let of = |call| paid(record.events.iter().filter(|e| e.origin == Some(Origin::Call(call))));
     let (ask, answer, written) = (("send Ask", 1), ("send Answer", 1), ("force Written", 1));
@@ -52,15 +48,7 @@ fn what_calm_operations_cost() {
     assert_eq!(of(4), costs(&[ask, answer]));
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&sharded());
-}
-
-#[test]
-fn a_message_that_is_handled_twice_does_no_harm() {
-    copies_do_no_harm(&sharded());
-}
+small_campaigns!(sharded());
 
 /// A copy of the data that comes late makes a second owner.
 #[test]

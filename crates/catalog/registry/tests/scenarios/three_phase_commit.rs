@@ -1,16 +1,17 @@
 //! Three-phase commit: what calm runs cost, where it holds, and where two suspicions break it.
 
-use crate::{breaks, calm_case, campaign, holds, signatures};
-use explorer::{AnyScenario, Narrow, Scenario, judge, judge_recorded};
+use crate::commit::{forces, sends, votes};
+use crate::{breaks, calls, campaign, holds, jittery_case, ms, run_ok, signatures};
+use explorer::{AnyScenario, Narrow, Scenario, judge};
 use node::{Map, NodeId, Set};
-use protocols::commit::{Action, Config, Item, Key, Op, Role};
+use protocols::commit::{Action, Config, Key, Op, Role};
 use scenarios::three_phase_commit::{
     asynchronous, is_synchronous, three_phase_commit, version_a, version_b, version_c,
 };
 use std::time::Duration;
-use world::case::{Case, Clients};
+use world::case::Case;
 use world::fault::EffectPattern;
-use world::{Call, Edge, Fault, FaultKind, Happening, Kind, Network, Place, TraceEvent};
+use world::{Edge, Fault, FaultKind, Kind, Place};
 
 const COORDINATOR: NodeId = NodeId(0);
 
@@ -23,37 +24,23 @@ fn calm(actions: &[Action]) -> Case<Op, Config> {
     let mut nodes = vec![config(Role::Coordinator { participants: ids, acceptors: Vec::new() })];
     let balances = vec![(Key(0), 10)];
     nodes.resize(actions.len() + 1, config(Role::Participant { balances }));
-    let items = (0..).zip(actions).map(|(at, action)| Item { at, key: Key(0), action: *action });
-    let op = Op { items: items.collect() };
-    Case {
-        end_at: Duration::from_secs(20),
-        sync: Duration::from_micros(200),
-        clients: Clients { count: 1, give_up: Duration::from_secs(1), deduplicated: false },
-        network: Network { slowest: Duration::from_millis(1), ..Network::default() },
-        ..calm_case(
-            "three_phase_commit",
-            nodes,
-            vec![Call { id: 0, at: Duration::ZERO, client: 0, to: COORDINATOR, op }],
-        )
-    }
+    jittery_case(
+        "three_phase_commit",
+        nodes,
+        calls(COORDINATOR, ms(0), ms(0), &[votes(actions)]),
+        Duration::from_secs(20),
+    )
 }
 
 /// Messages, forces of the coordinator, and forces of each participant.
 fn cost(actions: &[Action]) -> (usize, usize, Vec<usize>) {
     let case = calm(actions);
     assert!(is_synchronous(&case));
-    let (outcome, record) = judge_recorded(&three_phase_commit(), &case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&three_phase_commit(), &case);
     let (_, ok) = outcome.operations;
     assert_eq!(ok, u32::from(!actions.contains(&Action::Veto)));
-    let count = |what, node: Option<usize>| {
-        let counts = |event: &&TraceEvent| {
-            event.what == what && node.is_none_or(|node| event.node.index() == node)
-        };
-        record.events.iter().filter(counts).count()
-    };
-    let forces = |node| count(Happening::Force, Some(node));
-    (count(Happening::Send, None), forces(0), (1..=actions.len()).map(forces).collect())
+    let participants = (1..=actions.len()).map(|node| forces(&record, node));
+    (sends(&record), forces(&record, 0), participants.collect())
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! What transactions cost, their trial in small, and what snapshot isolation lets through.
 
-use crate::{breaks, calm_case, copies_do_no_harm, costs, holds, ms, paid};
-use explorer::judge_recorded;
+use crate::{breaks, calls, calm_case, copies_do_no_harm, costs, holds, ms, paid, run_ok};
 use node::NodeId;
 use protocols::transactions::file_system::entry;
 use protocols::transactions::{Action, Config, Isolation, Key, Op, Role, Step};
@@ -9,18 +8,11 @@ use scenarios::transactions::{
     bank, both_leave, cross_renames, file_system, last_event, parcels, patients, percolator,
     registers, serializable, write_skew,
 };
+use world::Origin;
 use world::case::Case;
-use world::{Call, Origin};
 
 /// An oracle, two tablets and a worker, a message takes 1 ms; the calls come 100 ms apart.
 fn case(scenario: &str, isolation: Isolation, ops: &[Op]) -> Case<Op, Config> {
-    let calls = (0..).zip(ops).map(|(id, op)| Call {
-        id,
-        at: ms(100) * id,
-        client: 0,
-        to: NodeId(3),
-        op: op.clone(),
-    });
     let nodes = [Role::Oracle, Role::Tablet, Role::Tablet, Role::Worker].map(|role| Config {
         role,
         oracle: NodeId(0),
@@ -32,7 +24,7 @@ fn case(scenario: &str, isolation: Isolation, ops: &[Op]) -> Case<Op, Config> {
         backoff: ms(5),
         attempts: 4,
     });
-    calm_case(scenario, nodes.to_vec(), calls.collect())
+    calm_case(scenario, nodes.to_vec(), calls(NodeId(3), ms(0), ms(100), ops))
 }
 
 fn op(steps: &[(u8, Action)]) -> Op {
@@ -46,8 +38,7 @@ fn what_calm_transactions_cost() {
     let write = op(&[(0, Action::Append), (1, Action::Append), (2, Action::Read)]);
     let read = op(&[(0, Action::Read), (1, Action::Read)]);
     let case = case("percolator", Isolation::Snapshot, &[write, read]);
-    let (outcome, record) = judge_recorded(&percolator(), &case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&percolator(), &case);
     assert_eq!(outcome.operations, (2, 2));
     let of = |call| record.events.iter().filter(move |e| e.origin == Some(Origin::Call(call)));
     let written = [
@@ -76,8 +67,7 @@ fn what_calm_transactions_cost() {
 fn what_a_calm_rename_costs() {
     let rename = op(&[(entry(0, 0).0, Action::Rename(entry(2, 1)))]);
     let case = case("file_system", Isolation::Serializable, &[rename]);
-    let (outcome, record) = judge_recorded(&file_system(), &case);
-    assert!(outcome.verdict.holds(), "{}", outcome.verdict);
+    let (outcome, record) = run_ok(&file_system(), &case);
     assert_eq!(outcome.operations, (1, 1));
     let expected = [
         ("send GetTimestamp", 2),

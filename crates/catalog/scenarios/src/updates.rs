@@ -1,0 +1,45 @@
+//! Checks that each update takes effect at most once, and that its response agrees.
+
+use checkers::Judged;
+use checkers::idempotency::{Answer, Idempotency};
+use history::{Event, What};
+use node::Map;
+use std::fmt::Debug;
+
+/// Feeds the updates in a history to an idempotency checker, incrementally.
+pub(crate) struct Updates<Op, Ret> {
+    /// Keyed by call number, which is unique in a case.
+    pub(crate) checker: Idempotency<u32, Op, Ret>,
+    /// The call number and operation of each update, by its number in the history.
+    invoked: Map<u32, (u32, Op)>,
+    events_read: usize,
+}
+
+impl<Op, Ret> Default for Updates<Op, Ret> {
+    fn default() -> Self {
+        Self { checker: Idempotency::default(), invoked: Map::new(), events_read: 0 }
+    }
+}
+
+impl<Op: Copy + Eq + Debug, Ret: Clone + Eq + Debug> Updates<Op, Ret> {
+    /// Checks the events added since the last call, except those of read-only operations.
+    pub(crate) fn read(&mut self, events: &[Event<Op, Ret>], only_reads: fn(Op) -> bool) -> Judged {
+        for event in &events[self.events_read..] {
+            match (&event.what, self.invoked.get(&event.op)) {
+                (&What::Invoke(op), _) if !only_reads(op) => {
+                    self.invoked.insert(event.op, (event.call, op));
+                    self.checker.asked(event.call, op);
+                }
+                (What::Ok(ret), Some(&(call, op))) => {
+                    self.checker.answered(call, op, Answer::Done(ret.clone()))?
+                }
+                (What::Fail(_), Some(&(call, op))) => {
+                    self.checker.answered(call, op, Answer::Failed)?
+                }
+                _ => {}
+            }
+        }
+        self.events_read = events.len();
+        Ok(())
+    }
+}

@@ -1,0 +1,63 @@
+//! The options of a linearizability check.
+
+use serde::{Deserialize, Serialize};
+
+/// The limits at which a check gives up and returns `Unknown`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Budget {
+    /// The most model steps. The default is [`STEPS`](crate::STEPS), which says how they are
+    /// counted.
+    pub steps: Option<u64>,
+    /// The most bytes per thread, not counting the history. States are measured with `size_of`. A
+    /// method that needs more is skipped or stopped.
+    pub memory: usize,
+}
+
+impl Default for Budget {
+    fn default() -> Self {
+        Self { steps: None, memory: 256 << 20 }
+    }
+}
+
+/// The consistency model to check.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Consistency {
+    /// It keeps real time: what completed before another began is before it.
+    #[default]
+    Linearizable,
+    /// The order respects each process's own order, but not real time. All objects are checked
+    /// together, because a history can be sequentially consistent on each object but not as a
+    /// whole. There are no [`orders`](crate::Report::orders) and no [`explanation`](crate::Report::explanation).
+    Sequential,
+}
+
+/// Options for [`check`](crate::check).
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Options {
+    /// Limits on steps and memory.
+    pub budget: Budget,
+    /// The consistency model to check.
+    pub consistency: Consistency,
+    /// How many threads judge objects, each one after the other; 0 is as good as 1. The report
+    /// does not depend on it.
+    pub threads: usize,
+    /// Whether a history that holds comes with its [`orders`](crate::Report::orders).
+    pub orders: bool,
+    /// Whether one that does not comes with an [`explanation`](crate::Report::explanation).
+    pub explain: bool,
+    /// The one method to use, for comparisons; without it the cheapest that can judge.
+    pub method: Option<Method>,
+}
+
+/// How an object's operations were judged.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Method {
+    /// The model's own procedure, [`Model::decide`].
+    Decision,
+    /// Just-in-time linearization: tracks all possible states while it reads the history.
+    JustInTime,
+    /// Depth-first search for an order.
+    DepthFirst,
+}
