@@ -1,4 +1,5 @@
-//! The page of a history: its operations, and what shows that they are wrong.
+//! Collects the data for the HTML page of a recorded history: its events, and the evidence of a
+//! violation.
 
 use crate::Checked;
 use crate::recorded::{Evidence, Opinion, Shown};
@@ -8,32 +9,32 @@ use history::recorded::{Format, Kind, Process, Recorded, read};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Events that are drawn: of a longer history those around what is wrong.
+/// The maximum number of events to draw. A longer history is cut to those around the violation.
 const EVENTS: usize = 4_000;
-/// Processes that have a column.
+/// The maximum number of processes that get a column.
 const COLUMNS: usize = 12;
-/// Operations that are listed of an order; more stand before them.
+/// How many trailing operations of a linearization to show.
 const LISTED: usize = 12;
-/// Functions that are called for what they answer, even if that is nothing.
-const QUESTIONS: [&str; 4] = ["read", "txn", "dequeue", "get"];
-/// Phenomena that are told.
+/// Functions whose result is shown even if it is `nil`.
+const QUERIES: [&str; 4] = ["read", "txn", "dequeue", "get"];
+/// The maximum number of phenomena to show.
 const WITNESSES: usize = 3;
 
-/// As `data.ts` of the page has it.
+/// Returns the page's data, in the format that the `page` crate reads.
 pub(super) fn data(checked: &Checked<'_>, opinion: &Opinion, command: &str, text: &str) -> Value {
     let (verdict, message) = match &opinion.verdict {
-        Verdict::Holds => ("holds", format!("keeps to {}", checked.against)),
+        Verdict::Holds => ("holds", format!("no violation of {}", checked.against)),
         Verdict::Unknown(why) => ("unknown", why.clone()),
         Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
     };
-    let lines = opinion.evidence.as_ref().map(shown).unwrap_or_default();
-    let drawn = Drawn::new(checked.format, text, &lines);
+    let lines = opinion.evidence.as_ref().map(evidence_lines).unwrap_or_default();
+    let timeline = Timeline::new(checked.format, text, &lines);
     let evidence = opinion.evidence.as_ref().map(|evidence| match &evidence.shown {
-        Shown::NoOrder(explanation) => drawn.no_order(explanation, evidence),
-        Shown::Phenomena(witnesses, standing) => drawn.phenomena(witnesses, standing, evidence),
+        Shown::NoOrder(explanation) => timeline.no_order(explanation, evidence),
+        Shown::Phenomena(witnesses, standing) => timeline.phenomena(witnesses, standing, evidence),
     });
     let Opinion { operations, unknown, .. } = opinion;
-    let read = format!("{operations} operations, {unknown} of unknown outcome");
+    let size = format!("{operations} ({unknown} with unknown outcome)");
     json!({
         "kind": "history",
         "title": checked.file,
@@ -41,25 +42,25 @@ pub(super) fn data(checked: &Checked<'_>, opinion: &Opinion, command: &str, text
         "message": message,
         "command": command,
         "facts": [
-            ["read", read],
-            ["held to", checked.against.clone()],
+            ["operations", size],
+            ["checked with", checked.against.clone()],
             ["method", opinion.method.clone()],
         ],
-        "names": drawn.names,
+        "names": timeline.names,
         "servers": 0,
-        "events": drawn.events,
+        "events": timeline.events,
         "evidence": evidence,
     })
 }
 
-/// The lines on which operations begin that show what is wrong, and where they end.
-fn shown(evidence: &Evidence) -> BTreeSet<usize> {
-    let told = |told: &Told| [Some(told.invoked), told.completed].into_iter().flatten();
+/// Returns the lines on which the operations in the evidence begin and end.
+fn evidence_lines(evidence: &Evidence) -> BTreeSet<usize> {
+    let ends = |told: &Told| [Some(told.invoked), told.completed].into_iter().flatten();
     let lines: Vec<u32> = match &evidence.shown {
         Shown::NoOrder(explanation) => {
             let Explanation { culprit, core, ended_by, .. } = &**explanation;
             let all = core.iter().chain([culprit]).chain(ended_by);
-            all.flat_map(told).map(|event| evidence.line(event)).collect()
+            all.flat_map(ends).map(|event| evidence.line(event)).collect()
         }
         Shown::Phenomena(witnesses, _) => {
             let named = witnesses.iter().take(WITNESSES).flat_map(|witness| &witness.transactions);
@@ -70,24 +71,24 @@ fn shown(evidence: &Evidence) -> BTreeSet<usize> {
     lines.into_iter().map(|line| line as usize).collect()
 }
 
-/// The events that the page has.
-struct Drawn {
+/// The columns and events to draw.
+struct Timeline {
     names: Vec<String>,
     events: Vec<Value>,
-    /// For each line the event that begins an operation there.
+    /// The index of each invocation in `events`, by line.
     begins: BTreeMap<usize, usize>,
-    /// What each of these asks.
-    asked: BTreeMap<usize, String>,
+    /// The text of each invocation, by line.
+    requests: BTreeMap<usize, String>,
 }
 
-impl Drawn {
+impl Timeline {
     fn new(format: Format, text: &str, shown: &BTreeSet<usize>) -> Self {
-        // What cannot be read has ended the command before this.
+        // A parse error would have ended the command already.
         let all: Vec<Recorded<'_>> = read(format, text).map_while(Result::ok).collect();
         let window = window(&all, shown);
         let is_shown = |recorded: &&Recorded<'_>| shown.contains(&recorded.line);
         let is_fault = |recorded: &&Recorded<'_>| !recorded.process.is_client();
-        // Who shows it has a column in any case, and so have faults.
+        // Fault injectors and the processes in the evidence get columns first.
         let mut names: Vec<String> = Vec::new();
         let first = window.iter().filter(is_fault).chain(window.iter().filter(is_shown));
         for recorded in first.chain(window) {
@@ -97,47 +98,49 @@ impl Drawn {
             }
         }
         let number = |name: &str| name.rsplit(' ').next().and_then(|n| n.parse::<u64>().ok());
-        // Faults stand left, where they are seen without scrolling.
+        // Fault injectors go on the left, where they are visible without scrolling.
         names.sort_by_cached_key(|name| (number(name), name.clone()));
-        let mut drawn =
-            Self { names, events: Vec::new(), begins: BTreeMap::new(), asked: BTreeMap::new() };
-        let mut call = vec![0; drawn.names.len()];
-        let mut given = vec![String::new(); drawn.names.len()];
+        let mut timeline =
+            Self { names, events: Vec::new(), begins: BTreeMap::new(), requests: BTreeMap::new() };
+        let mut call = vec![0; timeline.names.len()];
+        let mut given = vec![String::new(); timeline.names.len()];
         for recorded in window {
             let name = name(&recorded.process);
-            let Some(lane) = drawn.names.iter().position(|known| *known == name) else { continue };
-            let (what, mut text) = told(recorded);
+            let Some(lane) = timeline.names.iter().position(|known| *known == name) else {
+                continue;
+            };
+            let (what, mut text) = describe(recorded);
             if what == "invoke" {
                 call[lane] += 1;
                 given[lane] = recorded.value.to_string();
-                drawn.begins.entry(recorded.line).or_insert(drawn.events.len());
-                drawn.asked.insert(recorded.line, text.clone());
+                timeline.begins.entry(recorded.line).or_insert(timeline.events.len());
+                timeline.requests.insert(recorded.line, text.clone());
             }
-            if QUESTIONS.contains(&&*recorded.f) {
+            if QUERIES.contains(&&*recorded.f) {
                 if what == "ok" && text.is_empty() {
                     "nil".clone_into(&mut text);
                 }
             } else if matches!(what, "ok" | "fail") && text == given[lane] {
-                // Many histories answer a write with what was written: that tells nothing.
+                // Many histories echo a write's argument as its result.
                 text.clear();
             }
             let origin = format!("call {}", call[lane]);
             let event = json!([recorded.line, lane, 0, what, -1, 0, origin, text, ""]);
-            drawn.events.push(event);
+            timeline.events.push(event);
         }
-        drawn
+        timeline
     }
 
-    /// An operation: what it says, and the event that begins it.
-    fn operation(&self, line: u32, said: String) -> Value {
+    /// Returns the page's `Operation`: a label, and the index of the invocation on `line` or -1.
+    fn operation(&self, line: u32, label: String) -> Value {
         let event = self.begins.get(&(line as usize)).map_or(-1, |event| *event as i64);
-        json!([said, event])
+        json!([label, event])
     }
 
-    fn told(&self, told: &Told, evidence: &Evidence) -> Value {
+    fn checked_operation(&self, told: &Told, evidence: &Evidence) -> Value {
         let answer = told.ret.as_deref().filter(|_| told.completed.is_some());
-        let said = format!("{}: {} → {}", told.actor, told.op, answer.unwrap_or("unknown"));
-        self.operation(evidence.line(told.invoked), said)
+        let label = format!("{}: {} → {}", told.actor, told.op, answer.unwrap_or("unknown"));
+        self.operation(evidence.line(told.invoked), label)
     }
 
     fn no_order(&self, explanation: &Explanation, evidence: &Evidence) -> Value {
@@ -145,20 +148,20 @@ impl Drawn {
         let before = order.len().saturating_sub(LISTED);
         let listed = order[before..].iter().map(|number| {
             let (begin, end) = evidence.lines_of(*number);
-            let asked = self.asked.get(&(begin as usize)).cloned().unwrap_or_default();
+            let request = self.requests.get(&(begin as usize)).cloned().unwrap_or_default();
             let lines =
                 end.map_or(format!("line {begin}"), |end| format!("lines {begin} to {end}"));
-            self.operation(begin, format!("{asked} ({lines})"))
+            self.operation(begin, format!("{request} ({lines})"))
         });
-        let tell = |told: &Told| self.told(told, evidence);
+        let link = |told: &Told| self.checked_operation(told, evidence);
         json!({
             "kind": "order",
-            "culprit": tell(culprit),
+            "culprit": link(culprit),
             "before": before,
             "order": listed.collect::<Vec<_>>(),
             "states": states,
-            "endedBy": ended_by.as_ref().map(tell),
-            "core": core.iter().map(tell).collect::<Vec<_>>(),
+            "endedBy": ended_by.as_ref().map(link),
+            "core": core.iter().map(link).collect::<Vec<_>>(),
             "reason": reason.clone().unwrap_or_default(),
         })
     }
@@ -167,8 +170,8 @@ impl Drawn {
         let found = found.iter().take(WITNESSES).map(|witness| {
             let transactions = witness.transactions.iter().map(|named| {
                 let (begin, _) = evidence.lines_of(named.op);
-                let said = self.operation(begin, named.did.clone());
-                json!({ "name": named.name, "did": said })
+                let label = self.operation(begin, named.did.clone());
+                json!({ "name": named.name, "did": label })
             });
             json!({
                 "name": witness.phenomenon.to_string(),
@@ -183,15 +186,15 @@ impl Drawn {
             "kind": "phenomena",
             "found": found.collect::<Vec<_>>(),
             "standing": [
-                ["holds", levels(&standing.holds)],
-                ["violates", levels(&standing.violated)],
+                ["satisfied", levels(&standing.holds)],
+                ["violated", levels(&standing.violated)],
                 ["unknown", levels(&standing.unknown)],
             ],
         })
     }
 }
 
-/// The events around what is wrong.
+/// Returns at most [`EVENTS`] events, ending shortly after the last line in `shown`.
 fn window<'r, 'a>(all: &'r [Recorded<'a>], shown: &BTreeSet<usize>) -> &'r [Recorded<'a>] {
     if all.len() <= EVENTS {
         return all;
@@ -203,7 +206,7 @@ fn window<'r, 'a>(all: &'r [Recorded<'a>], shown: &BTreeSet<usize>) -> &'r [Reco
     &all[end - EVENTS..end]
 }
 
-/// The name of a column: as verdicts have it.
+/// Returns the name that verdicts use for a process.
 fn name(process: &Process<'_>) -> String {
     match process {
         Process::Number(number) => format!("client {number}"),
@@ -212,8 +215,8 @@ fn name(process: &Process<'_>) -> String {
     }
 }
 
-/// What an event is on the page, and what it says.
-fn told(recorded: &Recorded<'_>) -> (&'static str, String) {
+/// Returns an event's kind and text for the page.
+fn describe(recorded: &Recorded<'_>) -> (&'static str, String) {
     let Recorded { kind, f, key, value, .. } = recorded;
     let key = key.as_ref().map(|key| format!("{key} ")).unwrap_or_default();
     let value = match value.to_string() {
@@ -225,6 +228,6 @@ fn told(recorded: &Recorded<'_>) -> (&'static str, String) {
         Kind::Invoke => ("invoke", format!("{f} {key}{value}").trim_end().to_owned()),
         Kind::Ok => ("ok", value),
         Kind::Fail => ("fail", value),
-        Kind::Info => ("info", "the outcome is unknown".to_owned()),
+        Kind::Info => ("info", "outcome unknown".to_owned()),
     }
 }
