@@ -4,23 +4,23 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-room=$(mktemp -d)
-trap 'rm -rf "$room"' EXIT
+pages=$(mktemp -d)
+trap 'rm -rf "$pages"' EXIT
 (cd crates/page/web && npm ci --silent)
-cargo build --release
+cargo build --bin tribunal
 # Planted bugs are built once, for all scenarios that have a saved one.
 planted=$(find tests/repros/mutants -mindepth 1 -maxdepth 1 -printf '%f,')
 find tests/repros -name '*.toml' -printf '%P\n' | sort | while read -r case; do
-  TRIBUNAL_ONLY=$planted target/release/tribunal view "tests/repros/$case" \
-    --out "$room/$(tr / . <<<"${case%.toml}").html" >/dev/null </dev/null
+  TRIBUNAL_ONLY=$planted target/debug/tribunal view "tests/repros/$case" \
+    --out "$pages/$(tr / . <<<"${case%.toml}").html" >/dev/null </dev/null
 done
 
 # These commands find violations, so exit code 1 is expected.
 found() { "$@" >/dev/null || [[ $? == 1 ]]; }
-found target/release/tribunal check crates/check/tests/histories/write-skew.json \
-  --txn list-append --isolation serializable --html "$room/history.html"
-found target/release/tribunal check crates/check/tests/histories/overwritten.edn \
-  --model cas-register --html "$room/nemesis.html"
-found target/release/tribunal explore naive::queue_pop_then_process --seeds 2000 \
-  --repros "$room/repros" --report "$room/report"
-node crates/page/web/test.mjs "$room"/*.html "$room"/report/*.html
+found target/debug/tribunal check crates/check/tests/histories/write-skew.json \
+  --txn list-append --isolation serializable --html "$pages/history.html"
+found target/debug/tribunal check crates/check/tests/histories/overwritten.edn \
+  --model cas-register --html "$pages/nemesis.html"
+found target/debug/tribunal explore naive::queue_pop_then_process naive::snapshot_isolation \
+  --seeds 2000 --repros "$pages/repros" --report "$pages/report"
+node crates/page/web/test.mjs "$pages"/*.html "$pages"/report/*.html

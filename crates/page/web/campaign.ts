@@ -2,9 +2,10 @@
 
 import type { Campaign, Scenario } from "./data";
 import { count, element } from "./dom";
+import { firstLine } from "./headline";
 
 export function campaign({ scenarios }: Campaign): HTMLElement {
-  const head = ["scenario", "verdict", "cases", "cases a second", "faults with an effect", "marks reached"];
+  const head = ["scenario", "verdict", "cases", "cases/s", "effective faults", "marks reached"];
   const table = element("table", "", element("tr", "", ...head.map((name) => element("th", "", name))));
   for (const scenario of scenarios) table.append(row(scenario));
   return element("article", "", table, ...scenarios.map(section));
@@ -18,7 +19,7 @@ function row(scenario: Scenario): HTMLElement {
   link.href = `#${encodeURIComponent(anchor(name))}`;
   const effective = faults.filter(([, , effective]) => effective > 0).length;
   const reached = marks.filter(([, cases]) => cases > 0).length;
-  const word = `${verdict}${expected ? "" : " (not expected)"}`;
+  const word = `${verdict}${expected ? "" : " (unexpected)"}`;
   const cells = [
     element("td", "", link),
     element("td", expected ? "" : "unexpected", word),
@@ -34,15 +35,15 @@ function section(scenario: Scenario): HTMLElement {
   const made = element("section", "scenario", element("h2", "", name));
   made.id = anchor(name);
   const [begun, ok] = operations;
-  made.append(element("p", "", `${count(cases, "case")}, ${count(begun, "operation")}, ${ok.toLocaleString("en")} of them ok. ${message}`));
+  made.append(element("p", "", `${count(cases, "case")}, ${count(begun, "operation")}, ${ok.toLocaleString("en")} successful. ${firstLine(message)}`));
   for (const reason of vacuous) made.append(element("p", "unexpected", reason));
   if (failures.length > 0) made.append(element("h3", "", "Failures"), element("ul", "", ...failures.map(failure)));
   const tables = element("div", "tables");
   if (faults.length > 0) {
     const bars = faults.map(([kind, drawn, effective]) => bar(kind.replaceAll("_", " "), effective, drawn));
-    tables.append(bars_of("Faults: cases in which they changed something, of those that had them", bars));
+    tables.append(bars_of("Faults: cases in which each had an effect, out of those that injected it", bars));
   }
-  if (marks.length > 0) tables.append(bars_of("Marks: cases that reached them", marks.map(([mark, n]) => bar(mark, n, cases))));
+  if (marks.length > 0) tables.append(bars_of("Marks: cases that reached each", marks.map(([mark, n]) => bar(mark, n, cases))));
   for (const { name, told, buckets } of metrics) {
     const most = Math.max(1, ...buckets.map(([, n]) => n));
     tables.append(bars_of(`${name}: ${told}`, buckets.map(([upTo, n]) => bar(`up to ${upTo}`, n, most, true))));
@@ -54,7 +55,7 @@ function section(scenario: Scenario): HTMLElement {
 function failure({ signature, message, cases, seed, page }: Scenario["failures"][number]): HTMLElement {
   const name = element(page ? "a" : "b", "", signature);
   if (name instanceof HTMLAnchorElement) name.href = page;
-  return element("li", "", name, ` in ${count(cases, "case")}, first with seed ${seed}: ${message}`);
+  return element("li", "", name, ` in ${count(cases, "case")}, first with seed ${seed}: ${page ? firstLine(message) : message}`);
 }
 
 function bars_of(title: string, rows: HTMLElement[]): HTMLElement {

@@ -99,7 +99,7 @@ export interface Phenomena {
 export interface Phenomenon {
   name: string;
   message: string;
-  transactions: { name: string; did: Operation }[];
+  transactions: { name: string; by?: string; did: Operation }[];
   /** For a cycle: why each comes before the next. */
   steps: { before: string; after: string; dependency: string; because: string }[];
 }

@@ -10,26 +10,27 @@ const RECORDS = 8;
 
 /** Kinds of events, for who does not know the engine's words. */
 const KINDS: Record<string, string> = {
-  boot: "starts",
-  request: "a request arrives",
-  receive: "a message arrives",
-  timer: "a wait is over",
-  drop: "a message is lost",
-  persist: "is written, not yet forced to disk",
-  force: "is forced to disk",
-  snapshot: "replaces the log",
-  synced: "is safe on disk",
-  send: "a message leaves",
-  settimer: "begins to wait",
-  canceltimer: "waits no more",
-  reply: "an answer leaves",
-  mark: "a situation worth counting",
-  invoke: "an operation begins",
-  ok: "the operation ends",
-  fail: "the operation fails",
-  info: "nobody knows whether it took effect",
-  fault: "a fault, or what it did",
-  lifted: "a fault ends",
+  boot: "node starts",
+  request: "request received",
+  receive: "message received",
+  timer: "timer fired",
+  drop: "message lost",
+  persist: "record written, not yet synced",
+  force: "record forced to disk",
+  snapshot: "snapshot replaces the log",
+  synced: "sync completed",
+  send: "message sent",
+  settimer: "timer set",
+  canceltimer: "timer cancelled",
+  reply: "reply sent",
+  mark: "coverage mark reached",
+  invoke: "operation invoked",
+  ok: "operation succeeded",
+  fail: "operation failed",
+  info: "operation's outcome unknown",
+  fault: "fault, or its effect",
+  lifted: "fault ended",
+  heal: "all faults ended",
 };
 
 /** What a node is at some moment. */
@@ -60,19 +61,19 @@ export class Detail {
     const parts: HTMLElement[] = [element("h2", "", told || KINDS[what] || what)];
     if (node >= 0) {
       const facts: [string, string][] = [
-        ["when", run.kind === "history" ? `line ${when}` : time(when)],
-        ["where", life > 1 ? `${name}, life ${life}` : name],
-        ["what", KINDS[what] ?? what],
-        ["with", run.names[peer] ?? ""],
+        [run.kind === "history" ? "position" : "time", run.kind === "history" ? `line ${when}` : time(when)],
+        ["machine", life > 1 ? `${name}, incarnation ${life}` : name],
+        ["event", run.kind === "history" && what === "mark" ? "fault injector's action" : (KINDS[what] ?? what)],
+        ["peer", run.names[peer] ?? ""],
         ["caused by", run.kind === "run" ? origin : ""],
       ];
-      if (futures) facts.push(["other futures", `${futures[1]} of ${futures[2]} fail from here`]);
+      if (futures) facts.push(["continuations", `${futures[1]} of ${futures[2]} fail from here`]);
       parts.push(list(facts));
     }
     if (source) {
       const line = run.sources?.[source];
       const code = element("pre", "", line ?? "");
-      parts.push(element("p", "from", `asked for at ${source}`), ...(line ? [code] : []));
+      parts.push(element("p", "from", `Source: ${source}`), ...(line ? [code] : []));
     }
     if (said(what, text) !== text) parts.push(element("pre", "", text));
     this.place.replaceChildren(...parts, ...this.nodes(index, node));
@@ -144,8 +145,8 @@ function log(before: string[], after: string[]): HTMLElement {
   const first = Math.max(0, after.length - RECORDS);
   const head = after.length === 0 ? "durable log: empty" : "durable log:";
   const made = element("div", "log", element("p", "", head));
-  if (lost > 0) made.append(element("p", "", element("del", "", `${lost} replaced`)));
-  if (first > 0) made.append(element("p", "", `⋯ ${first} before`));
+  if (lost > 0) made.append(element("p", "", element("del", "", `${lost} removed`)));
+  if (first > 0) made.append(element("p", "", `⋯ ${first} earlier`));
   const items = after.slice(first).map((record, at) => {
     return element("li", "", first + at < same ? record : element("ins", "", record));
   });

@@ -21,8 +21,10 @@ export default defineConfig(
   globalIgnores(["page.js", ...unlinted]),
   js.configs.recommended,
   {
-    files: ["**/*.ts"],
+    files: ["**/*.ts", "assertions.mjs"],
     extends: [typescript.configs.recommendedTypeChecked],
     languageOptions: { parserOptions: { projectService: true } },
+    // The compiler checks names, and knows the browser's globals.
+    rules: { "no-undef": "off" },
   },
 );

@@ -2,13 +2,15 @@
 
 import { campaign } from "./campaign";
 import { type Campaign, type Data, type Run, unpack } from "./data";
+import { decisiveEvent } from "./decisive";
 import { Detail } from "./detail";
 import { by, count, list } from "./dom";
 import { evidence } from "./evidence";
+import { showHeadline, summarize } from "./headline";
 import { type Note, type Row } from "./model";
 import { Timeline, matters } from "./timeline";
 import * as reasons from "./why";
-import { headline, said } from "./words";
+import { said } from "./words";
 
 const data = unpack(JSON.parse(by("data").textContent!) as Data);
 
@@ -19,7 +21,7 @@ function head({ title, command, facts }: Data): void {
   by("copy").addEventListener("click", () => {
     getSelection()?.selectAllChildren(by("command"));
     document.execCommand("copy");
-    by("copy").textContent = "copied";
+    by("copy").textContent = "Copied";
   });
 }
 
@@ -31,9 +33,10 @@ function showCampaign(shown: Campaign): void {
 }
 
 function showRun(run: Run): void {
-  const message = headline(run);
+  const message = summarize(run).headline;
   document.title = `${run.title}: ${message}`;
-  by("message").textContent = message;
+  showHeadline(run);
+  addEventListener("resize", () => showHeadline(run));
   by("verdict").textContent = run.verdict.toUpperCase();
   by("verdict").classList.add(run.verdict);
   const [filter, all] = [by<HTMLInputElement>("filter"), by<HTMLInputElement>("all")];
@@ -84,13 +87,13 @@ function showRun(run: Run): void {
     update();
     if (both) {
       const { first } = run.why!.nearest!;
-      timeline.select(timeline.at(first));
-      other!.select(other!.at(first));
+      timeline.begin(timeline.at(first));
+      other!.begin(other!.at(first));
     }
   };
 
-  if (run.why) by("why").append(...reasons.why(run, { go, beside }));
   if (run.evidence) by("why").append(...evidence(run, go));
+  if (run.why) by("why").append(...reasons.why(run, { go, beside }));
   by("why").hidden = by("why").childElementCount === 0;
 
   const culprit = run.evidence?.kind === "order" ? run.evidence.culprit[1] : -1;
@@ -128,8 +131,11 @@ function showRun(run: Run): void {
   update();
   by("legend").append(timeline.legend());
   by("legend").hidden = !by("legend").textContent;
-  const fault = run.events.findIndex(([, , , what]) => what === "fault" || what === "drop");
-  timeline.begin(timeline.at(Math.max(0, culprit, fault)));
+  const decisive = decisiveEvent(run);
+  // Going to the decisive step first reveals its events, if they are background events.
+  keys.r?.();
+  if (decisive >= 0) go(decisive);
+  timeline.begin(Math.max(0, timeline.selected));
 }
 
 head(data);

@@ -8,6 +8,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { chromium } from "playwright-core";
+import { checkLayout } from "./assertions.mjs";
 
 /** Bytes of the page of a shrunk case, at most. */
 const LARGEST = 300_000;
@@ -78,22 +79,14 @@ async function data(page) {
   return { ...run, events: run.events?.map((event) => event.map(text)) };
 }
 
-/** Whether a headline has every word of the verdict that is no machine's number and no line. */
-function says(headline, { message }) {
-  const words = message.replace(/\(call \d+\)/g, "").split(/\s+/);
-  return words.every((word) => /\bn\d/.test(word) || headline.includes(word.replace(/:$/, "")));
-}
-
 /** A run or a history. */
 async function run(page, complain) {
   const run = await data(page);
   const shown = (text) => page.locator("#view .row", { hasText: text }).count();
   const detail = () => page.locator("#detail").textContent();
-  if (!says(await page.locator("#message").textContent(), run)) complain("no message");
+  await checkLayout(page, run, complain);
   const rows = () => page.locator("#view .row").allTextContents().then((all) => all.join("\n"));
   const operation = run.events.find((event) => event[3] === "invoke" && event[1] >= run.servers);
-  const fault = run.events.find((event) => event[3] === "fault");
-  if (fault && !(await rows()).includes("FAULT")) complain("its first fault is not shown");
   await page.keyboard.press("Home");
   if (operation && run.kind === "run" && !(await rows()).includes(`${operation[6]}: `)) {
     complain("its first operation is not shown");

@@ -2,8 +2,9 @@
 
 import type { Operation, Run } from "./data";
 import { element, shape } from "./dom";
+import { labelText, layOutLanes, placeLabel } from "./labels";
 import { type Band, type Model, type Note, Rank, type Row, model } from "./model";
-import { saying, telling, time } from "./words";
+import { saying, time } from "./words";
 
 const ROW = 22;
 /** Room for times and faults, and for how many other futures fail. */
@@ -14,22 +15,6 @@ const LAST = 130;
 
 /** Columns that most windows have room for. */
 const FEW = 7;
-
-const pen = document.createElement("canvas").getContext("2d")!;
-
-/** A text that has this much room, as the style sheet writes it. */
-function fit(text: string, room: number, weight: number): string {
-  pen.font = `${weight} 12px system-ui, sans-serif`;
-  const width = (length: number) => pen.measureText(text.slice(0, length)).width;
-  if (text.length * 11 < room || width(text.length) <= room) return text;
-  let [low, high] = [0, text.length];
-  while (low < high) {
-    const middle = (low + high + 1) >> 1;
-    if (width(middle) + 12 <= room) low = middle;
-    else high = middle - 1;
-  }
-  return `${text.slice(0, low)}…`;
-}
 
 export class Timeline {
   /** The row under the cursor. */
@@ -66,7 +51,7 @@ export class Timeline {
     const place = (machine: number) => isServer(machine) - Number(shows.has(machine));
     this.order.sort((a, b) => place(a) - place(b) || a - b);
     this.order.forEach((machine, place) => (this.lanes[machine] = place));
-    this.svg = shape("svg", { role: "img", "aria-label": "What happened, one row each" });
+    this.svg = shape("svg", { role: "img", "aria-label": "Timeline with one row for each event" });
     this.drawing.append(this.svg);
     view.replaceChildren(this.heads, this.drawing);
     view.addEventListener("scroll", () => requestAnimationFrame(() => this.draw()));
@@ -82,21 +67,21 @@ export class Timeline {
 
   resize(): void {
     const { names } = this.run;
-    const columns = this.order.length;
-    const room = this.view.clientWidth - this.gutter - LAST;
-    this.wide = Math.max(110, Math.floor(room / Math.max(1, columns)));
-    const width = this.gutter + this.wide * columns + LAST;
+    // The height comes first, because a scroll bar takes from the width.
     this.drawing.style.height = `${this.shown.rows.length * ROW + 8}px`;
+    const lanes = layOutLanes(this.run, this.order, this.shown.rows, this.view.clientWidth - this.gutter);
+    this.wide = lanes.spacing;
+    const width = this.gutter + lanes.width;
     this.drawing.style.width = this.heads.style.width = `${width}px`;
     const heads = this.order.map((machine) => {
       const name = element("span", "", names[machine]);
       name.style.left = `${this.x(machine) - 12}px`;
-      name.style.width = `${this.wide - 8}px`;
+      name.style.maxWidth = `${this.wide - 8}px`;
       return name;
     });
     if (this.gutter > TIMES) {
-      const name = element("span", "share", "fail");
-      name.title = "how many of the other futures from there fail too";
+      const name = element("span", "share", "fail %");
+      name.title = "Share of random continuations that fail when branched at this event";
       heads.unshift(name);
     }
     this.heads.replaceChildren(...heads);
@@ -153,18 +138,18 @@ export class Timeline {
     };
     const has = (kind: Band["kind"]) => bands.some((band) => band.kind === kind);
     const share = { x: 4, y: 0, width: 14, height: 14, class: "share" };
-    sign(has("ok"), "operation, answered", bar("ok"));
-    sign(has("fail"), "failed", bar("fail"));
+    sign(has("ok"), "successful operation", bar("ok"));
+    sign(has("fail"), "failed operation", bar("fail"));
     sign(has("info"), "outcome unknown", bar("info"));
     sign(arrows.some(({ lost, copy }) => !lost && !copy), "message", arrow("", "tip"));
-    sign(arrows.some(({ copy }) => copy), "second copy", arrow("copy", "tip"));
-    sign(arrows.some(({ lost }) => lost), "lost", arrow("lost", "cross"));
+    sign(arrows.some(({ copy }) => copy), "duplicate message", arrow("copy", "tip"));
+    sign(arrows.some(({ lost }) => lost), "lost message", arrow("lost", "cross"));
     const disk = shape("circle", { cx: 13, cy: 7, r: 4, class: "disk" });
-    sign(rows.some(({ event, gone }) => event[3] === "force" && !gone), "on disk", disk);
+    sign(rows.some(({ event, gone }) => event[3] === "force" && !gone), "forced to disk", disk);
     const lost = shape("circle", { cx: 13, cy: 7, r: 4, class: "lost" });
-    sign(rows.some(({ gone }) => gone), "written, and lost", lost);
-    sign(has("down"), "node is down", bar("down"));
-    sign(this.gutter > TIMES, "how many runs fail from here on, with other luck", shape("rect", share));
+    sign(rows.some(({ gone }) => gone), "lost write", lost);
+    sign(has("down"), "node down", bar("down"));
+    sign(this.gutter > TIMES, "share of random continuations that fail", shape("rect", share));
     return made;
   }
 
@@ -219,7 +204,7 @@ export class Timeline {
       const tip = `url(#${lost ? "cross" : "tip"})`;
       parts.push(shape("line", { ...ends, class: name, "marker-end": tip }));
     }
-    for (let at = first; at < last; at++) parts.push(this.row(at, width));
+    for (let at = first; at < last; at++) parts.push(this.row(at));
     this.svg.replaceChildren(...parts);
   }
 
@@ -244,14 +229,14 @@ export class Timeline {
     return made;
   }
 
-  private row(at: number, width: number): SVGElement {
+  private row(at: number): SVGElement {
     const { event, rank, gone } = this.shown.rows[at];
     const [when, node, , what, peer, , origin] = event;
     const own = node < 0 || what === "heal";
     const before = at > 0 ? this.shown.rows[at - 1].event[0] : -1;
     const isCore = this.core.has(`${node} ${origin}`);
     const names = `row ${gone ? "lost" : what} rank${rank}${at === this.selected ? " selected" : ""}${isCore ? " core" : ""}`;
-    const made = shape("g", { class: names });
+    const made = shape("g", { class: names, "data-event": this.shown.rows[at].index });
     made.append(shape("rect", { x: 0, y: at * ROW, width: "100%", height: ROW, class: "hit" }));
     if (when !== before && !own) {
       const place = { x: this.gutter - 26, y: this.y(at) + 4, class: "time" };
@@ -261,13 +246,16 @@ export class Timeline {
     const arrives = ["receive", "request"].includes(what) || (client && peer >= 0 && what !== "drop");
     const place = own ? this.gutter : this.x(node);
     if (!own) made.append(shape("circle", { cx: place, cy: this.y(at), r: arrives ? 2.5 : 4 }));
-    const line = arrives ? "" : telling(this.run, event);
+    const line = arrives ? "" : labelText(this.run, this.shown.rows[at]);
     const isBold = own || ["invoke", "ok", "fault", "drop"].includes(what);
-    const short = fit(line, width - place - 20, isBold ? 600 : 400);
+    const { scrollLeft, clientWidth } = this.view;
+    const left = Math.max(this.gutter, scrollLeft);
+    const label = placeLabel(line, isBold ? 600 : 400, place, left, scrollLeft + clientWidth);
     // What leaves to the right goes below its text.
     const asks = what === "invoke" && client && this.run.kind === "run";
     const over = asks || (["send", "reply"].includes(what) && this.lanes[peer] > this.lanes[node]);
-    made.append(shape("text", { x: place + 11, y: this.y(at) + (over ? 0 : 4) }, short));
+    made.append(shape("text", { x: label.x, y: this.y(at) + (over ? 0 : 4), "text-anchor": label.anchor }, label.text));
+    if (label.text !== line) made.append(shape("title", {}, line));
     made.addEventListener("click", () => this.select(at));
     return made;
   }

@@ -22,7 +22,7 @@ export function notes(run: Run): Note[] {
   const found: Note[] = [];
   if (why?.turning) {
     const [before, after] = why.turning.map((at) => why.futures[at]);
-    const text = `${heading(after)}: ${share(after)} fail from here on, ${share(before)} from before`;
+    const text = `${heading(after)}: ${share(before)} of continuations fail before this step, ${share(after)} after it`;
     found.push({ before: before[0], what: "note", text });
   }
   return found;
@@ -30,10 +30,10 @@ export function notes(run: Run): Note[] {
 
 /** Few runs come back from there; or more of them fail than before. */
 const heading = ([, failed, tried]: [number, number, number]) =>
-  failed >= 0.9 * tried ? "POINT OF NO RETURN" : "HERE IT TURNS";
+  failed >= 0.9 * tried ? "POINT OF NO RETURN" : "DECISIVE STEP";
 
 const share = ([, failed, tried]: [number, number, number]) =>
-  `${Math.round((100 * failed) / Math.max(1, tried))} %`;
+  `${Math.round((100 * failed) / Math.max(1, tried))}%`;
 
 export function why(run: Run, ways: Ways): HTMLElement[] {
   const { needs, turning, futures, nearest } = run.why!;
@@ -43,23 +43,23 @@ export function why(run: Run, ways: Ways): HTMLElement[] {
   if (needs.length > 0) {
     const all = element("ul", "", ...needs.map((need) => element("li", "", named(run, need))));
     const one = needs.length === 1;
-    const without = one ? "Without it the run passes." : "Without any one of these the run passes.";
-    part(one ? "It takes this" : "It takes all of this", all, element("p", "", without));
+    const without = one ? "Without it, the run passes." : "Without any one of these, the run passes.";
+    part("Required to reproduce", all, element("p", "", without));
   }
   if (turning) {
     const [before, after] = turning.map((at) => futures[at]);
     const step = run.events.slice(before[0], after[0]).filter(([, , , what]) => !ASIDE.has(what));
     const lines = step.slice(0, TOLD).map((event) => element("li", "", listed(run, event)));
     if (step.length > TOLD) lines.push(element("li", "", `and ${step.length - TOLD} more`));
-    const failed = `from before this step ${before[1]} of them fail, from after it ${after[1]}`;
-    const tried = `The run was played on ${after[2]} times with other luck: ${failed}. `;
-    const there = button("go there", () => ways.go(before[0]));
-    const title = heading(after) === "HERE IT TURNS" ? "Where it turns" : "The point of no return";
+    const failed = `${before[1]} fail when branched before this step and ${after[1]} after it`;
+    const tried = `Of ${after[2]} random continuations, ${failed}. `;
+    const there = button("Go to step", () => ways.go(before[0]));
+    const title = heading(after) === "DECISIVE STEP" ? "Decisive step" : "Point of no return";
     part(title, element("ul", "", ...lines), element("p", "", tried, there));
   }
   if (nearest) {
-    const show = button("show it beside this one", () => ways.beside());
-    part("The nearest run that passes", element("p", "", named(run, nearest.change)), element("p", "", show));
+    const show = button("Compare side by side", () => ways.beside());
+    part("Nearest passing run", element("p", "", named(run, nearest.change).replace(/^without /, "Without this: ").replace(/^with /, "With ")), element("p", "", show));
   }
   return parts;
 }
@@ -69,7 +69,7 @@ export function passing(run: Run): { run: Run; notes: Note[] } {
   const { first, events } = run.why!.nearest!;
   const whole = [...run.events.slice(0, first), ...events];
   return {
-    run: { ...run, events: whole, states: [], why: undefined },
+    run: { ...run, events: whole, states: [], why: undefined, evidence: undefined },
     notes: [
       { before: first, what: "note", text: DIFFERS },
       { before: whole.length, what: "holds", text: "this run passes" },
@@ -77,4 +77,4 @@ export function passing(run: Run): { run: Run; notes: Note[] } {
   };
 }
 
-export const DIFFERS = "THE FIRST DIFFERENCE: the two runs are alike until here";
+export const DIFFERS = "FIRST DIFFERENCE: the runs are identical up to here";

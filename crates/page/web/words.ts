@@ -6,25 +6,25 @@ import type { Event, Run } from "./data";
 const SAYS: Record<string, string> = {
   boot: "starts,",
   fault: "FAULT",
-  lifted: "over:",
+  lifted: "fault ends:",
   heal: "HEAL",
   drop: "NOT DELIVERED,",
   force: "forces",
   persist: "writes",
-  snapshot: "snapshot of",
-  timer: "has waited for",
-  invoke: "asks",
-  ok: "is told",
+  snapshot: "writes snapshot",
+  timer: "timer fires:",
+  invoke: "invokes",
+  ok: "returns",
   fail: "failed:",
-  settimer: "will wait for",
-  canceltimer: "waits no more for",
+  settimer: "sets timer",
+  canceltimer: "cancels timer",
 };
 /** What arrows say in a drawing. */
 const ARROWS: Record<string, string> = {
   send: "sends",
-  reply: "answers",
+  reply: "replies",
   receive: "receives",
-  request: "is asked",
+  request: "receives request",
 };
 /** What a recorded history says. */
 const RECORDED: Record<string, string> = { ok: "returns", fail: "failed:" };
@@ -90,17 +90,8 @@ export function named({ kind, names, servers }: Run, text: string): string {
     if (call && Number(machine) >= servers) return `call ${call.slice(1)}`;
     return names[Number(machine)] === undefined ? whole : names[Number(machine)] + (call ?? "");
   };
-  const told = parts.map((part, at) => (at % 2 ? part : part.replace(/\bn(\d+)(#\d+)?\b(?!\.\d)/g, name)));
+  const told = parts.map((part, at) => (at % 2 ? part : part.replace(/\b(?:the role of )?n(\d+)(#\d+)?\b(?!\.\d)/g, name)));
   return told.join("");
-}
-
-/** What is wrong. The lines of a history stand beside its operations, and a cycle says who is in it. */
-export function headline(run: Run): string {
-  if (run.kind === "run") return named(run, run.message);
-  const message = run.message.replace(/^(.+?): (.*: \1)$/, "$2").replace(/ \(call \d+\)/g, "");
-  const steps = run.evidence?.kind === "phenomena" ? (run.evidence.found[0]?.steps ?? []) : [];
-  if (steps.length === 0) return message;
-  return `${message}, ${[...steps, steps[0]].map(({ before }) => before).join(" before ")}`;
 }
 
 /** What an event says. */

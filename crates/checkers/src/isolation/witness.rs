@@ -77,6 +77,7 @@ impl From<Kind> for Dependency {
     }
 }
 
+// `explorer::page::witness` parses this text and that of `because`, to draw the cycle of a run.
 impl fmt::Display for Witness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "Let:")?;

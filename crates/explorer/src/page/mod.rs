@@ -2,6 +2,7 @@
 
 mod cut;
 mod sources;
+mod witness;
 
 use crate::any::AnyScenario;
 use crate::case::repro;
@@ -14,6 +15,7 @@ use checkers::Verdict;
 use cut::Cut;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
+use witness::Proof;
 use world::{Happening, TraceEvent};
 
 /// A run to show as a page.
@@ -63,12 +65,16 @@ impl Run<'_> {
             Verdict::Unknown(why) => ("unknown", why.clone()),
             Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
         };
-        let cut = Cut::new(self.events.len(), self.places());
+        let proof = self.verdict.anomaly().and_then(Proof::parse);
+        let invocations = proof.as_ref().map(|proof| proof.invocations(self.events, self.names));
+        let invocations = invocations.unwrap_or_default();
+        let places = self.places().into_iter().chain(invocations.iter().flatten().copied());
+        let cut = Cut::new(self.events.len(), places);
         let mut facts = self.facts.clone();
         match cut.left_out(self.events.len()) {
             0 => {}
             left_out => {
-                facts.push(("left out", format!("{left_out} events in the middle of the run")))
+                facts.push(("omitted", format!("{left_out} events in the middle of the run")))
             }
         }
         json!({
@@ -84,6 +90,7 @@ impl Run<'_> {
             "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
             "sources": sources::lines(self.events),
             "why": self.inside.why.as_ref().map(|of| why(of, self.events, &cut)),
+            "evidence": proof.map(|proof| proof.to_json(&invocations, &cut)),
         })
     }
 
