@@ -1,13 +1,23 @@
-//! A user's own async service on trial.
+//! Tests a user's async service under simulated faults.
 //!
-//! A test's body starts the service's nodes on a [`Trial`], lets clients work, heals, and says what
-//! must hold. It runs once for each case, over a simulated kernel (crate `kernel`) and in a process
-//! of its own, so that no static, no hasher and no `select!` of one run is felt by the next.
+//! A test's body starts the service's nodes on a [`Trial`], runs clients, heals, and checks the
+//! history. It runs once for each case, on the simulated kernel (crate `kernel`).
 //!
-//! - [`trial`]: what the body sees
-//! - [`scenario`]: what it declares, in the shape that campaigns, the shrinker and repros know
-//! - [`roles`]: what a test program is there for; `engine`: runs of cases
-//! - `stage`: one run
+//! # Processes
+//!
+//! With `#[tribunal::test]`, one test binary has four [`roles`]:
+//!
+//! 1. The test that cargo runs. Other tests run beside it, so it starts the binary again as the
+//!    trial.
+//! 2. The trial. It runs the body without faults, up to the point where the body hands operations
+//!    to clients, to learn what the body declares. That becomes a [`scenario`], whose cases
+//!    `engine` runs.
+//! 3. One process for each case (`stage`). Statics, hasher seeds and `select!` state therefore do
+//!    not leak between runs, and a run that never yields can be killed. The next process starts
+//!    while the previous one runs.
+//! 4. The command line for the test's saved cases.
+//!
+//! The body sees the API in [`trial`]. Its operations are typed there, and untyped in cases.
 
 pub mod data;
 mod engine;

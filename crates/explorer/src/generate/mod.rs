@@ -1,5 +1,8 @@
 //! Generates cases from a sequence of choices, which come from a seed or from a fuzzer's bytes.
 //! Every sequence gives a valid case.
+//!
+//! proptest strategies only describe operations and configurations. Half of all partitions also
+//! divide the clients, because an isolated leader needs a client to serve a stale read.
 
 pub(crate) mod choices;
 mod faults;

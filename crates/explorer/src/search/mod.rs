@@ -10,6 +10,18 @@
 //!   configurations.
 //! - Faults that belong together: `disturbed`, `echo`, `stall`, `zombie`.
 //! - What they know of a run: `sketch` and `coverage`.
+//!
+//! # Design
+//!
+//! - Coverage consists of marks, phases, pairs of effects, and each effect with the fault before
+//!   it. `guided` continues from the rarest item, whichever strategy found it.
+//! - `lanes` and `reacting` act during a run and write their actions into the case, which then
+//!   replays without them. No seed regenerates a strategy's case, so its file is the only evidence.
+//! - `portfolio` weights strategies by new coverage, because a passing campaign has no bugs to
+//!   count. A weight can at most double, because much new coverage leads nowhere.
+//! - `sweep` numbers its cases before the first one runs, so threads and shards can divide them.
+//! - No strategy delays a message for longer than random cases do. Protocols may expire state
+//!   after that time, so correct ones would appear broken.
 
 mod adversary;
 mod aimed;
