@@ -10,7 +10,7 @@ import { basename, join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { checkLayout } from "./assertions.mjs";
 
-/** Bytes of the page of a shrunk case, at most. */
+/** The size limit in bytes for the page of a shrunk failure. A fixed case runs on, so it has none. */
 const LARGEST = 300_000;
 const MESSAGES = 200_000;
 /** Elements of a timeline, however long the run is. */
@@ -190,10 +190,10 @@ function many(run) {
 const kinds = new Map();
 for (const path of pages) {
   await open(path, async (page, complain) => {
-    const { kind } = await data(page);
+    const { kind, verdict } = await data(page);
     if (!kinds.has(kind)) kinds.set(kind, path);
     const { size } = statSync(path);
-    if (kind === "run" && size > LARGEST) complain(`${size} bytes`);
+    if (kind === "run" && verdict === "violated" && size > LARGEST) complain(`${size} bytes`);
     await (kind === "campaign" ? campaign : run)(page, complain);
   });
 }
