@@ -19,6 +19,7 @@ mkdir "$room/corpus"
 
 cargo +nightly fuzz build --sanitizer none --features broken case || exit 70
 began=$SECONDS
+export FUZZ_REPROS=$room/repros
 if cargo +nightly fuzz run --sanitizer none --features broken case "$room/corpus" fuzz/corpus/case -- \
   -max_total_time="$seconds" -artifact_prefix="$room/" >"$room/log" 2>&1; then
   tail -5 "$room/log"
@@ -26,17 +27,17 @@ if cargo +nightly fuzz run --sanitizer none --features broken case "$room/corpus
   exit 1
 fi
 took=$((SECONDS - began))
-sed -n '/^# A case that Tribunal saved/,/^# The end of the repro/p' "$room/log" >"$room/find.toml"
-if [ ! -s "$room/find.toml" ]; then
+repro=$(find "$room" -name '*.toml' -print -quit)
+if [ -z "$repro" ]; then
   tail -20 "$room/log"
   printf 'fuzz-canary: the run ended without a find\n' >&2
   exit 1
 fi
-grep -m1 '^signature' "$room/find.toml"
-cargo run --release --locked --quiet -- replay "$room/find.toml" | tail -3
+grep -m1 '^signature' "$repro"
+cargo run --release --locked --quiet -- replay "$repro" | tail -3
 code=${PIPESTATUS[0]}
 if [ "$code" -ne 1 ]; then
   printf 'fuzz-canary: the repro does not reproduce: replay ended %s\n' "$code" >&2
   exit 1
 fi
-printf 'fuzz-canary: found, made small and replayed; the fuzzer took %s s\n' "$took"
+printf 'fuzz-canary: found, shrunk and replayed; the fuzzer took %s s\n' "$took"

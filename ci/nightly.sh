@@ -9,6 +9,8 @@
 #   --out DIR      what it leaves: report.md, every run's output, and the failing cases
 #                  (default: target/nightly/C); it must not hold an earlier night
 #
+# The fuzzers' corpora grow in target/fuzz-corpus, from one night to the next.
+#
 # Ends 0 when all that was found was expected · 1 when something was found · 2 when nothing was
 # found and some campaign proved nothing · 64 on a wrong command line · 70 when a tool broke · 74
 # when DIR cannot be written. A find wins over a broken tool: the report names both.
@@ -43,8 +45,6 @@ out=${out:-target/nightly/$campaign}
 [ ! -e "$out/report.md" ] || usage "$out holds the report of an earlier night"
 command -v jq >/dev/null || { echo 'nightly: needs jq to read the results' >&2 && exit 70; }
 mkdir -p "$out/repros" "$out/fuzz" || exit 74
-stamp=$out/.started
-touch "$stamp" || exit 74
 
 found=() searched=() fuzzed=() vacuous=() broken=() skipped=() # sentences of the report; `found` are rows of its table
 
@@ -52,6 +52,7 @@ found=() searched=() fuzzed=() vacuous=() broken=() skipped=() # sentences of th
 # with `saved` the files of the shrunk cases. A line that was cut off in the middle is skipped.
 unexpected() {
   jq -nrR --arg what "$1" --arg again "${3:-}" --arg kept "$out/repros/" '
+    def text: gsub("[[:cntrl:]]"; " ") | gsub("(?<c>[^[:alnum:] ])"; "&#\(.c | explode[0]);");
     [inputs | fromjson?] as $lines
     | $lines[] | select(.kind == "report" and .verdict == "violated" and (.expected | not))
     | .scenario as $name | .strategy as $strategy | .findings[] | .signature as $signature
@@ -61,10 +62,10 @@ unexpected() {
         $saved // empty
       else
         # No seed draws the case of a strategy again: its file does, or the campaign up to it.
-        (if $saved then "replay \($kept + $saved | @sh)"
+        (if $saved then "replay \($kept + ($saved | ltrimstr("target/tribunal/repros/")) | @sh)"
          elif $strategy == "random" then "explore \($name) \($again) --seed \(.seed)"
          else "explore \($name) \($again) --seeds \(.index + 1)" end) as $command
-        | "| \($name) | `\(.seed)` | `\(.digest)` | \($signature | gsub("[|]"; "/"))"
+        | "| \($name) | `\(.seed)` | `\(.digest)` | \($signature | text)"
           + " | `cargo run --release -- \($command)` |"
       end' "$2"
 }
@@ -94,7 +95,9 @@ campaign_of() {
   if [ $code -ne 0 ] && [ -f "$results" ]; then
     mapfile -t rows < <(unexpected rows "$results" "--engine $engine --campaign $stream")
     found+=("${rows[@]}")
-    unexpected saved "$results" | while IFS= read -r case; do cp --parents -t "$out/repros" "$case"; done
+    unexpected saved "$results" | while IFS= read -r case; do
+      install -D -m 644 "$case" "$out/repros/${case#target/tribunal/repros/}"
+    done
   fi
   case $code in
     0) ;;
@@ -135,20 +138,16 @@ campaigns() {
 # leaves behind does.
 fuzz() {
   local target=$1 seconds=$2 log=$out/fuzz/$1.log code input finds
-  local corpora=("$out/fuzz/corpus-$target") # new inputs go to the first, not into the tree
+  local corpora=("target/fuzz-corpus/$target") # new inputs go to the first, not into the tree
   [ ! -d "fuzz/corpus/$target" ] || corpora+=("fuzz/corpus/$target")
   printf '== fuzz %s, %s s\n' "$target" "$seconds"
   mkdir -p "$out/fuzz/$target" "${corpora[0]}"
-  cargo +nightly fuzz run --sanitizer none "$target" "${corpora[@]}" -- -max_total_time="$seconds" -timeout=60 \
-    >"$log" 2>&1
+  # The timeout for one input includes the minute that shrinking a find of `case` may take.
+  FUZZ_REPROS=$out/repros cargo +nightly fuzz run --sanitizer none "$target" "${corpora[@]}" -- \
+    -max_total_time="$seconds" -timeout=180 -artifact_prefix="$out/fuzz/$target/" >"$log" 2>&1
   code=$?
   fuzzed+=("\`$target\`: $(grep -E '^Done [0-9]+ runs' "$log" || echo "ended before its time")")
   [ $code -ne 0 ] || return 0
-  # `case` tells its find as a repro too, which outlives the bytes.
-  sed -n '/^# A case that Tribunal saved/,/^# The end of the repro/p' "$log" >"$out/fuzz/$target.toml"
-  [ ! -s "$out/fuzz/$target.toml" ] || mv "$out/fuzz/$target.toml" "$out/repros/fuzz-$target.toml"
-  [ ! -d "fuzz/artifacts/$target" ] ||
-    find "fuzz/artifacts/$target" -type f -newer "$stamp" -exec cp -t "$out/fuzz/$target" {} +
   finds=0
   for input in "$out/fuzz/$target"/*; do
     [ -f "$input" ] || continue
@@ -223,7 +222,6 @@ else
   broken+=("the build failed: see \`build.log\`")
 fi
 
-rm -f "$stamp"
 report >"$out/report.md" || exit 74
 cat "$out/report.md"
 printf '\nreport  %s\n' "$out/report.md"

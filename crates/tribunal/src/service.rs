@@ -46,7 +46,7 @@
 //! saved below `tests/repros`, and run before all others from then on. `tribunal replay`, `view`
 //! and `shrink` accept its file. `TRIBUNAL_SEED=0x…` runs one case, with what its nodes print;
 //! `TRIBUNAL_SEEDS` and `TRIBUNAL_CAMPAIGN` say how many cases a trial tries, and which stream of
-//! them.
+//! them. `TRIBUNAL_BUDGET` sets a time limit instead.
 //!
 //! Below each verdict, the trial prints what it did not test.
 

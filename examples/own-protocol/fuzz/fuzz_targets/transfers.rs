@@ -1,0 +1,7 @@
+//! Fuzzes the bank's scenario: `cargo fuzz run --sanitizer none transfers`.
+
+#![no_main]
+
+use protocol::Transfers;
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tribunal::fuzz(&Transfers { careful: true }, bytes));
