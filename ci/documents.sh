@@ -2,7 +2,7 @@
 # Runs the documents' commands that need a long build. The gate and the other scripts run the rest,
 # and crates/cli/tests/documents.rs checks that none is missing.
 #
-# Needs cargo-nextest and GNU parallel: `--install` gets them.
+# Needs cargo-nextest, cargo-fuzz, cargo-llvm-cov and GNU parallel: `--install` gets them.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CI="${CI:-true}"
@@ -11,8 +11,10 @@ export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 if [ "${1:-}" = --install ]; then
   sudo apt-get update
   sudo apt-get install --yes --no-install-recommends parallel
-  rustup component add clippy rustfmt
+  rustup component add clippy rustfmt llvm-tools
   cargo nextest --version >/dev/null 2>&1 || cargo install cargo-nextest --locked
+  cargo fuzz --version >/dev/null 2>&1 || cargo install cargo-fuzz --locked
+  cargo llvm-cov --version >/dev/null 2>&1 || cargo install cargo-llvm-cov --locked
 fi
 
 room=$(mktemp -d)
@@ -78,6 +80,15 @@ export CARGO_TARGET_DIR=$room/target
   finds cargo run -- replay "$id"
   step cargo run -- view "$id"
   finds cargo run -- shrink --refit "$saved"
+  step cargo llvm-cov run --show-missing-lines -- explore transfers --seeds 20000
+  step cargo llvm-cov --html
+  step cargo fuzz run --sanitizer none transfers -- -max_total_time=60
+  # The fuzzer finds a planted bug, and both commands replay its repro.
+  sed -i 's/careful: true/careful: false/' fuzz/fuzz_targets/transfers.rs
+  finds cargo fuzz run --sanitizer none transfers -- -max_total_time=60
+  saved=$(find target/tribunal/repros/naive -name '*.toml' -print -quit)
+  finds cargo run -- replay "$saved"
+  finds cargo fuzz run --sanitizer none transfers "$saved"
 )
 (cd "$room/my-service" && step cargo test early -- --nocapture)
 (cd examples/own-service-axum && step cargo test lost_update -- --nocapture)

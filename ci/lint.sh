@@ -5,7 +5,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 cargo fmt --all --check
 cargo fmt --manifest-path fuzz/Cargo.toml --check
-shellcheck .ci/run ci/*.sh
+shellcheck .ci/run ci/*.sh examples/workflows/*.sh
 
 # The page's TypeScript: types, lints, and whether the committed bundle matches its source.
 (cd crates/page/web && npm ci --silent && npm run --silent check)

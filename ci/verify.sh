@@ -16,6 +16,7 @@ before=$(changes)
 
 step ci/lint.sh
 step cargo test # the README's command, word for word
+step python3 -B tests/workflows.py
 step ci/surface.sh
 step cargo run -- explore register --engine madsim --seeds 300
 step cargo run -- explore register --engine real --seeds 4

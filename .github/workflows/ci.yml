@@ -210,5 +210,5 @@ jobs:
         run: |
           pipx install check-jsonschema==0.39.0
           pipx install zizmor==1.32.0
-          check-jsonschema --builtin-schema vendor.github-workflows .github/workflows/*.yml
-          zizmor --offline --no-progress .github/workflows
+          check-jsonschema --builtin-schema vendor.github-workflows .github/workflows/*.yml examples/workflows/*.yml
+          zizmor --offline --no-progress .github/workflows examples/workflows/*.yml

@@ -1,7 +1,7 @@
 //! Locates the templates of `tribunal init`.
 //!
-//! In a checkout they are the packages in `examples/`. A published crate has copies, whose names
-//! end in `.txt` because cargo leaves out any directory that has a `Cargo.toml`.
+//! In a checkout they are in `examples/`. A published crate has copies, whose names end in `.txt`
+//! because cargo leaves out any directory that has a `Cargo.toml`.
 
 fn main() {
     let packaged = std::path::Path::new("templates").is_dir();

@@ -26,41 +26,62 @@ pub(crate) struct Arguments {
     tribunal: Option<Source>,
 }
 
-/// The templates' dependency on Tribunal, which is replaced with the chosen source.
-const TEMPLATE_SOURCE: &str = "path = \"../../crates/tribunal\"";
+/// The templates' dependency on Tribunal, in the package and in its fuzz targets. It is replaced
+/// with the chosen source.
+const TEMPLATE_SOURCES: [&str; 2] =
+    ["path = \"../../crates/tribunal\"", "path = \"../../../crates/tribunal\""];
+
+/// Files to write: each one's path in the new package, and its text.
+type Files = &'static [(&'static str, &'static str)];
 
 /// A package from `examples/` that `init` copies.
 struct Template {
-    /// The manifest's `name` line, which is replaced with one for the new directory.
+    /// The package's name, which is replaced with one for the new directory.
     name: &'static str,
     /// The description that `init` prints.
     about: &'static str,
-    files: &'static [(&'static str, &'static str)],
+    /// The text of `.gitignore`.
+    ignored: &'static str,
+    files: Files,
+}
+
+/// Embeds a file from `examples/`.
+macro_rules! embed {
+    ($directory:literal, $name:literal) => {
+        include_str!(concat!(env!("TEMPLATES"), $directory, "/", $name, env!("TEMPLATE_SUFFIX")))
+    };
 }
 
 macro_rules! files {
     ($template:literal: $($name:literal)*) => {
-        &[
-            (".gitignore", "/target\n"),
-            $(($name, include_str!(concat!(
-                env!("TEMPLATES"), $template, "/", $name, env!("TEMPLATE_SUFFIX")
-            ))),)*
-        ]
+        &[$(($name, embed!($template, $name)),)*]
     };
 }
 
 const PROTOCOL: Template = Template {
-    name: "name = \"own-protocol\"",
-    about: "a protocol, its scenario and its first test",
+    name: "own-protocol",
+    about: "a protocol, its scenario, its first test and a fuzz target",
+    ignored: "/target\n/fuzz/artifacts\n/fuzz/corpus\n/fuzz/coverage\n",
     files: files!("own-protocol":
-        "Cargo.toml" "README.md" "src/lib.rs" "src/main.rs" "tests/trial.rs"),
+        "Cargo.toml" "README.md" "src/lib.rs" "src/main.rs" "tests/trial.rs"
+        "fuzz/Cargo.toml" "fuzz/fuzz_targets/transfers.rs"),
 };
 
 const SERVICE: Template = Template {
-    name: "name = \"own-service\"",
+    name: "own-service",
     about: "a service, and its first test",
+    ignored: "/target\n",
     files: files!("own-service": "Cargo.toml" "README.md" "src/lib.rs" "tests/trial.rs"),
 };
+
+/// The workflows of every new package. Their sources are not in a hidden directory, which
+/// `cargo package` would leave out.
+const WORKFLOWS: Files = &[
+    (".github/workflows/test.yml", embed!("workflows", "test.yml")),
+    (".github/workflows/nightly.yml", embed!("workflows", "nightly.yml")),
+    (".github/scripts/search.sh", embed!("workflows", "search.sh")),
+    (".github/scripts/file_issues.py", embed!("workflows", "file_issues.py")),
+];
 
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let directory = &arguments.directory;
@@ -78,21 +99,26 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
         ))
     })?;
     let template = if arguments.service { SERVICE } else { PROTOCOL };
-    for (name, text) in template.files {
-        let text = match *name {
-            "Cargo.toml" => manifest(text, &tribunal).replace(template.name, &name_line(directory)),
-            _ => (*text).to_owned(),
+    write(&directory.join(".gitignore"), template.ignored)?;
+    let names = [template.name, &package_name(directory)].map(|name| format!("\"{name}\""));
+    for (name, text) in template.files.iter().chain(WORKFLOWS) {
+        let text = match name.ends_with("Cargo.toml") {
+            true => manifest(&text.replace(&names[0], &names[1]), &tribunal),
+            false => (*text).to_owned(),
         };
         write(&directory.join(name), &text)?;
     }
     print_line(format!("{shown}: {}", template.about))?;
+    print_line("  ci       .github/workflows: tests on every pull request, and a nightly search")?;
     print_line(format!("  next     cd {} && cargo test", quote(&shown.to_string())))?;
     Ok(exit::HOLDS)
 }
 
 /// Points a template's manifest at `tribunal`. In a registry, Tribunal's crates have a prefix.
 fn manifest(template: &str, tribunal: &Source) -> String {
-    let text = template.replace(TEMPLATE_SOURCE, &tribunal.to_string());
+    let source = tribunal.to_string();
+    let text =
+        TEMPLATE_SOURCES.iter().fold(template.to_owned(), |it, old| it.replace(old, &source));
     match tribunal {
         Source::Version(..) => text.replace("\ncli = ", "\ntribunal-cli = "),
         Source::Path(_) | Source::Git(..) => text,
@@ -101,19 +127,19 @@ fn manifest(template: &str, tribunal: &Source) -> String {
 
 /// Package names that cargo rejects, or that would clash with a dependency.
 const RESERVED: &str = "alloc as async await become box break build const continue core crate deps \
-    do dyn else enum examples extern false final fn for if impl in incremental let loop macro \
+    do dyn else enum examples extern false final fn for fuzz if impl in incremental let loop macro \
     match mod move mut override priv proc_macro pub ref return self static std struct super test \
     trait tribunal true try type typeof unsafe unsized use virtual where while yield";
 
-/// Returns the manifest's `name` line, with a valid package name derived from the directory.
-fn name_line(directory: &Path) -> String {
+/// Returns a valid package name, derived from the directory.
+fn package_name(directory: &Path) -> String {
     let name = directory.canonicalize().unwrap_or_else(|_| directory.to_owned());
     let name = name.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let sanitize = |c: char| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' };
     let name: String = name.chars().map(sanitize).collect();
     let starts_with_letter = name.starts_with(|c: char| c.is_ascii_alphabetic());
     let reserved = RESERVED.split(' ').any(|reserved| reserved == name);
-    format!("name = \"{}{name}\"", if starts_with_letter && !reserved { "" } else { "my-" })
+    format!("{}{name}", if starts_with_letter && !reserved { "" } else { "my-" })
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {

@@ -1,0 +1,76 @@
+# Searches new cases every night, and opens one issue for each signature that it finds.
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+    inputs:
+      minutes:
+        description: How long to search, in whole minutes (at most 300)
+        default: "60"
+
+permissions: {}
+
+# Two runs at once could both file the same issue.
+concurrency:
+  group: nightly
+
+jobs:
+  search:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Restore the fuzzer's corpus
+        if: hashFiles('fuzz/Cargo.toml') != ''
+        uses: actions/cache/restore@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3
+        with:
+          path: fuzz/corpus
+          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: corpus-
+      - name: Search
+        # Shorter than the job's limit, so that the steps below run after a timeout too.
+        timeout-minutes: 345
+        env:
+          MINUTES: ${{ inputs.minutes || '60' }}
+        run: bash .github/scripts/search.sh "$MINUTES"
+      - name: Upload the failing cases
+        if: always()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: findings-${{ github.run_attempt }}
+          path: target/tribunal
+      - name: Save the fuzzer's corpus
+        if: always() && hashFiles('fuzz/Cargo.toml') != ''
+        uses: actions/cache/save@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3
+        with:
+          path: fuzz/corpus
+          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
+
+  # A separate job, so that the code under test never runs with permission to write issues.
+  issues:
+    needs: search
+    if: always() && needs.search.result != 'success'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      issues: write
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: findings-*
+          merge-multiple: true
+          path: findings
+      - name: File an issue for each new signature
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: python3 .github/scripts/file_issues.py findings/repros

@@ -1,0 +1,135 @@
+"""Tests the scripts in examples/workflows against mocks of `gh` and `cargo`."""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+SCRIPTS = Path(__file__).resolve().parent.parent / "examples/workflows"
+
+# Keeps issues as JSON lines, and refuses a title with "refused" in it.
+GH = """
+import json, pathlib, sys
+store = pathlib.Path("issues.jsonl")
+store.touch()
+match sys.argv[1:]:
+    case ["issue", "list", "--state=open", _, "--json=body"]:
+        print(json.dumps([json.loads(line) for line in store.read_text().splitlines()]))
+    case ["issue", "create", title, "--body-file=-"] if "refused" not in title:
+        issue = {"title": title.removeprefix("--title="), "body": sys.stdin.read()}
+        store.write_text(store.read_text() + json.dumps(issue) + "\\n")
+    case _:
+        sys.exit(1)
+"""
+
+# Logs each call. Searches fail if the file `broken` exists.
+CARGO = """
+import os, sys
+words = sys.argv[1:]
+settings = [f"{name}={value}" for name, value in os.environ.items() if name.startswith("TRIBUNAL_")]
+print(*words, *sorted(settings), file=open("calls", "a"))
+if words == ["fuzz", "list"]:
+    print("one\\ntwo")
+sys.exit(os.path.exists("broken") and ("--no-fail-fast" in words or "run" in words))
+"""
+
+
+class Scripts(unittest.TestCase):
+    def setUp(self) -> None:
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, source in {"gh": GH, "cargo": CARGO}.items():
+            self.write(f"bin/{name}", f"#!{sys.executable}{source}").chmod(0o755)
+
+    def write(self, name: str, text: str) -> Path:
+        path = self.directory / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text, encoding="utf-8")
+        return path
+
+    def lines(self, name: str) -> list[str]:
+        path = self.directory / name
+        return path.read_text().splitlines() if path.exists() else []
+
+    def execute(self, *command: str | Path) -> int:
+        env = {"PATH": f"{self.directory / 'bin'}{os.pathsep}{os.defpath}", "PYTHONUTF8": "1"}
+        return subprocess.run(command, cwd=self.directory, env=env, capture_output=True).returncode
+
+    def repro(self, name: str, signature: str, scenario: str = "bank", rest: str = "") -> str:
+        quoted, scenario = (json.dumps(text, ensure_ascii=False) for text in (signature, scenario))
+        text = f"signature = {quoted}\nmessage = {quoted}\n[case]\nscenario = {scenario}\n{rest}"
+        self.write(f"repros/{name}.toml", text)
+        return text
+
+    def file_issues(self, status: int = 0) -> list[dict[str, str]]:
+        self.assertEqual(self.execute(sys.executable, SCRIPTS / "file_issues.py", "repros"), status)
+        return [json.loads(line) for line in self.lines("issues.jsonl")]
+
+    def test_no_repros_file_nothing(self) -> None:
+        self.assertEqual(self.file_issues(), [])
+
+    def test_each_signature_is_filed_once_with_its_shortest_repro(self) -> None:
+        self.repro("a", "lost", rest="# not shrunk\n")
+        self.repro("b", "lost")
+        self.repro("c", "lost", scenario="queue")
+        issues = self.file_issues()
+        self.assertEqual([issue["title"] for issue in issues], ["bank: lost", "queue: lost"])
+        self.assertNotIn("not shrunk", issues[0]["body"])
+        self.repro("d", "lost twice")
+        self.assertEqual(self.file_issues()[:-1], issues)
+
+    def test_text_stays_text(self) -> None:
+        signature = "panic / \"a\" 'b' `touch x` $(touch x) \\n é <b> @someone"
+        text = self.repro("a", signature, scenario="--web", rest="x = '''\n````\n# title\n'''\n")
+        (issue,) = self.file_issues()
+        self.assertEqual(issue["title"], f"--web: {signature}")
+        self.assertIn(f"\n`````toml\n{text}`````", issue["body"])
+        self.assertIn(f"\n```text\nscenario   --web\nsignature  {signature}\n", issue["body"])
+        self.assertFalse((self.directory / "x").exists())
+
+    def test_every_form_of_toml_string_is_read(self) -> None:
+        text = "signature = '''\nsaid \"no\"\n```'''\nmessage = 'm'\ncase.scenario = 'bank'\n"
+        self.write("repros/a.toml", text)
+        (issue,) = self.file_issues()
+        self.assertEqual(issue["title"], 'bank: said "no" ```')
+        self.assertIn("\n````text\n", issue["body"])
+
+    def test_long_signatures_fit_and_stay_apart(self) -> None:
+        self.repro("a", "x" * 70_000 + "a")
+        self.repro("b", "x" * 70_000 + "b")
+        issues = self.file_issues()
+        self.assertEqual([len(issue["title"]) for issue in issues], [256, 256])
+        self.assertLess(len(issues[0]["body"]), 65_536)
+
+    def test_one_error_does_not_lose_the_other_findings(self) -> None:
+        self.write("repros/a.toml", "not = [toml")
+        self.repro("b", "refused")
+        self.repro("c", "found after both")
+        self.assertEqual([it["title"] for it in self.file_issues(1)], ["bank: found after both"])
+
+    def search(self, minutes: str, status: int) -> list[str]:
+        self.assertEqual(self.execute("bash", SCRIPTS / "search.sh", minutes), status)
+        return self.lines("calls")
+
+    def test_each_round_is_a_full_search_of_new_cases(self) -> None:
+        build, *rounds = self.search("3", 0)
+        self.assertEqual((build, len(set(rounds))), ("test --no-run", 3))
+        for call in rounds:
+            self.assertRegex(call, r"^test --no-fail-fast \w+_BUDGET=\d+s .*STRATEGY=portfolio$")
+
+    def test_a_failure_does_not_end_the_search(self) -> None:
+        self.write("fuzz/Cargo.toml", "")
+        self.write("broken", "")
+        calls = self.search("8", 1)
+        searches = ["--no-fail-fast", "none one --", "none two --"]
+        self.assertEqual([sum(it in call for call in calls) for it in searches], [4, 2, 2])
+
+    def test_a_bad_time_is_refused(self) -> None:
+        for minutes in ["", "0", "301", "1h", "1; true"]:
+            self.assertEqual(self.search(minutes, 64), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
