@@ -1,17 +1,18 @@
-//! Atomic commitment: what its protocols, their clients and their judges share.
+//! Atomic commitment: the types shared by its protocols, clients and checks.
 //!
-//! An operation touches keys at several participants; it takes effect at all of them or at none.
-//! One [`Op`] serves both uses. With free votes, each item is on a key of its own, and a
-//! [`Veto`](Action::Veto) makes its participant vote No. A bank's transfer is two Adds on accounts
-//! at different participants, and its `read_all` is a Read of every account.
+//! An operation touches keys at several participants and takes effect at all of them or at none.
+//! [`Op`] serves two workloads. With free votes, each item has its own key, and a
+//! [`Veto`](Action::Veto) makes its participant vote No. In the bank, a transfer is two Adds on
+//! accounts at different participants, and `read_all` is a Read of every account.
 //!
-//! The five properties, over the [`Durable`] parts of all nodes and the coordinator's [`View`]:
+//! The five properties are checked on every node's [`Durable`] state and the coordinator's
+//! [`View`]:
 //!
 //! - AC1 agreement: no participant commits while another, or the coordinator's decision, aborts.
-//! - AC2 validity: commit only if every participant voted Yes, or ReadOnly.
+//! - AC2 validity: commit only if every participant voted Yes or ReadOnly.
 //! - AC3 stability: a durable outcome never changes.
 //! - AC4 no trivial aborts: all Yes, no conflict and no fault means commit.
-//! - AC5 termination: after heal every participant decides.
+//! - AC5 termination: once faults heal, every participant decides.
 
 use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, RequestId};
@@ -19,15 +20,14 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// A transaction. The incarnation is in it because a counter that a crash resets would name an old
-/// transaction again. Transactions of one coordinator are ordered by age.
+/// A transaction id. It includes the incarnation so that ids are not reused after a crash resets
+/// the counter. One coordinator's ids are ordered by age.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TxId {
-    /// Who decides.
     pub coordinator: NodeId,
-    /// In which of its lives it began.
+    /// The coordinator's incarnation when the transaction began.
     pub incarnation: Incarnation,
-    /// Its number in that life.
+    /// The sequence number within that incarnation.
     pub seq: u32,
 }
 
@@ -38,29 +38,27 @@ impl fmt::Debug for TxId {
 }
 
 id! {
-    /// An account, or any other number that one participant keeps.
+    /// The key of an account at one participant.
     Key(u16), "k{}"
 }
 
-/// What is to be done with a key.
+/// An action on one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Action {
     /// Change the balance; refused when it would fall below 0.
     Add(i64),
     /// Read the balance, under a lock.
     Read,
-    /// Nothing; but the participant votes No when it is asked to prepare.
+    /// Do nothing, but make the participant vote No.
     Veto,
 }
 
 /// One step of an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Item {
-    /// The participant: an index into the coordinator's list. People count from 1: index 0 is p1.
+    /// An index into the coordinator's list of participants. Index 0 is displayed as p1.
     pub at: u16,
-    /// Which of its keys.
     pub key: Key,
-    /// What to do there.
     pub action: Action,
 }
 
@@ -75,10 +73,10 @@ impl fmt::Debug for Item {
     }
 }
 
-/// An operation: all of its items or none. The client's request id is its identity.
+/// An atomic operation, identified by the client's request id.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Op {
-    /// In this order at each participant.
+    /// Each participant executes its items in this order.
     pub items: Vec<Item>,
 }
 
@@ -95,18 +93,18 @@ impl Op {
         Self { items: accounts.into_iter().map(read).collect() }
     }
 
-    /// The numbers of the participants, ascending.
+    /// Returns the indices of the participants involved, sorted.
     pub fn participants(&self) -> Vec<u16> {
         sorted(self.items.iter().map(|item| item.at))
     }
 
-    /// The numbers of those where something changes, ascending.
+    /// Returns the indices of the participants that write, sorted.
     pub fn writers(&self) -> Vec<u16> {
         let writes = |item: &&Item| matches!(item.action, Action::Add(_));
         sorted(self.items.iter().filter(writes).map(|item| item.at))
     }
 
-    /// What one participant has to do, in order.
+    /// Returns the actions for one participant, in order.
     pub fn work_at(&self, participant: u16) -> Vec<(Key, Action)> {
         let here = self.items.iter().filter(|item| item.at == participant);
         here.map(|item| (item.key, item.action)).collect()
@@ -148,45 +146,41 @@ pub fn execute(
     Some((writes.into_iter().collect(), values))
 }
 
-/// What a Read item saw.
+/// The result of a Read item.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Reading {
-    /// The participant.
+    /// The participant's index.
     pub at: u16,
-    /// Its key.
     pub key: Key,
-    /// The balance.
     pub balance: i64,
 }
 
-/// What a client is told of an operation that took effect. One that never does is a Fail.
+/// The response to an operation that took effect. Any other operation fails.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// It committed; one reading for each Read, in the order of the items.
+    /// The operation committed.
     Committed {
-        /// What the Reads saw.
+        /// One reading per Read item, in order.
         values: Vec<Reading>,
     },
-    /// An earlier attempt under the same request id committed; what it read is no longer known.
+    /// An earlier attempt with the same request id committed; its readings are no longer known.
     Already,
 }
 
-/// How a transaction ends.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Outcome {
-    /// With all of its effects.
     Commit,
-    /// With none.
     Abort,
 }
 
-/// A node of the cluster, as an operator would write it down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, serde::Deserialize)]
 pub struct Config {
     /// Coordinator: how long it waits, from the request to the last vote, before it aborts.
     #[serde(with = "humantime_serde")]
     pub vote_timeout: Duration,
-    /// Participant: how long it keeps work that nobody asks it to prepare.
+    /// Participant: how long it keeps executed work while waiting for Prepare.
     #[serde(with = "humantime_serde")]
     pub work_timeout: Duration,
     /// Participant: how long after its Yes it first asks for the outcome; later pauses double, up
@@ -198,16 +192,15 @@ pub struct Config {
     pub resend_interval: Duration,
     /// Participant in doubt: whether it asks the other participants too (cooperative termination).
     pub ask_peers: bool,
-    /// How many finished transactions that its log need not name any more make a node rewrite it;
-    /// at least 1. That is a sync more than the protocol itself costs.
+    /// The number of finished transactions that triggers log compaction; at least 1. Each
+    /// compaction costs one extra sync.
     pub compact_after: u32,
-    /// Participant: what it does with work whose locks are taken.
+    /// Participant: how it handles lock conflicts.
     #[serde(default)]
     pub locking: Locking,
-    /// Two-phase commit: what a transaction without a record has come to.
+    /// Two-phase commit: the outcome presumed for a transaction with no log record.
     #[serde(default)]
     pub presume: Presume,
-    /// Which part it plays.
     pub role: Role,
 }
 
@@ -228,18 +221,18 @@ impl Default for Config {
     }
 }
 
-/// What to do about a lock that another transaction holds.
+/// The policy for lock conflicts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Locking {
     /// Refuse the work: its transaction aborts.
     #[default]
     NoWait,
-    /// The older one wounds, the younger one waits.
+    /// An older transaction aborts a younger holder; a younger one waits.
     WoundWait,
 }
 
-/// What is taken for the outcome of a transaction that its coordinator has no record of. The other
-/// one must be recorded, and acknowledged by all before that record goes.
+/// The outcome presumed when the coordinator has no record of a transaction. The opposite outcome
+/// must be logged, and kept until every participant has acknowledged it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Presume {
     /// Presumed abort.
@@ -249,12 +242,12 @@ pub enum Presume {
     Commit,
 }
 
-/// The part that a node plays.
+/// A node's role.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, serde::Deserialize)]
 pub enum Role {
     /// Takes requests and decides.
     Coordinator {
-        /// All participants; items name them by their place in this list.
+        /// All participants. Items refer to them by index.
         participants: Vec<NodeId>,
         /// Paxos Commit: all acceptors.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -262,17 +255,17 @@ pub enum Role {
     },
     /// Keeps data and votes.
     Participant {
-        /// What it starts with, by ascending key; every other key is at 0.
+        /// The initial balances, sorted by key. All other keys start at 0.
         balances: Vec<(Key, i64)>,
     },
-    /// Paxos Commit: agrees with others on votes.
+    /// Paxos Commit: takes part in consensus on the votes.
     Acceptor,
 }
 
-/// What a log promises. All lists ascend and name nothing twice.
+/// The state recorded in a node's log. All lists are sorted and free of duplicates.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Coordinator: its COMMITs on record, ended ones until the log drops them.
+    /// Coordinator: the logged COMMIT decisions, including finished ones until compaction.
     pub decided: Vec<Decided>,
     /// Participant: PREPARE without an outcome: in doubt.
     pub prepared: Vec<Prepared>,
@@ -284,16 +277,15 @@ pub struct Durable {
     pub balances: Vec<(Key, i64)>,
     /// Participant: operations whose changes are in the balances, and how many times.
     pub applied: Vec<(RequestId, u32)>,
-    /// Participant: for each coordinator the transaction below which all is over and forgotten.
+    /// Participant: for each coordinator, the id below which all transactions are forgotten.
     pub low_water: Vec<TxId>,
 }
 
-/// A commit on a coordinator's record.
+/// A commit decision in the coordinator's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Decided {
-    /// The transaction.
     pub tx: TxId,
-    /// Its operation.
+    /// The client request that the transaction executes.
     pub request: RequestId,
     /// The participants that must commit, in the order of the coordinator's list.
     pub writers: Vec<NodeId>,
@@ -301,12 +293,11 @@ pub struct Decided {
     pub ended: bool,
 }
 
-/// A Yes vote on a participant's record, without an outcome.
+/// A logged Yes vote that has no outcome yet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Prepared {
-    /// The transaction.
     pub tx: TxId,
-    /// Its operation.
+    /// The client request that the transaction executes.
     pub request: RequestId,
 }
 
@@ -316,8 +307,7 @@ impl Durable {
         self.low_water.iter().any(|mark| mark.coordinator == tx.coordinator && tx < *mark)
     }
 
-    /// Whether this participant has made up its mind to commit: prepared, committed or, with the
-    /// whole transaction over, forgotten.
+    /// Returns whether this participant has prepared, committed or already forgotten `tx`.
     pub fn stands_by(&self, tx: TxId) -> bool {
         self.prepared.binary_search_by_key(&tx, |prepared| prepared.tx).is_ok()
             || self.committed.binary_search(&tx).is_ok()
@@ -325,13 +315,13 @@ impl Durable {
     }
 }
 
-/// What a running node believes. All lists ascend.
+/// The volatile state of a running node. All lists are sorted.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// Coordinator: begun, and not decided.
     pub undecided: Vec<TxId>,
-    /// Outcomes that it stands for and has not forgotten: a coordinator's decisions; what a
-    /// participant has carried out, on record or not.
+    /// The outcomes still in memory: decided by a coordinator, or applied by a participant, whether
+    /// logged or not.
     pub decisions: Vec<(TxId, Outcome)>,
     /// Coordinator: outcomes that somebody has still to acknowledge.
     pub unacked: Vec<TxId>,
@@ -344,7 +334,7 @@ pub struct View {
 }
 
 impl View {
-    /// Whether nothing waits: no vote, no acknowledgement, no outcome, no lock.
+    /// Returns whether the node has no open transactions and holds no locks.
     pub fn is_idle(&self) -> bool {
         self.undecided.is_empty()
             && self.unacked.is_empty()

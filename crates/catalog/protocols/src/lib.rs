@@ -1,10 +1,10 @@
-//! Correct protocols, and in `naive` the articles' versions as exhibits.
+//! Correct protocols and, in [`naive`], deliberately broken versions of them.
 //!
-//! A protocol reads like its paper and knows nothing of simulation. Its folder has the name by
-//! which the command line knows it. `shared.rs` there has what clients, checks and exhibits share
-//! with it: operations, results, configuration, what an invariant may look at. Where several
-//! protocols or scenarios share these, they stand beside the folders: `commit`, `orders`,
-//! `replicated`, `stock` and `transactions`.
+//! Each protocol follows its paper, lists its rules in its module documentation, and knows nothing
+//! about simulation. Its directory is named after its scenario. There, `shared.rs` defines the
+//! types that clients, checks and naive versions also use: operations, results, configuration, and
+//! the state that invariants can inspect. Types shared by several protocols are in [`commit`],
+//! [`orders`], [`replicated`], [`stock`] and [`transactions`].
 
 #![expect(missing_docs, reason = "a protocol's rules explain the fields of its messages")]
 

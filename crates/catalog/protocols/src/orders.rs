@@ -27,7 +27,7 @@ impl fmt::Debug for Order {
     }
 }
 
-/// What clients ask.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
     /// Let me have this.
@@ -124,10 +124,9 @@ impl Step {
     }
 }
 
-/// What an operator writes down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, serde::Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The node with the items.
     pub stock: NodeId,
@@ -163,7 +162,7 @@ pub struct Locks {
     pub drift_ppm: u32,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Takes orders, and sees each to its end.
@@ -209,7 +208,7 @@ pub struct Durable {
     pub ends: Vec<(u32, End)>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// At the orchestrator, at workers, and where the state of orders is kept: orders that have

@@ -1,5 +1,4 @@
-//! What clients and judges share with every stock keeper: operations, results, configuration, and
-//! what an invariant may look at.
+//! Inventory: the types shared by its protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{NodeId, RequestId, Set};
@@ -7,29 +6,29 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// How many of each item there are at first.
+/// The initial stock of each item.
 pub const OPENING: i64 = 3;
 
 id! {
-    /// What is sold.
+    /// The id of an item for sale.
     Item(u8), "item {}"
 }
 
-/// What is kept of an item.
+/// The stored counts of one item.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Row {
-    /// How many there are.
+    /// The units in stock.
     pub stock: i64,
-    /// How many have been sold.
+    /// The units sold.
     pub sold: i64,
 }
 
 impl Row {
-    /// Before anybody came.
+    /// The initial row.
     pub const OPENING: Self = Self { stock: OPENING, sold: 0 };
 
-    /// What an operation makes of it, and answers. A sale takes one, and is numbered; there is none
-    /// where nothing is left.
+    /// Applies `op`, and returns the new row and the response. Returns `None` for a sale when the
+    /// item is sold out.
     pub fn after(self, op: Op) -> Option<(Self, Ret)> {
         match op {
             Op::Look { .. } => Some((self, Ret::Row(self))),
@@ -52,107 +51,94 @@ impl fmt::Debug for Row {
     }
 }
 
-/// What clients ask.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// How many are there, and how many were sold?
-    Look {
-        /// Of which.
-        item: Item,
-    },
-    /// Sell me one.
-    Sell {
-        /// Of which.
-        item: Item,
-    },
-    /// Here are some more.
-    Restock {
-        /// Of which.
-        item: Item,
-        /// How many.
-        amount: u8,
-    },
+    /// Reads the item's row.
+    Look { item: Item },
+    /// Sells one unit.
+    Sell { item: Item },
+    /// Adds units to the stock.
+    Restock { item: Item, amount: u8 },
 }
 
 impl Op {
-    /// Which item it is about.
+    /// Returns the item that the operation accesses.
     pub fn item(self) -> Item {
         let (Self::Look { item } | Self::Sell { item } | Self::Restock { item, .. }) = self;
         item
     }
 
-    /// Whether it changes nothing.
+    /// Returns whether the operation is read-only.
     pub fn only_reads(self) -> bool {
         matches!(self, Self::Look { .. })
     }
 }
 
-/// What clients are told. A sale where nothing is left fails.
+/// The response to a client. A sale of a sold-out item fails instead.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// To a look.
+    /// The response to `Look`.
     Row(Row),
-    /// To a sale.
+    /// The response to `Sell`.
     Sold {
-        /// It is the item's so many-th.
+        /// The sale's sequence number for this item, from 1.
         number: i64,
     },
-    /// To a restocking.
+    /// The response to `Restock`.
     Stocked,
 }
 
-/// What an operator writes down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
-    /// The node with the rows.
+    /// The node that stores the rows.
     pub store: NodeId,
     /// How long a worker computes between its read and its write.
     #[serde(with = "humantime_serde")]
     pub think: Duration,
-    /// How long a worker waits for an answer, and twice as long after each that has not come.
+    /// A worker's initial response timeout. It doubles after each timeout.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// After a conflict it waits at most so long, and twice as long after each further one.
+    /// The longest pause after the first conflict. It doubles with each further conflict.
     #[serde(with = "humantime_serde")]
     pub backoff: Duration,
-    /// After so many conflicts it gives an operation up.
+    /// The number of conflicts after which an operation fails.
     pub attempts: u32,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Keeps the rows.
     Store,
-    /// Reads, computes and writes, for clients.
+    /// Runs read-modify-write operations for clients.
     Worker,
 }
 
-/// A row as it was written.
+/// A logged write of a row.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Written {
-    /// Whose operation wrote it.
+    /// The request that caused the write.
     pub operation: RequestId,
-    /// Of which item.
     pub item: Item,
-    /// What it was then.
+    /// The row after the write.
     pub row: Row,
 }
 
-/// What a node's log promises.
+/// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// At the store: everything that was written, in order.
     pub written: Vec<Written>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Operations that it has begun and not ended.
+    /// The operations in progress.
     pub running: Set<RequestId>,
-    /// Operations for which it has locked a row.
+    /// The operations that hold a row lock.
     pub locked: Vec<RequestId>,
 }

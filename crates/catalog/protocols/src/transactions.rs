@@ -34,7 +34,7 @@ pub fn element(call: u32, step: usize) -> i64 {
     i64::from(call) * 10 + step as i64
 }
 
-/// What is to be done with a key.
+/// An action on one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Action {
     /// Say what it has.
@@ -149,10 +149,9 @@ pub enum Isolation {
     Serializable,
 }
 
-/// What an operator writes down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The node that gives out timestamps.
     pub oracle: NodeId,
@@ -168,14 +167,14 @@ pub struct Config {
     /// How long a worker waits for an answer before it asks again, and twice as long each time.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// After a conflict it waits at most so long, and twice as long after each further one.
+    /// The longest pause after the first conflict. It doubles with each further conflict.
     #[serde(with = "humantime_serde")]
     pub backoff: Duration,
-    /// After so many conflicts it gives an operation up.
+    /// The number of conflicts after which an operation fails.
     pub attempts: u32,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Gives out timestamps.
@@ -234,7 +233,7 @@ pub struct Durable {
     pub rolled_back: Vec<(Tx, Row)>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// Worker: operations that it has begun and not ended.

@@ -1,4 +1,4 @@
-//! What is tried with each protocol and what must hold: one file for each file of `protocols`.
+//! The workload, faults and checks for each protocol. Modules mirror those of `protocols`.
 
 pub mod bank;
 mod commit;
@@ -28,8 +28,8 @@ mod updates;
 use checkers::Verdict;
 use node::{NodeId, RequestId};
 
-/// Whether a case is of a cluster as generators draw them: every node is told what the first one
-/// is, but for what `told` makes of its place, and every call goes to one of the `entries`.
+/// Returns whether a case could have been generated: each node's configuration is `told` applied to
+/// the first node's, and every call goes to one of the `entries`.
 fn is_drawn<Op, C: Clone + PartialEq>(
     case: &world::Case<Op, C>,
     entries: &[NodeId],

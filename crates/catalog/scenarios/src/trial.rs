@@ -5,7 +5,7 @@ use explorer::{Expected, Planted, Shape};
 use node::{Map, Node, NodeId, Observe};
 use world::{FaultKind, Faults, Scene};
 
-/// Every fault but those of wall clocks: nobody reads one.
+/// Every fault except wall-clock faults, for protocols that never read the wall clock.
 pub(crate) const NO_WALL_CLOCKS: Faults = Faults::ALL.without(Faults::of(&[
     FaultKind::WallOffset,
     FaultKind::WallDrift,
@@ -71,12 +71,12 @@ macro_rules! common_methods {
 }
 pub(crate) use common_methods;
 
-/// How much of each node's log a judge has looked at.
+/// The number of log records already checked, per node.
 #[derive(Default)]
 pub(crate) struct Looked(Map<NodeId, usize>);
 
 impl Looked {
-    /// What a node has on record that it had not the last time.
+    /// Returns the durable state of the records that `node` has logged since the last call.
     pub(crate) fn news<N: Observe>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> N::Durable {
         let log = scene.durable(node);
         let looked = self.0.insert(node, log.len()).unwrap_or_default();

@@ -120,7 +120,7 @@ pub struct Response {
     pub entries: Option<Vec<Entry>>,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Agent to origin.

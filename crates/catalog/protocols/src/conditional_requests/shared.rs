@@ -27,7 +27,7 @@ impl fmt::Debug for Entry {
     }
 }
 
-/// What clients ask.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
     /// What stands in the record?
@@ -74,10 +74,9 @@ pub enum Ret {
     },
 }
 
-/// What an operator writes down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The node with the records.
     pub origin: NodeId,
@@ -94,7 +93,7 @@ pub struct Config {
     pub attempts: u32,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Has the records: HTTP's origin server.
@@ -112,14 +111,14 @@ pub struct Written {
     pub entries: Vec<Entry>,
 }
 
-/// What a node's log promises.
+/// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// At the origin: what was written, in order.
     pub written: Vec<Written>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// At an agent: what it has begun and not ended.

@@ -131,7 +131,7 @@ pub enum Msg {
     Stale { fence: Zxid },
 }
 
-/// What stands in the logs.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Server: of the replicated log.
@@ -140,7 +140,7 @@ pub enum Record {
     Accessed(Access),
 }
 
-/// What a node waits for.
+/// A resend timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Server: of the replicated log.

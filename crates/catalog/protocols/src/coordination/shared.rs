@@ -22,7 +22,6 @@ pub enum Op {
     Swap {
         /// The item.
         item: u8,
-        /// What it is to hold.
         value: u32,
     },
     /// Let this be the transaction's outcome, if it has none yet.
@@ -39,7 +38,7 @@ pub enum Op {
     },
 }
 
-/// What a client is told.
+/// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
     /// It is done, and the item held this before.
@@ -53,7 +52,7 @@ pub enum Ret {
     Undecided,
 }
 
-/// What a node is there for.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// One of the coordination service.
@@ -64,10 +63,9 @@ pub enum Role {
     Worker,
 }
 
-/// What an operator writes down; the same for every node of a cluster but for its role.
+/// A node's configuration. All fields but `role` are the same on every node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What the node is there for.
     pub role: Role,
     /// Who keeps the items.
     pub store: NodeId,
@@ -110,7 +108,7 @@ pub struct Write {
     pub value: u32,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum View {
     /// A server.

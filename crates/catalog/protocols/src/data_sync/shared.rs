@@ -82,7 +82,7 @@ pub struct Sibling {
     pub value: u32,
 }
 
-/// What clients ask.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
     /// What stands in this record?

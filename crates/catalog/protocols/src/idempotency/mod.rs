@@ -1,61 +1,59 @@
-//! Idempotency keys: a payment is made once, however often and wherever it is asked for.
+//! Idempotency keys: a payment is made once, however often and wherever it is requested.
 //!
-//! Stripe's way, and the IETF's draft-ietf-httpapi-idempotency-key-header. Clients ask *workers*,
-//! which know nothing durable; the *store* holds the accounts, and beside them a row for each key;
-//! the *provider* charges cards and is somebody else's system.
+//! This follows Stripe and the IETF's draft-ietf-httpapi-idempotency-key-header. Clients call
+//! stateless *workers*. The *store* holds the accounts and one row per key. The *provider* is an
+//! external system that charges cards.
 //!
 //! # Store
 //!
-//! - **8.1** A row is named by (tenant, key), and holds the request's fingerprint, its state, and
-//!   its reply once there is one.
-//! - **8.2** Upon `Begin`: insert the row or read it, in one step.
-//! - **8.3** Another fingerprint is answered `Mismatch`; a row that runs, `InProgress`; one that is
-//!   done, with the stored reply, whatever that was.
-//! - **8.4** A local effect goes into the record that says `Done`, with the reply: all three or
-//!   none.
-//! - **8.5** An effect elsewhere goes through recovery points: `Started` is forced before a worker
-//!   may act, `Done` after. A row that runs longer than its lease is taken over by another worker
-//!   under a greater *fence*, with twice the time; `Finish` with an older fence changes nothing.
-//! - **8.7** A row that is done is thrown away after its TTL, and with it those of its tenant that
-//!   are done and have smaller numbers. What is left is a mark: keys up to that number are answered
-//!   `Expired`, and nothing is begun for them; what still runs comes to its end.
+//! - **8.1** A row is keyed by (tenant, key), and holds the request's fingerprint, its state and
+//!   eventually its reply.
+//! - **8.2** On `Begin`: insert or read the row atomically.
+//! - **8.3** Answer `Mismatch` to a different fingerprint, `InProgress` while the row is running,
+//!   and the stored reply once it is done.
+//! - **8.4** A local effect, `Done` and the reply are written in one record.
+//! - **8.5** An external effect uses recovery points: `Started` is forced before a worker may act,
+//!   and `Done` after. When a row's lease expires, another worker takes over with a higher *fence*
+//!   and twice the lease. `Finish` with an older fence is ignored.
+//! - **8.7** A finished row is deleted after its TTL, along with its tenant's finished rows with
+//!   lower numbers. A watermark remains: keys up to it are answered `Expired`, though running ones
+//!   finish.
 //!
 //! # Worker
 //!
-//! - Upon a request: `Begin` it at the store, and pass on what that answers.
-//! - Upon `Started`: charge the card under a key derived from the intent alone, so that the
-//!   provider makes copies of it, also another worker's, one (8.5); then `Finish` at the store.
-//! - **8.6** Only an outcome that is final is told to the store. A provider that is out of order is
-//!   asked again.
+//! - On a request: send `Begin` to the store, and relay its answer.
+//! - On `Started`: charge the card under a key derived only from the intent, so that the provider
+//!   deduplicates charges across workers. Then send `Finish`.
+//! - **8.6** Only a final outcome is reported to the store. An unavailable provider is retried.
 //!
-//! Each message to store or provider is sent again until it is answered. **8.8** is the client's:
-//! one key for one intent.
+//! Messages to the store and provider are resent until answered. **8.8** Clients use one key per
+//! intent.
 //!
 //! # Provider
 //!
-//! Upon `Charge` with a key that it has charged: the same answer again. Else it charges, forces
-//! that, and answers; or it declines, which it does for amounts over its limit and no others.
+//! On `Charge` with a key already charged: repeat the answer. Otherwise decline amounts over the
+//! limit, or force the charge and answer.
 //!
 //! # Costs
 //!
-//! A local payment: 1 force, 2 messages between worker and store. By card: 3 forces (`Started`,
-//! `Charged`, `Done`), 6 messages.
+//! A local payment takes 1 force and 2 messages. A card payment takes 3 forces (`Started`,
+//! `Charged`, `Done`) and 6 messages.
 //!
 //! # Deviations
 //!
 //! - The fingerprint is the request itself.
-//! - Key numbers go up for each tenant. That is what lets a mark stand for all keys thrown away
-//!   (8.7); with random keys, a retry after the TTL is paid twice, and nobody can help it.
-//! - Leases of rows begin anew when the store restarts.
+//! - Each tenant's key numbers increase, so that a watermark can stand for all deleted keys. With
+//!   random keys, a retry after the TTL would unavoidably pay twice.
+//! - Leases restart when the store does.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss: at most one credit and at
-//! most one charge for an intent, of the amount that was asked first; a client is told `Paid` only
-//! after both are durable, with the same receipt every time; what has been started is ended.
+//! Under any loss, duplication, reordering, pause, crash and power loss: an intent gets at most one
+//! credit and one charge, of the amount first requested. `Paid` is returned only after both are
+//! durable, always with the same receipt. Every started payment finishes.
 //!
-//! **Cannot**: protect an effect in a system that takes no key; tell a client whose key has expired
-//! what became of it; serve while the store is down.
+//! It cannot protect an effect in a system that takes no key, report the outcome of an expired key,
+//! or serve while the store is down.
 
 mod provider;
 pub mod shared;
@@ -73,42 +71,42 @@ use serde::Serialize;
 use store::Store;
 use worker::Worker;
 
-/// What became of a charge, for good.
+/// The final outcome of a charge.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Outcome {
     /// The card is charged.
     Charged,
-    /// It is not, and never will be.
+    /// The card is not charged, and never will be.
     Declined,
 }
 
-/// What nodes say to each other. `fence` counts the workers that a row has had.
+/// A message between nodes. `fence` increases each time another worker takes over a row.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Worker to store: a client asks.
+    /// Worker to store: a client's request.
     Begin { request: RequestId, op: Op },
-    /// Store to worker: what to tell the client.
+    /// Store to worker: the response for the client.
     Answer { request: RequestId, ret: Ret },
-    /// Store to worker: see to it; to the worker that began, or to another one.
+    /// Store to worker: carry out this payment.
     Started { op: Op, fence: u32 },
-    /// Worker to store: this became of it.
+    /// Worker to store: the outcome of the charge.
     Finish { key: Key, fence: u32, outcome: Outcome },
     /// Store to worker: it is done, and this is the stored reply.
     Finished { op: Op, ret: Ret },
-    /// Store to worker: somebody else sees to it.
+    /// Store to worker: another worker has taken over.
     Superseded { key: Key, fence: u32 },
     /// Worker to provider: charge, under a key derived from the intent.
     Charge { derived: Key, amount: u32 },
     /// Provider to worker.
     Settled { derived: Key, outcome: Outcome },
-    /// Provider to worker: out of order; nobody knows whether it would be charged.
+    /// Provider to worker: temporarily unavailable; retry.
     Unavailable,
 }
 
-/// What stands in the logs of store and provider.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Store: the row is there, and runs; or has another worker.
+    /// Store: a row has started, or been taken over.
     Started { op: Op, fence: u32 },
     /// Store: the effect, the key and the reply, in one record (8.4).
     Done { op: Op, ret: Ret },
@@ -120,10 +118,10 @@ pub enum Record {
     Charged { derived: Key, amount: u32 },
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Store: the row's worker has had its time.
+    /// Store: the lease of a row's worker has expired.
     Lease(Key),
     /// Store: look for rows whose TTL is over.
     Sweep,
@@ -136,11 +134,8 @@ pub enum Timer {
 /// One node of a payment service.
 #[derive(Debug)]
 pub enum IdempotencyKey {
-    /// Accounts and keys.
     Store(Store),
-    /// Cards.
     Provider(Provider),
-    /// Between clients and these two.
     Worker(Worker),
 }
 

@@ -1,4 +1,4 @@
-//! The provider: somebody else's system, which takes a key for each charge.
+//! The provider: an external payment system that takes an idempotency key with each charge.
 
 use super::{Context, Msg, Outcome, Record};
 use crate::idempotency::{Config, Key};

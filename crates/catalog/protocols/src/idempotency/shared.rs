@@ -1,5 +1,4 @@
-//! What clients and judges share with every payment service: operations, results, configuration,
-//! and what an invariant may look at.
+//! Payments: the types shared by their protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{Map, NodeId, Set};
@@ -7,13 +6,12 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// Names an intent: the same over all attempts, and over calls that mean the same payment. A tenant
-/// numbers its intents upwards.
+/// An idempotency key. It identifies one intended payment across all retries. Each tenant's key
+/// numbers increase.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Key {
-    /// Whose intent; tenants choose their numbers independently.
+    /// The tenant that chose the key. Tenants number their keys independently.
     pub tenant: u16,
-    /// Which of them.
     pub number: u32,
 }
 
@@ -23,7 +21,7 @@ impl fmt::Debug for Key {
     }
 }
 
-/// What is asked under a key. It is its own fingerprint.
+/// The payment requested under a key. It also serves as the request's fingerprint.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Body {
     /// How much is credited to the tenant's account.
@@ -38,37 +36,34 @@ impl fmt::Debug for Body {
     }
 }
 
-/// A request: let this be paid, once, however often it is asked.
+/// A payment request, to be applied once however often it is sent.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Op {
-    /// The intent.
     pub key: Key,
-    /// What it is.
     pub body: Body,
 }
 
-/// What a client is told, with HTTP's names for it.
+/// The response to a client, with its HTTP status.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// 200: it is paid, and this is its number among the account's payments.
+    /// 200: the payment succeeded.
     Paid {
-        /// The same in every answer to this key.
+        /// The payment's sequence number in the account; the same in every response for this key.
         receipt: u32,
     },
     /// 402: the provider declines, for good.
     Declined,
-    /// 422: the key is another request's. Nothing has been done.
+    /// 422: the key was used for a different request. Nothing was done.
     Mismatch,
-    /// 409: the intent is being worked on; ask again. It says nothing of this or another attempt.
+    /// 409: the payment is in progress; retry later.
     InProgress,
-    /// 410: what was known of the key, or of a later one, has been thrown away. Nothing is begun.
+    /// 410: this key, or a later one, has expired. Nothing was started.
     Expired,
 }
 
-/// What an operator writes down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The node with the accounts and the keys.
     pub store: NodeId,
@@ -76,8 +71,8 @@ pub struct Config {
     pub provider: NodeId,
     /// The nodes that clients ask.
     pub workers: Vec<NodeId>,
-    /// How long a payment's first worker has before another one takes it over; each has twice the
-    /// time of the one before.
+    /// How long a payment's first worker has before another takes over. It doubles with each
+    /// takeover.
     #[serde(with = "humantime_serde")]
     pub lease: Duration,
     /// How long a finished key is remembered.
@@ -88,23 +83,22 @@ pub struct Config {
     pub resend: Duration,
     /// The provider declines greater amounts.
     pub limit: u32,
-    /// How often the provider is out of order, in so many of a hundred charges.
+    /// The percentage of charges that find the provider unavailable.
     pub trouble: u8,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Accounts and keys.
+    /// Stores the accounts and keys.
     Store,
-    /// Cards.
+    /// Charges cards.
     Provider,
-    /// Between clients and these two.
+    /// Handles client requests, using the store and the provider.
     Worker,
 }
 
-/// What a node's log promises. Amounts are kept one by one, so that a second effect of one intent
-/// can be seen.
+/// The state recorded in a node's log. Amounts are listed individually to reveal duplicates.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// At the store: what was credited for each key.
@@ -113,9 +107,9 @@ pub struct Durable {
     pub charges: Map<Key, Vec<u32>>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Intents that it has begun and not ended.
+    /// The payments in progress.
     pub running: Set<Key>,
 }

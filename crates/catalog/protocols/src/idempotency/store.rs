@@ -6,12 +6,12 @@ use crate::idempotency::{Config, Key, Op, Ret, View};
 use node::{Map, NodeId, RequestId};
 use std::time::Duration;
 
-/// What is known of a key (8.1).
+/// The state of a key's row.
 #[derive(Clone, Copy, Debug)]
 enum State {
-    /// Its worker, so far as this life knows: the request that began it.
+    /// In progress. `by` is the request that started it, if known to this incarnation.
     Running { fence: u32, by: Option<RequestId> },
-    /// The reply, and since when.
+    /// Finished at `since`, with this stored reply.
     Done { ret: Ret, since: Duration },
 }
 
@@ -21,7 +21,7 @@ struct Row {
     state: State,
 }
 
-/// Accounts and keys.
+/// Stores the accounts and idempotency keys.
 #[derive(Debug)]
 pub struct Store {
     config: Config,
@@ -68,7 +68,7 @@ impl Store {
         cx.set_background_timer(self.config.ttl, Timer::Sweep);
     }
 
-    /// Insert or read, in one step (8.2, 8.3).
+    /// Atomically inserts or reads the key's row.
     pub(super) fn on_begin(&mut self, from: NodeId, request: RequestId, op: Op, cx: &mut Context) {
         let answer = |ret| Msg::Answer { request, ret };
         if self.is_expired(op.key) {
@@ -105,7 +105,7 @@ impl Store {
         }
     }
 
-    /// The last recovery point (8.5).
+    /// Completes a payment, unless the worker's fence is stale.
     pub(super) fn on_finish(
         &mut self,
         from: NodeId,
@@ -131,7 +131,7 @@ impl Store {
         }
     }
 
-    /// The effect, the key and the reply, all or none (8.4).
+    /// Writes the effect, the key and the reply in one record.
     fn finish(&mut self, op: Op, outcome: Outcome, cx: &mut Context) -> Ret {
         let lines = self.statements.get(&op.key.tenant).map_or(0, Vec::len);
         let ret = match outcome {
@@ -154,13 +154,13 @@ impl Store {
         self.statements.entry(key.tenant).or_default().push((key, amount));
     }
 
-    /// Each worker of a row has twice the time of the one before, or workers with too little of it
-    /// could overtake each other for ever.
+    /// Returns the lease for `fence`. It doubles with each takeover, so that slow workers cannot
+    /// preempt each other forever.
     fn lease(&self, fence: u32) -> Duration {
         doubled(self.config.lease, fence - 1)
     }
 
-    /// The row's worker has had its time: another one takes it over, under a greater fence (8.5).
+    /// Hands a row whose lease has expired to another worker, with a higher fence.
     pub(super) fn on_lease(&mut self, key: Key, cx: &mut Context) {
         let Some(Row { op, state: State::Running { fence, .. } }) = self.rows.get(&key).copied()
         else {
@@ -175,7 +175,7 @@ impl Store {
         cx.send(worker, Msg::Started { op, fence });
     }
 
-    /// Throws away what has been done for longer than its TTL, and compacts the log (8.7).
+    /// Deletes finished rows whose TTL has passed, and compacts the log.
     pub(super) fn on_sweep(&mut self, cx: &mut Context) {
         let now = cx.now();
         for (key, row) in &self.rows {
@@ -196,7 +196,7 @@ impl Store {
         self.expired.get(&key.tenant).is_some_and(|through| key.number <= *through)
     }
 
-    /// Drops the rows that are done and under the mark; one that runs is ended first.
+    /// Drops the finished rows below the watermark. Running rows are kept.
     fn throw_away(&mut self) -> bool {
         let before = self.rows.len();
         let expired = &self.expired;
@@ -207,8 +207,8 @@ impl Store {
         self.rows.len() < before
     }
 
-    /// All there is, as a log. Statements come whole before the rows, whose own lines they hold: a
-    /// row that is done is in it twice, once as a line and once as a reply.
+    /// Returns the whole state as a compacted log. Statements precede rows, so a finished payment
+    /// appears twice: as a statement line and as a stored reply.
     fn records(&self) -> Vec<Record> {
         let mut records = Vec::new();
         for (tenant, number) in &self.expired {

@@ -1,10 +1,10 @@
-//! A worker: it takes requests, and sees payments through. It remembers nothing over a crash.
+//! The worker, which handles requests and drives payments. It has no durable state.
 
 use super::{Context, Msg, Outcome, Timer};
 use crate::idempotency::{Config, Key, Op, Ret, View};
 use node::{Map, RequestId};
 
-/// A payment that it sees to.
+/// An in-flight payment.
 #[derive(Clone, Copy, Debug)]
 struct Task {
     op: Op,
@@ -13,11 +13,11 @@ struct Task {
     outcome: Option<Outcome>,
 }
 
-/// Between clients, store and provider.
+/// Handles client requests, using the store and the provider.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
-    /// What clients have asked here, not answered yet.
+    /// The client requests not yet answered.
     asked: Map<RequestId, Op>,
     tasks: Map<Key, Task>,
 }
@@ -33,7 +33,7 @@ impl Worker {
         }
     }
 
-    /// Asks the store, and again until it answers: at once, or when the payment is done.
+    /// Sends `Begin` to the store, and sets the resend timer.
     pub(super) fn begin(&mut self, request: RequestId, cx: &mut Context) {
         let Some(&op) = self.asked.get(&request) else { return };
         cx.send(self.config.store, Msg::Begin { request, op });
@@ -54,7 +54,7 @@ impl Worker {
         }
     }
 
-    /// The next step of a payment, and again until it is answered.
+    /// Sends a payment's next request, and sets the resend timer.
     pub(super) fn work(&mut self, key: Key, cx: &mut Context) {
         let Some(&Task { op, fence, outcome }) = self.tasks.get(&key) else { return };
         match outcome {
@@ -77,7 +77,7 @@ impl Worker {
         }
     }
 
-    /// Everybody who asked for just this is answered.
+    /// Replies to every pending request for exactly this operation.
     pub(super) fn on_finished(&mut self, op: Op, ret: Ret, cx: &mut Context) {
         self.drop_task(op.key, cx);
         let same = self.asked.iter().filter(|(_, asked)| **asked == op).map(|(id, _)| *id);

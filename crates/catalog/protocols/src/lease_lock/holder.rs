@@ -1,13 +1,13 @@
-//! The clients' workflow: rule 5.7.
+//! The lock holder, which serves client requests.
 
 use super::*;
 use std::collections::VecDeque;
 
-/// Runs the clients' workflow, one request at a time: 5.7.
+/// Serves client requests one at a time: acquire, read, write, release.
 #[derive(Debug)]
 pub struct Holder {
     config: Config,
-    /// Attempts of this incarnation.
+    /// The number of attempts made in this incarnation.
     seq: u32,
     /// Requests that have not been answered; the first is being worked on.
     queue: VecDeque<(RequestId, Object)>,
@@ -19,14 +19,14 @@ pub struct Holder {
 struct Attempt {
     object: Object,
     req: ReqId,
-    /// The bound of 5.7, on the own monotonic clock.
+    /// The end of the lease, on the holder's monotonic clock.
     until: Duration,
-    /// Of the grant; 0 before it.
+    /// The grant's fence, or 0 before the grant.
     fence: u64,
     /// The number of the last read and of its write.
     nth: u32,
     phase: Phase,
-    /// The step that is open.
+    /// The history step in progress.
     step: Option<StepId>,
 }
 
@@ -59,12 +59,12 @@ impl Holder {
         }
     }
 
-    /// A new attempt for the first request, if there is one.
+    /// Starts a new attempt for the first queued request, if any.
     fn acquire(&mut self, cx: &mut Context) {
         let Some(&(_, object)) = self.queue.front() else { return };
         self.seq += 1;
         let req = ReqId { incarnation: cx.incarnation(), seq: self.seq };
-        // 5.7: from before the request leaves for the first time.
+        // The lease is counted from before the request is first sent.
         let until = cx.now() + self.config.validity();
         let step = Some(cx.invoke(Op::Acquire(object)));
         let phase = Phase::Acquiring;
@@ -72,7 +72,7 @@ impl Holder {
         self.ask(cx);
     }
 
-    /// Sends what the attempt waits to be answered, now and again until it is.
+    /// Sends the current phase's request, and sets the resend timer.
     fn ask(&self, cx: &mut Context) {
         let (Some(attempt), Some(&(request, _))) = (&self.attempt, self.queue.front()) else {
             return;
@@ -95,7 +95,7 @@ impl Holder {
         let server = self.config.server;
         match &mut self.attempt {
             Some(attempt) if attempt.req == req && attempt.phase == Phase::Acquiring => {
-                // 5.7: it may have waited in line, or on its way, for too long.
+                // The grant may have been queued or delayed until after the lease ended.
                 if from >= attempt.until {
                     cx.mark("a grant came too late to be used");
                     cx.send(server, Msg::Release { object, fence });
@@ -111,7 +111,7 @@ impl Holder {
                 self.read(cx);
             }
             Some(attempt) if attempt.req == req => {} // a copy
-            // Given up, or ended: nobody needs it.
+            // The attempt was abandoned or has finished, so release the grant.
             _ if req.incarnation == cx.incarnation() => {
                 cx.send(server, Msg::Release { object, fence });
             }
@@ -184,7 +184,7 @@ impl Holder {
         }
     }
 
-    /// The first request has been dealt with: another one under the same grant, or the end.
+    /// Finishes the first request, then serves another under the same grant or releases it.
     fn next(&mut self, cx: &mut Context) {
         let now = cx.now();
         let object = self.queue.front().map(|(_, object)| *object);
@@ -205,7 +205,7 @@ impl Holder {
         }
     }
 
-    /// 5.7: at its bound it stops working, and starts over.
+    /// Starts over if the lease has ended, and returns whether it has.
     fn stopped(&mut self, cx: &mut Context) -> bool {
         let now = cx.now();
         let Some(attempt) = &self.attempt else { return true };
@@ -222,7 +222,7 @@ impl Holder {
         true
     }
 
-    /// Gives back what it holds, and goes on with the first request, if there is one.
+    /// Releases the lock, and starts on the next request, if any.
     fn end(&mut self, cx: &mut Context) {
         if let Some(attempt) = self.attempt.take() {
             let Attempt { object, req, fence, .. } = attempt;
@@ -247,7 +247,7 @@ impl Holder {
         self.attempt.as_ref().is_some_and(|attempt| attempt.req == req)
     }
 
-    /// Where the attempt stands, if an answer of this number is for it.
+    /// Returns the attempt's phase, if a response with `token` and `nth` belongs to it.
     fn phase(&self, token: u64, nth: u32) -> Option<Phase> {
         let attempt = self.attempt.as_ref()?;
         (attempt.fence == token && attempt.nth == nth).then_some(attempt.phase)

@@ -89,7 +89,7 @@ use std::fmt;
 use std::time::Duration;
 use store::{Cell, Store};
 
-/// Names an owner's attempt to get a lock, over all copies of its `Acquire`.
+/// Identifies one attempt to acquire a lock. Resent copies of `Acquire` share it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ReqId {
     incarnation: Incarnation,
@@ -102,7 +102,7 @@ impl fmt::Debug for ReqId {
     }
 }
 
-/// A grant, whole (5.2).
+/// A granted lease.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Grant {
     object: Object,
@@ -112,8 +112,7 @@ pub struct Grant {
     ttl: Duration,
 }
 
-/// What nodes say to each other. `token` is a fence, `nth` the number of a read and its write under
-/// that token.
+/// A message between nodes. `token` is a fence, and `nth` numbers the read-write pairs under it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Holder to lock server.
@@ -128,7 +127,8 @@ pub enum Msg {
     Value { token: u64, nth: u32, value: u64 },
     /// Holder to store.
     Write { object: Object, token: u64, nth: u32, request: RequestId, value: u64 },
-    /// Store to holder: the request has been applied, and wrote this value. To a write: by it.
+    /// Store to holder: the request is applied and wrote this value. In response to a write, it was
+    /// applied by that write.
     Done { token: u64, nth: u32, value: u64 },
     /// Store to holder: a higher token is known; what was asked never takes effect.
     Refused { token: u64, nth: u32 },
@@ -136,7 +136,7 @@ pub enum Msg {
     Stale { token: u64, nth: u32 },
 }
 
-/// What stands in the logs of lock server and store.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Lock server: a lease begins.
@@ -147,45 +147,42 @@ pub enum Record {
     Token { object: Object, token: u64 },
     /// Store: data, token and request, in one record.
     Write { object: Object, token: u64, nth: u32, request: RequestId, value: u64 },
-    /// Store, in a snapshot: all there is to know about an object.
+    /// Store, in a snapshot: an object's complete state.
     Object(Object, Cell),
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Lock server: the lease has run out.
     Expire { object: Object, fence: u64 },
     /// Holder: no answer yet.
     Resend(ReqId),
-    /// Holder: its hold's own bound.
+    /// Holder: the lease has ended by its own clock.
     Bound(ReqId),
-    /// Holder: what it does between read and write is done.
+    /// Holder: the work between the read and the write is done.
     Work(ReqId),
 }
 
 /// One node of a lease lock's cluster.
 #[derive(Debug)]
 pub enum LeaseLock {
-    /// Grants leases.
     LockServer(LockServer),
-    /// Keeps the objects.
     Store(Store),
-    /// Runs the clients' workflow.
     Holder(Holder),
 }
 
 type Context = Cx<LeaseLock>;
 
-/// For clusters of other protocols that have a lock server among their nodes.
+/// Helpers for other protocols that embed this lock server.
 impl LeaseLock {
-    /// 5.1: what this owner's attempt of that number sends to the lock server.
+    /// Returns the `Acquire` message for an attempt.
     pub fn acquire(object: Object, attempt: (Incarnation, u32), ttl: Duration) -> Msg {
         let (incarnation, seq) = attempt;
         Msg::Acquire { object, req: ReqId { incarnation, seq }, ttl }
     }
 
-    /// 5.1: whose attempt has got which fence, if that is what the lock server says.
+    /// Returns the object, attempt and fence if `msg` is a grant.
     pub fn granted(msg: &Msg) -> Option<(Object, (Incarnation, u32), u64)> {
         match *msg {
             Msg::Granted { object, req, fence } => {
@@ -195,7 +192,7 @@ impl LeaseLock {
         }
     }
 
-    /// 5.4: the owner gives it back.
+    /// Returns the `Release` message for a grant.
     pub fn release(object: Object, fence: u64) -> Msg {
         Msg::Release { object, fence }
     }

@@ -1,8 +1,8 @@
-//! The lock server: rules 5.1 to 5.6.
+//! The lock server.
 
 use super::*;
 
-/// Grants leases: 5.1–5.6.
+/// Grants leases with increasing fencing tokens.
 #[derive(Default, Debug)]
 pub struct LockServer {
     compact: u32,
@@ -11,11 +11,11 @@ pub struct LockServer {
     /// The highest fence ever granted.
     fence: u64,
     leases: Map<Object, Grant>,
-    /// Each owner's last grant: what a snapshot must keep for 5.2 and 5.3.
+    /// Each owner's last grant, which snapshots keep to restore `fence` and `seen`.
     last: Map<NodeId, Grant>,
     /// Each owner's highest `req_id`.
     seen: Map<NodeId, ReqId>,
-    /// At most one request of each owner.
+    /// The waiting requests, at most one per owner.
     line: Vec<Waiting>,
 }
 
@@ -34,7 +34,7 @@ impl LockServer {
         Self { compact: config.compact, ..Self::default() }
     }
 
-    /// Leases that a log says run, and the highest fence.
+    /// Returns the active leases in a log, and the highest fence.
     pub(super) fn durable(log: &[Record]) -> (Vec<Lease>, u64) {
         let mut server = Self::default();
         server.replay(log);
@@ -53,7 +53,7 @@ impl LockServer {
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         self.replay(log);
         for grant in self.leases.values() {
-            // 5.6: nobody knows how much of it has passed.
+            // The elapsed time is unknown, so the lease gets a full TTL.
             cx.mark("restarted lock server extended a lease");
             let Grant { object, fence, ttl, .. } = *grant;
             cx.set_timer(ttl, Timer::Expire { object, fence });
@@ -93,7 +93,7 @@ impl LockServer {
                 cx.mark("a retried Acquire got the same grant");
                 cx.send(owner, Msg::Granted { object, req, fence: grant.fence });
             }
-            // 5.3: a copy of what waits, has ended, or was given up.
+            // A duplicate of a request that is waiting, finished or abandoned.
             _ if self.seen.get(&owner).is_some_and(|seen| req <= *seen) => {
                 let now = cx.now();
                 let waits = self.line.iter_mut().filter(|w| w.owner == owner && w.req == req);
@@ -109,7 +109,7 @@ impl LockServer {
         }
     }
 
-    /// An owner that asks anew for the lock it waits for keeps its place.
+    /// Queues a request. An owner already waiting for the same lock keeps its place.
     fn wait(&mut self, entry: Waiting) {
         match self.line.iter().position(|waiting| waiting.owner == entry.owner) {
             Some(place) if self.line[place].object == entry.object => self.line[place] = entry,
@@ -124,7 +124,7 @@ impl LockServer {
     /// Grants a free lock to the first in line.
     fn serve(&mut self, object: Object, cx: &mut Context) {
         let now = cx.now();
-        // Who has been silent for so long is gone, and would block the lock for a TTL.
+        // Drop waiters that have been silent for a TTL; granting to one would block the lock.
         self.line.retain(|waiting| now.saturating_sub(waiting.heard) < waiting.ttl);
         let first = self.line.iter().position(|waiting| waiting.object == object);
         if let Some(place) = first
@@ -168,15 +168,14 @@ impl LockServer {
     }
 
     fn end(&mut self, object: Object, fence: u64, cx: &mut Context) {
-        // Lazy: if it is lost, 5.6 makes the lease last longer than it need.
+        // Lazy: losing this record only extends the lease after a restart.
         cx.persist(Record::Ended { object, fence });
         self.logged += 1;
         self.leases.remove(&object);
         self.serve(object, cx);
     }
 
-    /// Keeps the leases that run and each owner's last grant, from which the fence counter and the
-    /// highest `req_id`s follow.
+    /// Compacts the log to the active leases and each owner's last grant.
     fn compact(&mut self, cx: &mut Context) {
         if self.logged <= self.compact {
             return;

@@ -50,7 +50,7 @@ id! {
     Object(u8), "x{}"
 }
 
-/// What clients ask (`Increment`), and the steps that a holder records.
+/// A client request (`Increment`), or a step that a holder records in the history.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
     /// A client: add one to the object, once, however often this request arrives.
@@ -59,35 +59,32 @@ pub enum Op {
     Acquire(Object),
     /// A step: read the object in order to write it.
     Read {
-        /// Which object.
         object: Object,
-        /// Under which grant.
+        /// The grant's fencing token.
         fence: u64,
     },
     /// A step: replace the object.
     Write {
-        /// Which object.
         object: Object,
-        /// Under which grant.
+        /// The grant's fencing token.
         fence: u64,
-        /// By what.
+        /// The new value.
         value: u64,
     },
     /// A step: give the lock back. Its invocation ends the hold.
     Release {
-        /// Which lock.
         object: Object,
-        /// Which grant.
+        /// The grant's fencing token.
         fence: u64,
     },
 }
 
-/// What clients are told (`Incremented`), and how a holder's steps end.
+/// The response to a client (`Incremented`), or the result of a holder's step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
     /// To a client: the object's value after its increment.
     Incremented(u64),
-    /// Of `Acquire`: a hold begins.
+    /// The result of `Acquire`: a hold begins.
     Granted {
         /// The grant's number: higher than that of every earlier grant.
         fence: u64,
@@ -96,30 +93,28 @@ pub enum Ret {
         /// When the hold ends at the latest, on the same clock.
         until: Duration,
     },
-    /// Of `Read`: the object's value.
+    /// The result of `Read`: the object's value.
     Value(u64),
-    /// Of `Write`, or of a `Read` that finds the request applied: the value that it wrote.
+    /// The result of `Write`, or of a `Read` that finds the request applied: the value written.
     Done(u64),
-    /// Of `Release`: the message is on its way.
+    /// The result of `Release`: the message has been sent.
     Released,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Grants leases.
     LockServer,
     /// Keeps the objects.
     Store,
-    /// Runs the clients' workflow.
+    /// Acquires locks and updates objects for clients.
     Holder,
 }
 
-/// What a node of the cluster is told at its installation. All but `role` should be the same
-/// everywhere.
+/// A node's configuration. All fields but `role` should be the same on every node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The lock server.
     pub server: NodeId,
@@ -128,7 +123,7 @@ pub struct Config {
     /// How long a lease lasts, on the lock server's monotonic clock.
     #[serde(with = "humantime_serde")]
     pub ttl: Duration,
-    /// ρ of rule 5.7: every monotonic clock runs at a rate within 1 ± ρ; in parts per million.
+    /// The drift bound ρ, in parts per million: every monotonic clock runs at a rate within 1 ± ρ.
     pub drift_ppm: u32,
     /// After how long an unanswered message is sent again.
     #[serde(with = "humantime_serde")]
@@ -159,8 +154,8 @@ impl Default for Config {
 }
 
 impl Config {
-    /// How long a lease is good for its holder, from before it first asked: a slow holder beside a
-    /// fast server (5.7).
+    /// Returns how long a holder may use a lease, counted from its first request. This assumes the
+    /// worst case: a slow clock at the holder and a fast one at the server.
     pub fn validity(&self) -> Duration {
         let rho = u64::from(self.drift_ppm.min(1_000_000));
         let (slow, fast) = (u128::from(1_000_000 - rho), u128::from(1_000_000 + rho));
@@ -172,11 +167,9 @@ impl Config {
 /// A lease as the lock server sees it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Lease {
-    /// Which lock.
     pub object: Object,
-    /// Whose.
     pub owner: NodeId,
-    /// Its number.
+    /// The fencing token.
     pub fence: u64,
 }
 
@@ -196,22 +189,19 @@ pub struct Applied {
     pub to: u64,
 }
 
-/// An object as the store's log has it.
+/// An object's state in the store's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Stored {
-    /// Its value.
     pub value: u64,
     /// The highest token registered for it.
     pub maxtoken: u64,
-    /// How many writes made it. As each adds one, `value` differs from `count` once an update has
-    /// been lost, and ever after.
+    /// The number of writes applied. Each adds one, so `value` differs once an update is lost.
     pub count: u64,
-    /// The last `writes.len()` of them, in order: at least the last 32, so that whoever looks at
-    /// the log now and then sees each write.
+    /// The most recent writes, in order. At least 32 are kept, so that the checks miss none.
     pub writes: Vec<Applied>,
 }
 
-/// What a log promises. Each role fills its own part; a holder's log is empty.
+/// The state recorded in a node's log. Each role fills in its own fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// Of the lock server: grants that have not been ended, by object.
@@ -222,36 +212,33 @@ pub struct Durable {
     pub objects: Map<Object, Stored>,
 }
 
-/// A hold, as its holder believes.
+/// A hold of a lock, as seen by its holder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Hold {
-    /// Which lock.
     pub object: Object,
-    /// Which grant.
+    /// The grant's fencing token.
     pub fence: u64,
     /// When it ends at the latest, on the holder's monotonic clock.
     pub until: Duration,
 }
 
-/// One who waits for a lock.
+/// A request waiting for a lock.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Waiter {
-    /// Which lock.
     pub object: Object,
-    /// Who will hold it.
     pub owner: NodeId,
-    /// Which of the owner's attempts, by its incarnation and their number in it.
+    /// The owner's incarnation and attempt number.
     pub attempt: (Incarnation, u32),
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum View {
     /// The lock server.
     LockServer {
-        /// Leases that run, by object.
+        /// The active leases, sorted by object.
         leases: Vec<Lease>,
-        /// Who waits for which lock, the first in line first.
+        /// The waiting requests, oldest first.
         line: Vec<Waiter>,
     },
     /// The store: what it knows is in its log.

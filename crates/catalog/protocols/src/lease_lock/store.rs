@@ -1,4 +1,4 @@
-//! The resource: rules 5.8 and 5.9.
+//! The store: the resource that checks fencing tokens.
 
 use super::*;
 
@@ -31,7 +31,7 @@ struct Outcome {
 }
 
 impl Cell {
-    /// To a read: what became of the request, or `otherwise` if it has not been applied.
+    /// Returns the response to a read: the request's outcome if it was applied, else `otherwise`.
     fn answer(&self, request: RequestId, token: u64, nth: u32, otherwise: Msg) -> Msg {
         match self.done.get(&request.client) {
             Some(done) if done.call == request.call => Msg::Done { token, nth, value: done.value },
@@ -40,8 +40,8 @@ impl Cell {
         }
     }
 
-    /// To a write that is not applied now: what became of it earlier. `Done` is for this very
-    /// write, not for another holder's of the same request, so that its step ends as it should.
+    /// Returns the response to a write that is not applied now. It is `Done` only if this exact
+    /// write was applied earlier, not another holder's write for the same request.
     fn verdict(&self, request: RequestId, token: u64, nth: u32) -> Msg {
         match self.done.get(&request.client) {
             Some(done) if done.call > request.call => Msg::Stale { token, nth },
@@ -53,7 +53,7 @@ impl Cell {
     }
 }
 
-/// Keeps the objects: 5.8, 5.9.
+/// Stores the objects, and rejects stale fencing tokens.
 #[derive(Default, Debug)]
 pub struct Store {
     compact: u32,

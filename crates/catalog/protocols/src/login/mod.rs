@@ -67,7 +67,7 @@ use resource::{Acts, Resource};
 use serde::Serialize;
 use server::{Book, Server};
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Device to session server; `life` is the device's.
@@ -109,7 +109,7 @@ pub enum Record {
     Acts(Acts),
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Device: no answer yet.

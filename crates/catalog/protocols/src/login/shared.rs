@@ -52,7 +52,7 @@ pub enum Ret {
     LoggedOut,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Grants sessions.
@@ -63,11 +63,9 @@ pub enum Role {
     Device,
 }
 
-/// What a node of the cluster is told at its installation. All but `role` should be the same
-/// everywhere.
+/// A node's configuration. All fields but `role` should be the same on every node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The session server.
     pub server: NodeId,
@@ -130,7 +128,7 @@ pub struct Durable {
     pub acts: Vec<Acted>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum View {
     /// The session server or the resource: what they know is in their logs.

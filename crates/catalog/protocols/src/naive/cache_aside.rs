@@ -1,27 +1,19 @@
-//! A cache beside a database, kept up to date by who writes: delete the entry, then write; and the
-//! same with a second delete a while later.
+//! Cache-aside with invalidation: delete the entry and then write, optionally with a second,
+//! delayed delete.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article says: data has a version in the cache and one in the database; when both are equal
-//! the cache may be used, which makes reads consistent. That asks the database at every read. What
-//! is done instead to have no old entry there is to delete it: before the write ("delete, then
-//! write"), or before *and* some time after it ("delayed double delete").
+//! A reader that misses between the delete and the write loads the old page and caches it, so the
+//! cache stays stale forever. No fault is needed. The second delete only helps if the reader is
+//! faster than the delay, and nothing bounds how slow a reader can be. A writer that crashes
+//! deletes nothing, and a client can fail to read its own write.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! A reader that misses between the delete and the write reads the old page, and puts it back: the
-//! cache is old for ever, and no fault is needed. The second delete helps against a reader that is
-//! back before it. One that is slower than the delay puts the old page back after it, and how slow
-//! a reader may be nobody knows. A writer that dies on its way deletes nothing. And a client whose
-//! own write the cache does not know reads what was there before it.
-//!
-//! # The rules
-//!
-//! - Upon a read: `Get` it from the cache. Upon `Miss`: `Read` it from the database, **`Set`** it
-//!   in the cache, reply.
-//! - Upon a write: **`Delete`** the entry, upon `Deleted` `Write` to the database, upon `Written`
-//!   reply, and in the second version **`Delete` again** after a time.
+//! - On a read: `Get` from the cache. On `Miss`: `Read` from the database, **`Set`** the cache, and
+//!   reply.
+//! - On a write: **`Delete`** the entry, `Write` to the database, and reply. The second variant
+//!   **deletes again** after a delay.
 
 use super::product_page::{Commit, Config, Content, Durable, Op, Page, Ret, Role, View};
 use macros::Deserialize;
@@ -58,7 +50,7 @@ pub enum Timer {
     DeleteAgain(Page),
 }
 
-/// One node of a cached shop; `AGAIN` is whether an entry is deleted a second time.
+/// A node of a cached shop. `AGAIN` enables the second delete.
 #[derive(Debug)]
 pub struct CacheAside<const AGAIN: bool> {
     config: Config,

@@ -1,36 +1,30 @@
-//! Entity tags taken for idempotency: on reads alone, or with a refused write made again.
+//! Two misuses of ETags for idempotency: conditions on reads only, and retrying a rejected write.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article says: ETag and If-None-Match give "idempotency": a repeated request is answered 304,
-//! or 200 if there is a new version. So requests can be repeated.
+//! `If-None-Match` makes a repeated GET cheap, but the request that is dangerous to repeat is the
+//! write. Without a condition, the second of two agents that read the same record overwrites the
+//! first one's update, with no fault needed. A retried write can overwrite a later one too.
 //!
-//! # What is wrong
+//! `If-Match` prevents that. But a duplicate of a write that *did* succeed is also rejected,
+//! because it changed the tag itself. A client that takes 412 to mean "not applied" and starts over
+//! applies its update twice.
 //!
-//! GET is idempotent without any tag; what hurts when it comes twice is the write. In the article's
-//! version writes have no condition: the second of two agents that have read the same record wipes
-//! out what the first one has written, without any fault. And a write whose answer was lost, made
-//! again while another one has written in between, wipes that out too.
+//! # Rules
 //!
-//! With `If-Match` that is refused. But a tag says what is there, not who has put it: the copy of a
-//! write that *was* done is refused as well, because it has changed the tag itself. A client that
-//! takes 412 for "not done", reads and writes again, has done it twice.
-//!
-//! # The rules
-//!
-//! - Upon a request: `Get` the record, add the entry, `Put` it: in the first version without a
-//!   condition, in the second with **`If-Match`** the tag that was read.
-//! - No answer to a `Put`: the same `Put` again, because it is idempotent.
-//! - Upon 412: **somebody else was faster**; from the beginning.
+//! - On a request: `Get` the record, add the entry and `Put` it. The first variant has no
+//!   condition; the second sends **`If-Match`** with the tag it read.
+//! - If a `Put` times out: send it again.
+//! - On 412: **assume that another writer won**, and start over.
 
 use super::conditional_requests::{Config, Durable, Entry, Op, Patient, Ret, Role, View, Written};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
 
-/// Conditions on reads alone.
+/// Uses conditions on reads only.
 pub type EtagOnReads = Etag<false>;
-/// Conditions on writes, and a refused write is made again.
+/// Uses conditional writes, and retries a rejected write.
 pub type EtagRetried = Etag<true>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -49,16 +43,16 @@ pub enum Record {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Nobody has answered.
+    /// A `Put` timed out.
     Again(RequestId),
 }
 
-/// One node of a store of records; `IF_MATCH` is whether writes have a condition.
+/// A node of a record store. `IF_MATCH` makes writes conditional.
 #[derive(Debug)]
 pub struct Etag<const IF_MATCH: bool> {
     config: Config,
     records: Map<Patient, (Vec<Entry>, u32)>,
-    /// What an agent has put and not been answered.
+    /// An agent's unanswered writes.
     put: Map<RequestId, Msg>,
 }
 

@@ -1,23 +1,18 @@
-//! An idempotency key that is looked up, and remembered afterwards: check, then act.
+//! An idempotency key with check-then-act: if the key is known, return the stored response;
+//! otherwise do the work and then store the key. Libraries ship this design (axum-idempotent
+//! documents it).
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article defines idempotency, f(f(x)) = f(x), and leaves the doing to its readers. What they
-//! do first is this: "if the key is known, return what was returned; else do it, and remember the
-//! key". Libraries ship it (axum-idempotent says so in its documentation).
+//! A duplicate request that arrives between the lookup and the store also misses the key, and both
+//! pay. No fault is needed, only a client that retries a slow request. A worker that crashes after
+//! the effect has stored nothing, so the retry pays again.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! Between the look and the remembering, a copy of the request looks too: neither finds the key,
-//! both pay. No fault is needed, only a client that asks again because the first answer is slow.
-//! And a worker that crashes after the effect has remembered nothing, so that the retry pays again.
-//!
-//! # The rules
-//!
-//! - Upon a request: ask the store for the key.
-//! - Upon a known key: **reply what is remembered**.
-//! - Upon an unknown one: charge the card if the request says so, credit the account, reply, and
-//!   **remember the key**.
+//! - On a request: look up the key in the store.
+//! - If it is known: **reply with the stored response**.
+//! - Otherwise: charge the card if requested, credit the account, reply, and **store the key**.
 
 use super::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
 use macros::Deserialize;

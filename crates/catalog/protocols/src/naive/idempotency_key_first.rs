@@ -1,20 +1,16 @@
-//! An idempotency key that is recorded before the effect: the key first, then act.
+//! An idempotency key that is inserted before the effect, under a unique index. Only one copy of a
+//! request gets in, so the effect happens at most once.
 //!
-//! # What people do
+//! # The bug
 //!
-//! Having been bitten by check-then-act, they insert the key at the start, in one step, under a
-//! unique index. Two copies of a request cannot both get in, so the effect happens at most once.
+//! At most once is not exactly once. A worker that crashes between the insert and the effect leaves
+//! a key without a payment, and every retry is told that it has paid.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! At most once is not once. A worker that crashes after the key and before the effect leaves a key
-//! without a payment, and every retry is told that it is paid.
-//!
-//! # The rules
-//!
-//! - Upon a request: **insert the key, with the reply** that it will have.
-//! - Upon a key that is there: reply what stands beside it.
-//! - Upon one that was not: charge the card if the request says so, credit the account, reply.
+//! - On a request: **insert the key with its future response**.
+//! - If the key exists: reply with the stored response.
+//! - Otherwise: charge the card if requested, credit the account, and reply.
 
 use super::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
 use macros::Deserialize;

@@ -1,4 +1,4 @@
-//! Honest plumbing that the commit exhibits share: what is wrong with them is not here.
+//! The storage and bookkeeping shared by the naive commit protocols. Their bugs are not in here.
 
 use super::commit::{
     Action, Config, Decided, Durable, Executed, Key, Op, Outcome, Prepared, Reading, Ret, Role,
@@ -98,22 +98,22 @@ impl<V: Version> Observe for Site<V> {
     }
 }
 
-/// What stands in an exhibit's log.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// A participant's first record: what it starts with.
+    /// A participant's first record: its initial balances.
     Opened { balances: Vec<(Key, i64)> },
     /// A participant can commit, and holds its locks.
     Prepared { tx: TxId, request: RequestId, locks: Vec<Key>, writes: Vec<(Key, i64)> },
     /// A participant has changed its balances.
     Committed { tx: TxId, request: RequestId, writes: Vec<(Key, i64)> },
-    /// A participant has not, and will not.
+    /// A participant has aborted.
     Aborted { tx: TxId },
     /// A coordinator's decision to commit.
     Decided { tx: TxId, request: RequestId, writers: Vec<NodeId> },
 }
 
-/// What the records promise.
+/// Computes the durable state from a log.
 fn durable(log: &[Record]) -> Durable {
     let mut durable = Durable::default();
     let mut balances = Map::new();
@@ -168,7 +168,7 @@ impl Store {
         Self { balances, locks: Map::new(), prepared: Map::new() }
     }
 
-    /// Reads the log again, locks included; at first boot, what must be forced into it.
+    /// Replays the log and retakes its locks. On first boot, returns the record to force.
     pub(super) fn start(&mut self, log: &[Record]) -> Option<Record> {
         for record in log {
             match record {
@@ -189,12 +189,12 @@ impl Store {
         log.is_empty().then_some(Record::Opened { balances })
     }
 
-    /// What the work would do, if nothing stands against it: a veto, a lock, an empty account.
+    /// Evaluates `work`. Returns `None` on a veto, a locked key or a negative balance.
     pub(super) fn can_execute(&self, work: &[(Key, Action)]) -> Option<Executed> {
         execute(work, &self.balances, &self.locks)
     }
 
-    /// Changes the balances; the record is to be forced.
+    /// Applies the writes, and returns the record to force.
     pub(super) fn execute(
         &mut self,
         tx: TxId,
@@ -205,7 +205,8 @@ impl Store {
         Record::Committed { tx, request, writes }
     }
 
-    /// Locks the keys; the record is to be forced. Nothing if it cannot be executed.
+    /// Locks the keys, and returns the record to force and the values read, or `None` if the work
+    /// cannot run.
     pub(super) fn prepare(
         &mut self,
         tx: TxId,
@@ -219,14 +220,14 @@ impl Store {
         Some((Record::Prepared { tx, request, locks, writes }, values))
     }
 
-    /// Carries out what was prepared, once; the record is to be forced.
+    /// Applies a prepared transaction once, and returns the record to force.
     pub(super) fn commit(&mut self, tx: TxId) -> Option<Record> {
         let (request, writes) = self.prepared.get(&tx).cloned()?;
         self.forget(tx);
         Some(self.execute(tx, request, writes))
     }
 
-    /// Drops what was prepared; the record is to be forced.
+    /// Discards a prepared transaction, and returns the record to force.
     pub(super) fn abort(&mut self, tx: TxId) -> Record {
         self.forget(tx);
         Record::Aborted { tx }
@@ -243,7 +244,7 @@ impl Store {
     }
 }
 
-/// A coordinator's book of transactions.
+/// A coordinator's table of transactions.
 pub(super) struct Desk {
     participants: Vec<NodeId>,
     next: u32,
@@ -255,9 +256,9 @@ pub(super) struct Desk {
 pub(super) struct Running {
     pub(super) request: RequestId,
     op: Op,
-    /// Whom it concerns.
+    /// The participants involved.
     pub(super) parts: Vec<NodeId>,
-    /// Who changes something.
+    /// The participants that write.
     pub(super) writers: Vec<NodeId>,
     answers: Map<NodeId, Option<Vec<i64>>>,
 }
@@ -271,7 +272,8 @@ impl Desk {
         Self { participants, next: 0, running: Map::new(), decisions: Map::new() }
     }
 
-    /// Begins a transaction; who has to do what. Answers the client itself where that cannot be.
+    /// Starts a transaction and returns each participant's work. Replies to the client itself if
+    /// the request is invalid or misdirected.
     fn begin<N: Node<Ret = Ret>>(
         &mut self,
         request: RequestId,
@@ -298,13 +300,12 @@ impl Desk {
         Some((tx, work))
     }
 
-    /// A transaction on the book.
     pub(super) fn running(&self, tx: TxId) -> Option<&Running> {
         self.running.get(&tx)
     }
 
-    /// Notes an answer: what was read, or that it cannot be. Once everybody has answered, whether
-    /// everybody could.
+    /// Records a participant's answer (`None` is a refusal). Once all have answered, returns
+    /// whether all agreed.
     pub(super) fn answer(
         &mut self,
         tx: TxId,
@@ -317,14 +318,14 @@ impl Desk {
         complete.then(|| running.answers.values().all(Option::is_some))
     }
 
-    /// Takes a transaction off the book, decided or not.
+    /// Removes a running transaction, and remembers its decision if there is one.
     pub(super) fn close(&mut self, tx: TxId, decision: Option<Outcome>) -> Option<Running> {
         let running = self.running.remove(&tx)?;
         self.decisions.extend(decision.map(|outcome| (tx, outcome)));
         Some(running)
     }
 
-    /// What the client is told of the answers that are there.
+    /// Builds the client's response from the answers received so far.
     pub(super) fn committed(&self, running: &Running) -> Ret {
         let mut seen: Map<NodeId, _> =
             running.answers.iter().map(|(from, read)| (*from, read.iter().flatten())).collect();

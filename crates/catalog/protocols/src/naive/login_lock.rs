@@ -1,26 +1,21 @@
-//! A login that is a lock: the device that holds the account's row in the lock table is logged in.
+//! Exclusive login implemented as a lock with a TTL: the device that holds the account's lock is
+//! logged in.
 //!
-//! # What the article claims
+//! # Rules
 //!
-//! A lock makes logins exclusive: a login gets the account's lock, a logout gives it back, so one
-//! user at a time is logged in to an account. With a Redis key the lock has a TTL, so
-//! that a user who never logs out does not keep the account for ever.
+//! - Server, on `Login`: if the lock is free or this device's, force the entry, start the TTL and
+//!   answer `Granted`; otherwise `Taken`. On `Logout` or expiry: remove the entry if it is this
+//!   session's.
+//! - Device: act until the TTL ends, counted from when it learned of its session, and check the
+//!   clock before every send.
+//! - Resource: apply each request once, durably.
 //!
-//! # As it stands here
+//! # The bug
 //!
-//! - Server, upon `Login`: free, or this device's own → force the line, set the TTL, `Granted`;
-//!   else `Taken`. Upon `Logout` or at the end of the TTL: the line goes, if it is this session's.
-//! - Device: acts as long as the TTL lasts, counted from when it learnt of its session, and looks
-//!   at the clock before everything that it sends.
-//! - Resource: does what is asked, once for each request, durably.
-//!
-//! # What is wrong
-//!
-//! That the lock was held when the act was *sent* says nothing of when it *arrives*. A message that
-//! is late, or a device that stops between its look at the clock and the sending, acts for A when B
-//! is logged in and has acted. The lock cannot see it, and the resource is not told: its only
-//! question could be "which session?", and nobody says. (The sessions are numbered here, so that a
-//! judge can tell them apart; nothing compares the numbers.)
+//! Holding the lock when an action is *sent* says nothing about when it *arrives*. A delayed
+//! message, or a device that pauses after checking the clock, acts for A after B has logged in and
+//! acted. The resource never checks the session. (Sessions are numbered here only so that the
+//! checks can tell them apart.)
 
 use crate::login::{Account, Acted, Config, Durable, Op, Ret, Role, Session, View};
 use macros::Deserialize;
@@ -58,10 +53,10 @@ pub enum Timer {
 #[derive(Debug)]
 pub struct LoginLock {
     config: Config,
-    /// Server: the last number given out, and the lock table.
+    /// Server: the last session number of each account, and the lock table.
     epochs: Map<Account, u64>,
     live: Map<Account, Session>,
-    /// Resource: what was done, and in which session.
+    /// Resource: the applied actions and their sessions.
     acts: Vec<Acted>,
     done: Map<RequestId, u64>,
     /// Device: its sessions and until when they last, and requests that have not been answered.
@@ -121,7 +116,7 @@ impl Node for LoginLock {
                 cx.send(from, Msg::Ended { request });
             }
             Msg::Act { account, request, epoch } => {
-                // Who acts has the lock: why else would he act?
+                // The resource trusts that every sender holds the lock.
                 if !self.done.contains_key(&request) {
                     self.force(Record::Act(Acted { account, epoch, request }), cx);
                 }

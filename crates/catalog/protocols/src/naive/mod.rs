@@ -1,8 +1,8 @@
-//! Exhibits: the articles' own versions, as literal as a system of messages allows, under the same
-//! operations and judges as the right ones. Each says what its article claims and what is wrong
-//! with it. They are here to be found broken.
+//! Deliberately broken protocols, called *exhibits*: designs that are common in tutorials and in
+//! production, run with the same operations and checks as the correct ones. Each module explains
+//! the idea and the bug.
 //!
-//! The articles know no timeouts, no retries and no recovery; neither do the exhibits.
+//! Like the designs they model, most have no timeouts, retries or recovery.
 
 use crate::{
     commit, conditional_requests, data_sync, idempotency, orders, product_page, queue, register,

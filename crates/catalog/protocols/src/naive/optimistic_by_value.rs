@@ -1,23 +1,17 @@
-//! An optimistic lock that compares the value, not a version.
+//! An optimistic lock that compares the value instead of a version.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article's version: a writer checks that "the value has not changed" since it was read, and
-//! concludes that nobody else has written.
+//! This is the ABA problem. A worker reads a stock of 3; another sells one and a third restocks
+//! one. The stock is 3 again, so the write succeeds and erases the sale in between: two sales get
+//! the same number. No fault is needed. A duplicate of an applied write also succeeds once the
+//! value returns.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! A value that is the same *again* looks like one that is the same *still* (ABA). A worker reads a
-//! stock of 3; another sells one, a third puts one back; the stock is 3, the write goes through,
-//! and the sale in between is wiped out of the books: two sales have one number. No fault is
-//! needed, but two operations between a read and its write. And a copy of a write that was done
-//! goes through again as soon as the value is back.
-//!
-//! # The rules
-//!
-//! - Upon a request: `Get` the row.
-//! - Upon its value: compute; `CompareAndSet` **if the stock is what it was**.
-//! - Upon `Ok`: reply. Upon `Changed`: `Get` it again.
+//! - On a request: `Get` the row.
+//! - On its value: compute, then `CompareAndSet` **if the stock is unchanged**.
+//! - On `Ok`: reply. On `Changed`: `Get` it again.
 
 use super::optimistic_get_set::{OptimisticGetSet, Record, Timer};
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View};
@@ -34,7 +28,7 @@ pub enum Msg {
     Changed { request: RequestId, op: Op },
 }
 
-/// One node of a stock keeper.
+/// A node of an inventory service.
 #[derive(Debug)]
 pub struct OptimisticByValue {
     config: Config,
@@ -84,7 +78,7 @@ impl Node for OptimisticByValue {
             }
             Msg::CompareAndSet { request, op, stock, row, ret } => {
                 let item = op.item();
-                // The same still, or the same again?
+                // An equal value may have changed and changed back.
                 if self.row(item).stock == stock {
                     self.rows.insert(item, row);
                     cx.force(Record::Set { request, item, row });

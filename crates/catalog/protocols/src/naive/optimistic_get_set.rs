@@ -1,22 +1,15 @@
-//! An optimistic lock without a version: GET, then SET.
+//! An "optimistic lock" with no version: GET, then SET.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article says: an optimistic lock "assumes that nobody else will change the data", and
-//! "`incr` and `getset` implement it" in Redis. Its listing reads a counter with GET and writes it
-//! with SET.
+//! The write does not check that the row is unchanged. When two workers read the same row, the
+//! second write overwrites the first: a lost update. No fault is needed.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! The write does not look whether the row is still what was read. Two workers that read one row
-//! both write what they made of it, and the second wipes out the first: a lost update. No fault is
-//! needed.
-//!
-//! # The rules
-//!
-//! - Upon a request: `Get` the row.
-//! - Upon its value: compute, and `Set` **whatever it now is**.
-//! - Upon `Ok`: reply.
+//! - On a request: `Get` the row.
+//! - On its value: compute, and `Set` **unconditionally**.
+//! - On `Ok`: reply.
 
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
 use macros::Deserialize;
@@ -41,7 +34,7 @@ pub enum Timer {
     Computed { request: RequestId, op: Op, row: Row },
 }
 
-/// One node of a stock keeper.
+/// A node of an inventory service.
 #[derive(Debug)]
 pub struct OptimisticGetSet {
     config: Config,

@@ -1,26 +1,20 @@
-//! An order under a lock, and nothing else: the lock is taken for the protection.
+//! Order processing that is protected only by a lock with a TTL.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article says: an order is processed by one service at a time, because that one has the lock;
-//! a lock is a key of Redis that runs out by itself, so that no dead holder keeps it. What is given
-//! back here is at least one's own.
+//! The lease expires in the middle of an order. The next worker finds the order unfinished and,
+//! since no service records the steps done for it, repeats them all: stock is reserved twice and
+//! the customer pays twice. The first worker is still running, and services cannot tell the two
+//! apart. With a short lease, no fault is needed.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! A lease runs out in the middle of an order. The next worker finds it begun and not ended, and as
-//! no store keeps what has been done for it, does all of it again: items are set aside twice, and
-//! the customer pays twice. The first one is still at work, and no store can tell its calls from
-//! the second's. A lease that is short enough needs no fault.
+//! - On an order: `Set` the key with a TTL if it is absent; otherwise retry later.
+//! - With the lock: run the steps of an unfinished order in sequence, undo them if one is refused,
+//!   record the outcome, and `Delete` the key if it is still this worker's.
+//! - Services execute every call they receive.
 //!
-//! # The rules
-//!
-//! - Upon an order: `Set` the key, if it is not there; it goes after its time. Else ask later.
-//! - With the lock: if the order has not ended, do its steps one after the other; undo what is done
-//!   if one is refused; write down how it has ended; `Delete` the key, if it is still one's own.
-//! - A service does what it is told.
-//!
-//! The article cannot cancel an order: a request to cancel waits until the order ends.
+//! Orders cannot be cancelled: a cancel request waits until the order ends.
 
 use super::orders::{Cause, Config, Durable, End, Move, Op, Order, Ret, Role, Step, View};
 use macros::Deserialize;
@@ -55,7 +49,7 @@ pub enum Timer {
     Again { number: u32 },
 }
 
-/// An order that a worker has been asked for.
+/// A worker's state for one order.
 #[derive(Debug, Default)]
 struct Progress {
     asked: Vec<RequestId>,
@@ -66,13 +60,13 @@ struct Progress {
 #[derive(Debug)]
 pub struct OrderLockOnly {
     config: Config,
-    /// At the lock server.
+    /// Lock server: the holder of each order's lock.
     held: Map<u32, NodeId>,
-    /// At a worker.
+    /// Worker: the orders requested.
     orders: Map<u32, Progress>,
-    /// At shipping.
+    /// Shipping: the outcome of each finished order.
     ended: Map<u32, Ret>,
-    /// At a service, from each account.
+    /// Service: the amount taken from each account.
     taken: Map<u16, i64>,
 }
 
@@ -102,7 +96,7 @@ impl OrderLockOnly {
         }
     }
 
-    /// It has ended: everybody is told, and the lock is given back.
+    /// Replies to all waiting clients and releases the lock.
     fn finish(&mut self, number: u32, ret: Ret, cx: &mut Cx<Self>) {
         if let Some(progress) = self.orders.remove(&number) {
             progress.asked.into_iter().for_each(|request| cx.reply(request, ret));

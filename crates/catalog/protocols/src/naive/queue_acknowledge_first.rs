@@ -1,25 +1,19 @@
-//! A queue on disk whose consumers acknowledge a message when they get it, and then process it.
+//! A disk-backed queue whose consumers acknowledge a message on receipt and then process it, like
+//! AMQP's automatic acknowledgement.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article on reliable delivery: a message is stored on disk and stays there until it is
-//! acknowledged, so that "nothing is lost when a machine goes down". When it is acknowledged is
-//! left to the consumer, and what clients of real brokers do by default is this: at once (AMQP
-//! calls it automatic acknowledgement).
+//! A worker that crashes after acknowledging loses the message. The broker does not sync, so a
+//! power loss drops accepted messages. And nothing deduplicates, so a redelivered message is
+//! processed twice.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! An acknowledged message is gone from the queue and not yet done: a worker that crashes now takes
-//! it along. Stored is not synced either, so that a power loss takes what was accepted. And since
-//! nobody remembers what was done, a message that comes again is done again.
-//!
-//! # The rules
-//!
-//! - Upon a message: store it (**without a sync**), tell its sender, deliver it to a worker.
-//! - Upon a delivery: **acknowledge**, and **then** process. The result goes to the front that
-//!   asked, under the request's name.
-//! - Upon an acknowledgement: the broker forgets the message. What it finds unacknowledged when it
-//!   starts it delivers again.
+//! - On a message: store it **without a sync**, confirm it to the sender, and deliver it to a
+//!   worker.
+//! - On a delivery: **acknowledge, then process**. The result goes to the requesting front end.
+//! - On an acknowledgement: the broker drops the message. After a restart it redelivers the
+//!   unacknowledged ones.
 
 use super::queue::{Config, Durable, Job, Op, Ret, Role, View};
 use macros::Deserialize;
@@ -57,7 +51,7 @@ pub enum Record {
 #[derive(Debug)]
 pub struct QueueAcknowledgeFirst {
     config: Config,
-    /// At the broker: what nobody has been given yet.
+    /// Broker: the undelivered messages.
     stored: VecDeque<Letter>,
     /// At the broker: workers that wait.
     idle: VecDeque<NodeId>,

@@ -1,26 +1,17 @@
-//! A queue in memory: a worker pops the head, and then processes it.
+//! An in-memory request queue and result queue: a worker pops a request, processes it and pushes
+//! the result.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article has a request queue and a result queue. Clients put requests into the first one;
-//! processors take the head, process it, and put the result into the second one, where the client
-//! takes it. This "guarantees atomicity and consistency", and a node that fails does not stop the
-//! others.
+//! A popped request exists only in its worker's memory, so a crash or a lost message drops it. The
+//! queues themselves are volatile too. And a client takes the head of the result queue whoever it
+//! is for, so two clients can get each other's results.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! Once popped, a request is nowhere but in its worker's memory: a worker that crashes takes it
-//! along, and so does a lost message. The queue itself is in memory too. And a client takes the
-//! head of the result queue, whoever that result is for: with two clients, each may well get the
-//! other's.
-//!
-//! # The rules
-//!
-//! - Upon a request: push it; a client that does not wait is told that it is accepted.
-//! - A worker **pops** the head, and **then** processes it: the store writes the line. The result
-//!   is pushed.
-//! - A front with a client that waits pops a result, and gives it to **the client that has waited
-//!   for longest**.
+//! - On a request: push it, and tell a client that does not wait that it is accepted.
+//! - A worker **pops, then processes**: the store writes the line, and the result is pushed.
+//! - A front end pops a result and gives it to **the client that has waited longest**.
 
 use super::queue::{Config, Durable, Job, Op, Ret, Role, View};
 use macros::Deserialize;
@@ -55,13 +46,13 @@ pub struct QueuePopThenProcess {
     results: VecDeque<Ret>,
     /// At the broker: workers, and fronts, that wait for the head.
     idle: [VecDeque<NodeId>; 2],
-    /// At a front: clients that wait, the first one for longest.
+    /// Front end: the waiting clients, oldest first.
     waiting: VecDeque<RequestId>,
     lines: Map<u16, u32>,
 }
 
 impl QueuePopThenProcess {
-    /// Heads go to those who wait for them.
+    /// Delivers queued requests and results to the nodes waiting for them.
     fn hand_out(&mut self, cx: &mut Cx<Self>) {
         let [workers, fronts] = &mut self.idle;
         while !workers.is_empty() && !self.requests.is_empty() {

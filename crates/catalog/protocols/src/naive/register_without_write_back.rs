@@ -1,32 +1,24 @@
-//! A majority register whose reads do not write back: "R + W > N, so reads are strongly
-//! consistent".
-//!
-//! # What people claim
-//!
-//! A write waits for a majority, a read asks a majority, and any two majorities have a replica in
-//! common; so a read sees the latest write, and the register behaves like one copy. Many designs
-//! stop there, and stores that know better let their users stop there: Apache Cassandra repairs
-//! before it answers, and has a table option, `read_repair = 'none'`, that leaves it out
+//! A quorum register whose reads do not write back, on the theory that R + W > N makes reads
+//! strongly consistent. Apache Cassandra allows this with the table option `read_repair = 'none'`
 //! (<https://cassandra.apache.org/doc/latest/operating/read_repair.html>).
 //!
-//! # What is wrong
+//! # The bug
 //!
-//! The argument is about writes that have ended. While a write is under way, or after its front end
-//! has crashed in the middle, its value may stand at one replica of three. A read that asks this
-//! one returns the new value; a later read that asks the other two returns the old one. No order of
-//! the operations explains that (*new/old inversion*): the register is regular in Lamport's sense,
-//! not atomic. No fault is needed, only two reads that hear different majorities.
+//! Quorum intersection only covers completed writes. While a write is in progress, or after its
+//! front end has crashed, its value may be on one replica of three. A read that includes this
+//! replica returns the new value, and a later read of the other two returns the old one (*new/old
+//! inversion*). The register is regular in Lamport's sense, but not atomic. No fault is needed.
 //!
-//! # The rules
+//! # Rules
 //!
-//! - Upon a write: ask a majority for their timestamps; choose a higher one, force it with the
-//!   request, send it to all; done when a majority has stored it. A request that comes again goes
-//!   on with the timestamp that was forced.
-//! - Upon a store with a higher timestamp: force it; then acknowledge, whatever it was.
-//! - Upon a read: ask a majority, **reply the highest**.
+//! - On a write: ask a majority for their timestamps, choose a higher one, force it with the
+//!   request and send it to all. Reply once a majority has stored it. A retry reuses the forced
+//!   timestamp.
+//! - On a store: force it if its timestamp is higher, and acknowledge either way.
+//! - On a read: ask a majority and **reply with the highest**.
 //!
-//! Everything else is as in the right register, so that this is the one thing that can go wrong. It
-//! sends no heartbeats and never compacts its log.
+//! Everything else matches the correct register, except that there are no heartbeats and no
+//! compaction.
 
 use super::register::{Cell, Config, Durable, Op, Recorded, Ret, Ts, View};
 use macros::Deserialize;
@@ -58,7 +50,7 @@ enum Phase {
     Store(u8, Cell),
 }
 
-/// What a client has asked, and who has answered its round: a replica counts once.
+/// An operation in progress, with the replicas that have answered its current round.
 #[derive(Debug)]
 struct Running {
     request: RequestId,
@@ -141,7 +133,7 @@ impl RegisterWithoutWriteBack {
         self.ask(request.client, cx);
     }
 
-    /// Asks every replica that has not answered yet, and again after a while.
+    /// Sends the current round to every replica that has not answered, and sets the resend timer.
     fn ask(&mut self, client: NodeId, cx: &mut Cx<Self>) {
         let Some(run) = self.running.get(&client) else { return };
         let round = run.round;
@@ -157,7 +149,7 @@ impl RegisterWithoutWriteBack {
         cx.set_timer(self.config.resend, Timer::Resend(client));
     }
 
-    /// A replica has answered a round; when a majority has, the operation goes on.
+    /// Counts a replica's answer, and advances the operation once a majority has answered.
     fn count(&mut self, from: NodeId, round: (Incarnation, u32), cell: Cell, cx: &mut Cx<Self>) {
         let majority = self.config.replicas.len() / 2 + 1;
         let Some(run) = self.running.values_mut().find(|run| run.round == round) else { return };
@@ -227,7 +219,7 @@ mod tests {
     use node::{Answer, Effect};
     use std::time::Duration;
 
-    /// One of three nodes at work on a read of client 9, told what two replicas hold.
+    /// Runs a read that gets these two replicas' answers, and returns the reply.
     fn reads(told: [(u16, Cell); 2]) -> Option<Effect<RegisterWithoutWriteBack>> {
         let config = Config {
             replicas: (0..3).map(NodeId).collect(),

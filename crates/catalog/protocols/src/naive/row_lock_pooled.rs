@@ -1,25 +1,17 @@
-//! A database lock that belongs to a session, where sessions are pooled.
+//! A session-level database lock (`GET_LOCK`, `pg_advisory_lock`) used through a connection pool.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article counts the database among the ways to a lock, and shows none. This is the usual way
-//! without a transaction: `GET_LOCK` or `pg_advisory_lock`, which a session holds until it lets go
-//! or ends, over a pool of connections.
+//! The lock belongs to the session and is reentrant. Two tasks that share a pooled session are both
+//! granted it. No fault is needed. And when the store restarts, the session loses its locks, but
+//! the writes continue on another connection in a separate transaction.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! The lock is the session's, and a session is whoever the pool lends it to: two tasks of one
-//! worker have the same one, and each is told that it has the lock, because it is granted to a
-//! session as often as that one asks. No fault is needed. And a session that ends, with the store,
-//! takes its locks along, but not the effects: these go over another connection, in a transaction
-//! of their own that knows nothing of the lock.
-//!
-//! # The rules
-//!
-//! - Upon a request: `Lock` the row's name, over the pooled session.
-//! - Upon `Locked`: read the row, over any connection; compute; write it, with a commit of its own.
-//! - Upon `Written`: reply, and `Unlock`.
-//! - The store: a lock that is free, **or the same session's**, is granted; else one waits.
+//! - On a request: `Lock` the row's name on the pooled session.
+//! - On `Locked`: read the row on any connection, compute, and write it in its own transaction.
+//! - On `Written`: reply and `Unlock`.
+//! - The store grants a lock that is free **or held by the same session**; other requests wait.
 
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
 use macros::Deserialize;
@@ -48,24 +40,24 @@ pub enum Timer {
     Computed { request: RequestId, op: Op, row: Row },
 }
 
-/// A lock of a session. It counts how often that one has taken it.
+/// A reentrant lock held by a session.
 #[derive(Debug, Default)]
 struct Lock {
     held: Option<(NodeId, u32)>,
     waiting: VecDeque<(NodeId, RequestId, Op)>,
 }
 
-/// One node of a stock keeper.
+/// A node of an inventory service.
 #[derive(Debug)]
 pub struct RowLockPooled {
     config: Config,
     rows: Map<Item, Row>,
-    /// At the store. A worker's pool has one session.
+    /// Store: the session locks. Each worker's pool has a single session.
     locks: Map<Item, Lock>,
 }
 
 impl RowLockPooled {
-    /// Whoever is next has the lock, if it is free or the same session's.
+    /// Grants the lock to the next waiter if it is free or held by the same session.
     fn grant(&mut self, item: Item, cx: &mut Cx<Self>) {
         let lock = self.locks.entry(item).or_default();
         while let Some((session, request, op)) = lock.waiting.front().copied() {

@@ -1,24 +1,18 @@
-//! Undo without a log: what is to be undone stands in the coordinator's memory.
+//! A saga without a log: the steps to compensate are kept in the coordinator's memory.
 //!
-//! # What the articles say
+//! # The bug
 //!
-//! Two articles say: where a step fails, the system rolls back: what has been done is undone, and
-//! so a failure has no impact. Neither says where the completed steps are recorded, nor does any of
-//! their listings write a log.
+//! A coordinator crash loses the list of steps to undo, and a step whose response is lost never
+//! gets on it. Services do not deduplicate, so a resubmitted order runs twice, and so does a
+//! duplicated undo.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! A coordinator that crashes takes along what it would have to undo, and a step whose answer never
-//! comes stands in no list. An order that is placed again is done again, because nobody knows the
-//! step any more; and so is an undo whose message comes twice.
+//! - On an order: run its steps in sequence, and **note in memory** which are done.
+//! - If a step is refused: undo the noted steps in reverse order.
+//! - Services execute every call they receive.
 //!
-//! # The rules
-//!
-//! - Upon an order: do its steps one after the other; **note in memory** what is done.
-//! - Upon a step that is refused: undo what is noted, the last one first.
-//! - A service does what it is told, and undoes what it is told.
-//!
-//! The articles cannot cancel an order: a request to cancel waits until the order ends.
+//! Orders cannot be cancelled: a cancel request waits until the order ends.
 
 use super::orders::{Cause, Config, Durable, Move, Op, Order, Ret, Role, Step, View};
 use macros::Deserialize;
@@ -39,11 +33,11 @@ pub enum Record {
     Undid { step: Step, order: Order },
 }
 
-/// An order under way, or how it ended.
+/// The state of a running or finished order.
 #[derive(Debug, Default)]
 struct Progress {
     asked: Vec<RequestId>,
-    /// What is done, the last one last.
+    /// The completed steps, in order.
     undo: Vec<Step>,
     cause: Option<Cause>,
     ended: Option<Ret>,
@@ -54,7 +48,7 @@ struct Progress {
 pub struct SagaUndoInMemory {
     config: Config,
     orders: Map<u32, Progress>,
-    /// At a service, from each account.
+    /// Service: the amount taken from each account.
     taken: Map<u16, i64>,
 }
 

@@ -1,23 +1,17 @@
-//! Ranges of keys that move from server to server, and nobody counts how often.
+//! Key ranges that move between servers without epoch numbers.
 //!
-//! # What is claimed
+//! # The bug
 //!
-//! Consistent hashing "keeps data consistent", and re-distribution "restores consistency" when
-//! nodes come and go: whoever a key now belongs to is sent its data, and serves it.
+//! A delayed duplicate of a transfer looks like a new one. Its receiver serves the range again,
+//! with stale data, alongside the current owner. The old owner does stop durably before each
+//! transfer; what is missing is a number that orders the moves.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! A copy of the data that comes late looks like data that has just moved. The server that it
-//! reaches has the range once more, as it was then, beside the one that has it now: two answer for
-//! one key, and what was written since is not there. The old owner does stop first, and forces it;
-//! what is missing is a number that says which move is the newer one.
-//!
-//! # The rules
-//!
-//! - Upon a move: tell the owner, and remember the new one.
-//! - Who is told to give a range away forces that, and sends all that is in it.
-//! - Who is sent a range and has none forces it, and serves it.
-//! - Who is asked for a range that is not there says where it has gone.
+//! - On a move: notify the owner, and remember the new one.
+//! - A server told to give up a range forces that, then sends the range's data.
+//! - A server that receives a range it does not have forces it and serves it.
+//! - A server asked for a range it does not have redirects to the last known owner.
 
 use crate::sharded_kv::Shard;
 use crate::sharded_kv::{Config, Op, Range, Ret, Role, Step, View};
@@ -43,7 +37,7 @@ pub enum Record {
 pub struct ShardsWithoutEpochs {
     me: NodeId,
     config: Config,
-    /// Where ranges are, or were when it last heard of them.
+    /// The last known owner of each range.
     owners: Map<Range, NodeId>,
     shards: Map<Range, Shard>,
 }

@@ -1,20 +1,16 @@
-//! One server, in memory, where the articles name Paxos and Raft as tools.
+//! A single in-memory server in place of a replicated state machine.
 //!
-//! **Claimed**: a coordinator or lock server "ensures consistency". The articles name Paxos and
-//! Raft in a list and go on with one server that is asked for everything; none of their listings
-//! writes a log or has a second copy of it.
+//! # The bug
 //!
-//! **What is wrong**: the answer a client was given is as durable as one process. A restart
-//! forgets locks that are held and values that were written, and hands out the same again. While
-//! the server is down or cut off, nothing goes on.
+//! A restart forgets held locks and written values, and grants the same locks again. Nothing makes
+//! progress while the server is down or partitioned.
 //!
-//! It is a fair stand-in otherwise: it executes a request once, however often it arrives, so that
-//! nothing but the loss of its state can be held against it.
+//! Requests are deduplicated, so losing state is its only flaw.
 
 use crate::replicated::{Config, Durable, Machine, Members, Op, Ret, View};
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 
-/// The one server, and those who send clients on to it.
+/// The server, or a node that redirects clients to it.
 pub struct SingleServer<M: Machine> {
     me: NodeId,
     server: NodeId,
@@ -37,7 +33,7 @@ impl<M: Machine> Node for SingleServer<M> {
         Self { me, server, machine: M::default(), answered: Map::new() }
     }
 
-    /// Nothing was ever written: it begins anew.
+    /// Starts empty, since nothing is ever logged.
     fn on_start(&mut self, _: &[()], cx: &mut Cx<Self>) {
         if cx.incarnation() > 1 && self.me == self.server {
             cx.mark("single server forgot everything");

@@ -1,36 +1,27 @@
-//! Replicas that synchronise by time, the last writer wins: by the time of day, or by a count
-//! without a node's number.
+//! Last-writer-wins replication, ordered by wall clock or by a Lamport counter with no node id.
 //!
-//! # What the articles say
+//! # The bug
 //!
-//! Two articles say: data is synchronised between nodes, "the sync strategy coordinates", and
-//! timestamps make consistency cheaper. What is built on that is a column with the time of the last
-//! change: of two values the later one is kept. Where clocks are not trusted, a count takes the
-//! place of time.
+//! A replica whose clock is behind acknowledges a write and then drops it in favour of the value it
+//! was meant to replace. A Lamport counter fixes that, but without a node id it is not a total
+//! order: two replicas that write with the same count each keep their own value forever. With
+//! either, one of two concurrent writes is acknowledged and silently lost.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! Which of two writes is later, only one clock could say. A replica whose clock is behind takes a
-//! write, says so, and drops it in favour of the one that it was to replace. A count (Lamport's)
-//! mends that; but two replicas count alike, and of two writes with the same count each keeps its
-//! own, for ever: without a node's number it is no order. And with either, of two writers that did
-//! not know each other one was told that its write stands, and it is gone.
-//!
-//! # The rules
-//!
-//! - Upon a write: its time is what the wall clock says, or one more than any count so far. Force
-//!   it, keep it **if it is later** than what stands there, and say that it is written.
-//! - From time to time, to one of the others after another: `Push` everything. Upon `Push`: keep
-//!   what is later.
+//! - On a write: stamp it with the wall clock, or the highest count plus one. Force it, keep it
+//!   **if it is later** than the stored value, and acknowledge.
+//! - Periodically `Push` everything to each other replica in turn. On `Push`: keep the later
+//!   values.
 
 use super::data_sync::{Config, Dot, Durable, Key, Op, Ret, Sibling, View, Written};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
 
-/// By the time of day.
+/// Orders writes by wall clock.
 pub type SyncWallClock = SyncLastWriter<true>;
-/// By a count without a node's number.
+/// Orders writes by a Lamport counter with no node id.
 pub type SyncLamport = SyncLastWriter<false>;
 
 /// A value, and the time of its write.
@@ -56,7 +47,7 @@ pub enum Timer {
     Round,
 }
 
-/// A replica; `WALL` is whether it goes by its wall clock.
+/// A replica. `WALL` selects the wall clock.
 #[derive(Debug)]
 pub struct SyncLastWriter<const WALL: bool> {
     me: NodeId,
@@ -70,13 +61,13 @@ pub struct SyncLastWriter<const WALL: bool> {
 struct Table {
     entries: Map<Key, Entry>,
     written: u64,
-    /// The latest time that it has heard of.
+    /// The highest timestamp seen.
     latest: u64,
     done: Map<RequestId, Dot>,
 }
 
 impl Table {
-    /// True if it is later than what stands there.
+    /// Stores `entry` if it is later than the current value, and returns whether it did.
     fn put(&mut self, key: Key, entry: Entry) -> bool {
         self.latest = entry.time.max(self.latest);
         let later = self.entries.get(&key).is_none_or(|there| entry.time > there.time);
@@ -163,7 +154,7 @@ impl<const WALL: bool> Observe for SyncLastWriter<WALL> {
     type Durable = Durable;
     type View = View;
 
-    /// As its author sees it, a write has read what stands there.
+    /// Treats each write as superseding the value that its replica held.
     fn durable(log: &[Record]) -> Durable {
         let (mut table, mut durable) = (Table::default(), Durable::default());
         for record in log {

@@ -1,16 +1,14 @@
-//! Three-phase commit as an article has it: check, prepare, commit, confirm.
+//! Broken three-phase commit: check, execute, confirm.
 //!
-//! The article claims that it is an improvement of two-phase commit.
+//! # The bug
 //!
-//! What is wrong:
-//! - It has four rounds, and the one that is new comes after execution. When somebody executes,
-//!   nobody knows that all can: there is no pre-commit, and who survives a crash knows nothing.
-//! - Every loop asks `can_execute` of each participant again, and each one executes, confirms or
-//!   aborts by its own answer. One No is enough: A `prepare, execute, confirm`, B `reject, abort,
-//!   abort`.
-//! - Who has executed may find in the last loop that it cannot, and aborts what it has committed.
+//! - The extra round comes after execution. There is no pre-commit state, so a participant executes
+//!   without knowing that all can, and survivors of a crash know nothing.
+//! - In every round each participant acts on its own answer, so one No splits the outcome.
+//! - A participant that has executed may fail the last check and abort what it has committed.
 //!
-//! Breaks on a calm run: AC1 and AC2, with one veto; AC3, where an account suffices only once.
+//! Without faults, one veto violates AC1 and AC2, and a balance that suffices only once violates
+//! AC3.
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
@@ -58,7 +56,7 @@ impl Version for Rules {
                 site.state.checked.insert(tx, (request, work));
                 cx.send(from, Msg::Ack { tx, can });
             }
-            // Whatever they have answered, the next loop asks each one again.
+            // The answers are ignored: each participant checks again when it executes.
             Msg::Ack { tx, can: _ } => {
                 let Some(running) = site.desk.running(tx) else { return };
                 let acks = site.state.acks.entry(tx).or_default();

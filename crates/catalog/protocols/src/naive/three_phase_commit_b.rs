@@ -1,13 +1,13 @@
-//! Three-phase commit as an article has it: prepare, commit, rollback.
+//! Broken three-phase commit: prepare, commit, rollback.
 //!
-//! The article claims that the rollback phase handles failure (FAQ 3).
+//! # The bug
 //!
-//! What is wrong:
-//! - Rollback is the third phase, and not an outcome: by its text the coordinator sends it when all
-//!   are ready. So it rolls back what has just been committed.
-//! - Where somebody is not ready, nothing is said at all: those that are ready stay so for ever.
+//! - Rollback is treated as the third phase instead of an outcome, so the coordinator rolls back
+//!   what it has just committed.
+//! - If a participant is not ready, no decision is sent, and the others stay prepared forever.
 //!
-//! Breaks on a calm run: AC3, with no veto; an orphaned prepared transaction, with one.
+//! Without faults, it violates AC3 when all vote Yes, and orphans a prepared transaction on one
+//! veto.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};

@@ -1,19 +1,15 @@
-//! Three-phase commit as an article has it: pre-prepare, prepare, confirm.
+//! Broken three-phase commit: pre-prepare, prepare, confirm. The transaction succeeds only if all
+//! confirm within the vote timeout.
 //!
-//! The article calls it a variant of two-phase commit with one phase more: if all confirm, the
-//! transaction has succeeded, otherwise it has failed.
+//! # The bug
 //!
-//! What is wrong:
-//! - Prepare decides and commits, so confirm comes when the effects are visible. One that is
-//!   missing makes a failure of what has been committed.
-//! - After a No nobody is told anything. A later `commit()`, here a second copy of the request,
-//!   commits and confirms everybody, those that said No included.
+//! - The second phase already commits, so a missing confirmation reports a committed transaction as
+//!   failed.
+//! - After a No, no decision is sent. A duplicate of the request then commits everywhere, including
+//!   at participants that said No.
 //!
-//! "Otherwise" needs a time-out, which the article does not speak of: it is the vote's.
-//!
-//! Breaks on a calm run: an orphaned prepared transaction, with one veto. AC2 with a copy of that
-//! request; with one confirm that is late or lost, a client that is told of a failure and finds it
-//! committed.
+//! One veto orphans a prepared transaction, and a duplicate of that request violates AC2. With one
+//! late or lost confirmation, the client sees a failure that committed.
 
 use super::commit::{Op, Outcome, TxId};
 use super::ledger::{Record, Running, Site, Version, Work};
@@ -38,11 +34,11 @@ pub type ThreePhaseCommitC = Site<Rules>;
 
 #[derive(Default)]
 pub struct Rules {
-    /// Transactions that somebody was not ready for.
+    /// Transactions that got a No.
     refused: Map<RequestId, (TxId, Running)>,
-    /// Who has confirmed.
+    /// The participants that have confirmed each transaction.
     confirms: Map<TxId, (Running, Set<NodeId>)>,
-    /// What was committed here.
+    /// The transactions committed at this participant.
     committed: Set<TxId>,
 }
 
@@ -54,7 +50,7 @@ impl Version for Rules {
     }
 
     fn on_request(site: &mut Site<Self>, request: RequestId, op: Op, cx: &mut Cx<Site<Self>>) {
-        // `commit()` does not ask what came of `prepare()`.
+        // The retry commits without checking the votes.
         if let Some((tx, running)) = site.state.refused.remove(&request) {
             return site.commit(tx, running, cx);
         }
@@ -80,7 +76,7 @@ impl Version for Rules {
                 cx.fail(running.request, "not all are ready");
                 site.state.refused.insert(running.request, (tx, running));
             }
-            // Also where nothing was prepared.
+            // Commits even if nothing was prepared.
             Msg::Commit { tx, request } => {
                 if site.state.committed.insert(tx) {
                     let committed = site.store.commit(tx);

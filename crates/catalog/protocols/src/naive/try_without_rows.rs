@@ -1,24 +1,17 @@
-//! Try, confirm and cancel, each done as often as it is told.
+//! Try-confirm-cancel without a per-order row at each service.
 //!
-//! # What is claimed
+//! # The bug
 //!
-//! Every service has three methods: one sets aside, one takes, one gives back. The coordinator
-//! calls the first of all, and then the second of all, or the third. No article has it; it is what
-//! one writes who has read the names of the methods.
+//! A service with no record of an order cannot recognize a duplicate. A repeated try reserves twice
+//! and leaks one reservation; a repeated confirm sells twice. A cancel that overtakes its try, or
+//! reaches a service that refused, releases what was never reserved, and the late try is never
+//! undone. A coordinator crash forgets which services were called.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! A service that keeps no row for an order cannot recognise a repeated message. A copy of a try
-//! sets aside once more, and nobody gives that back; a copy of a confirm sells twice. A cancel that
-//! overtakes its try, or comes to a service that has refused, gives back what was never taken; and
-//! the try that comes behind it is never undone. And a coordinator that crashes forgets which
-//! services it has asked.
-//!
-//! # The rules
-//!
-//! - Upon an order: try at every service. When all have, confirm at every one, and reply.
-//! - When one refuses: cancel at the others, and reply.
-//! - A service does what it is told.
+//! - On an order: try at every service. If all succeed, confirm at each and reply.
+//! - If one refuses: cancel at the others and reply.
+//! - Services execute every call they receive.
 
 use crate::orders::{Cause, Config, Durable, Move, Op, Order, Ret, Role, Step, View};
 use crate::orders_tcc::{BRANCHES, Call, step};
@@ -37,7 +30,7 @@ pub enum Record {
     Called { call: Call, branch: Role, order: Order },
 }
 
-/// An order under way, or how it ended.
+/// The state of a running or finished order.
 #[derive(Debug, Default)]
 struct Progress {
     asked: Vec<RequestId>,
@@ -50,7 +43,7 @@ struct Progress {
 pub struct TryWithoutRows {
     config: Config,
     orders: Map<u32, Progress>,
-    /// At a service, from each account.
+    /// Service: the amount taken from each account.
     taken: Map<u16, i64>,
 }
 

@@ -1,16 +1,13 @@
-//! Two-phase commit as an article has it: check, ack, execute, results, commit.
+//! Broken two-phase commit: check, then execute.
 //!
-//! The article claims that it "satisfies consistency on all nodes at once".
+//! # The bug
 //!
-//! What is wrong:
-//! - There is no decision. `commit()` asks `can_execute` of each participant a second time, and
-//!   each one executes or aborts by its own answer. One No is enough: A `prepare, execute`, B
-//!   `reject, abort`.
-//! - The coordinator decides, if at all, after the participants have executed. No prepared state
-//!   exists that could be undone, so an abort cannot be honoured.
-//! - Nothing is locked between the two questions: two transactions can both be told yes.
+//! - There is no decision. In the second round each participant executes or aborts on its own
+//!   answer, so one No splits the outcome.
+//! - There is no prepared state, so an abort cannot undo anything.
+//! - Nothing is locked between the rounds, so two conflicting transactions can both pass the check.
 //!
-//! Breaks on a calm run: AC1 and AC2, with one veto.
+//! Without faults, one veto violates AC1 and AC2.
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
@@ -53,7 +50,7 @@ impl Version for Rules {
                 site.state.checked.insert(tx, (request, work));
                 cx.send(from, Msg::Ack { tx, can });
             }
-            // Whatever they have answered, `commit()` asks each one again.
+            // The answers are ignored: each participant checks again when it executes.
             Msg::Ack { tx, can: _ } => {
                 let Some(running) = site.desk.running(tx) else { return };
                 let acks = site.state.acks.entry(tx).or_default();

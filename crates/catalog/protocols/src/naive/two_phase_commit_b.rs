@@ -1,17 +1,13 @@
-//! Two-phase commit as an article has it in its questions and answers: submit, results,
-//! "confirm".
+//! Broken two-phase commit: submit, then confirm or cancel.
 //!
-//! The article claims the same as in an earlier section, which it contradicts: there the phases are
-//! prepare and submit, here they are submit and confirm.
+//! # The bug
 //!
-//! What is wrong:
-//! - Participants execute when the work is submitted, durably and for all to see. The coordinator
-//!   decides afterwards, by whether all results agree. When they do not, there is nothing prepared
-//!   that could be undone: the Cancel comes too late.
-//! - The third message confirms what has happened already; it decides nothing.
+//! Participants execute durably and visibly as soon as the work is submitted, and the coordinator
+//! decides afterwards. If the results disagree, Cancel comes too late to undo anything. Confirm
+//! decides nothing.
 //!
-//! Breaks on a calm run: AC1, with one veto or one empty account; and an effect is durable before
-//! there is a decision. A crash of a participant after another one has executed does the same.
+//! Without faults, one veto or one empty account violates AC1, and effects are durable before any
+//! decision. So does a participant that crashes after another has executed.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};
@@ -27,7 +23,7 @@ pub enum Msg {
     Result { tx: TxId, values: Option<Vec<i64>> },
     /// Coordinator: all results agree.
     Confirm { tx: TxId },
-    /// Coordinator: they do not.
+    /// Coordinator: the results disagree.
     Cancel { tx: TxId },
 }
 

@@ -1,16 +1,12 @@
-//! Two-phase commit as an article has it: a coordinator with the states Prepare,
-//! Commit and Abort, and participants that call it.
+//! Broken two-phase commit: each participant calls the coordinator once it is prepared.
 //!
-//! The article claims that any refusal cancels, and that a transaction is committed when all have
-//! acknowledged.
+//! # The bug
 //!
-//! What is wrong:
-//! - The participant pulls: once prepared it calls the coordinator. The coordinator has no list of
-//!   participants, so it cannot know who is missing, and always answers "Committed".
-//! - The state machine enters Commit on two different events and has no final state.
+//! - The coordinator has no list of participants, so it cannot know who is missing and always
+//!   answers "Committed".
 //! - A participant that refuses tells nobody.
 //!
-//! Breaks on a calm run: AC1 and AC2. P commits while Q never prepared.
+//! Without faults, it violates AC1 and AC2: P commits although Q never prepared.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};
@@ -20,11 +16,11 @@ use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// From where the request came in: here is your part. (In the article it is just there.)
+    /// Coordinator: this participant's share of the work.
     Part { tx: TxId, request: RequestId, work: Work },
     /// Participant: I am prepared.
     Prepared { tx: TxId, values: Vec<i64> },
-    /// Coordinator, to whoever calls.
+    /// Coordinator: the answer to every `Prepared`.
     Committed { tx: TxId },
 }
 
@@ -50,7 +46,7 @@ impl Version for Rules {
                 }
                 None => cx.force(Record::Aborted { tx }),
             },
-            // The first call is as good as the last one: nobody knows how many there will be.
+            // Commits on the first `Prepared`, without waiting for the others.
             Msg::Prepared { tx, values } => {
                 site.desk.answer(tx, from, Some(values));
                 if let Some(running) = site.desk.close(tx, Some(Outcome::Commit)) {

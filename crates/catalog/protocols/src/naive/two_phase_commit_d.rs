@@ -1,16 +1,15 @@
-//! Two-phase commit as an article has it: prepare, then commit.
+//! Broken two-phase commit: prepare, then commit if all are ready.
 //!
-//! The article claims that the coordinator commits if all are ready.
+//! # The bug
 //!
-//! What is wrong:
-//! - On a No it returns False and never tells the participants that have prepared: they keep their
-//!   locks for ever.
-//! - The commit loop is not on record: a crash in the middle of it leaves A committed and B not,
-//!   and nobody to ask.
-//! - A second call by the client is a second transaction: everything commits twice.
+//! - On a No, the coordinator never notifies the prepared participants, which keep their locks
+//!   forever.
+//! - The decision is not logged, so a crash while sending it leaves A committed, B prepared, and
+//!   nobody to ask.
+//! - A client's retry starts a second transaction, which commits again.
 //!
-//! Breaks on a calm run: an orphaned prepared transaction, with one veto; with a duplicate request,
-//! an operation applied twice. AC1 with a crash inside the commit loop.
+//! Without faults, one veto orphans a prepared transaction. A duplicate request is applied twice,
+//! and a crash while sending Commit violates AC1.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Site, Version, Work};
@@ -69,7 +68,7 @@ impl TwoPhaseCommitD {
         let decision = if ready { Outcome::Commit } else { Outcome::Abort };
         let Some(running) = self.desk.close(tx, Some(decision)) else { return };
         if !ready {
-            // `return False`
+            // The prepared participants are not told.
             return cx.fail(running.request, "not all are ready");
         }
         running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx }));

@@ -1,14 +1,12 @@
-//! Two-phase commit as an article has it: prepare, then commit or rollback.
+//! Broken two-phase commit: the first participant to answer decides.
 //!
-//! The article claims "all or nothing", and that one can return to the initial state.
+//! # The bug
 //!
-//! What is wrong:
-//! - A participant's `prepare()` calls `coordinator.commit()`, so the first one that is prepared
-//!   decides for all.
-//! - Participants are never told the decision. What was prepared stays prepared, locks and all;
-//!   the client is told that it happened.
+//! - A prepared participant tells the coordinator to commit, so the first answer decides for all.
+//! - Participants never learn the decision. They stay prepared and keep their locks, while the
+//!   client is told that the transaction committed.
 //!
-//! Breaks on a calm run: nothing ever ends, and nothing is ever applied; AC1 and AC2 with one veto.
+//! Without faults, nothing ever finishes or is applied, and one veto violates AC1 and AC2.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};

@@ -1,23 +1,17 @@
-//! Pessimistic locks, in whatever order they come, and nothing against deadlock.
+//! Two-phase locking with no deadlock handling.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! Two articles say: a pessimistic lock "assumes that others will change the data", so it is taken
-//! before the access, and a transaction that finds it taken waits. Neither article says in which
-//! order, or for how long.
+//! Two transfers between the same accounts each get one lock and wait for the other. There is no
+//! lock order, priority or timeout to break the cycle. No fault is needed, only unequal message
+//! delays.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! Two transfers between the same two accounts: one gets its lock here, the other one there, and
-//! each waits for what the other holds. Nobody ends it: no order, no age, no timeout. No fault is
-//! needed, only messages that do not all take the same time.
-//!
-//! # The rules
-//!
-//! - Upon a request: `Lock` at every participant at once.
-//! - Upon `Lock`: if the keys are free, force what is to be done, say `Locked`; if not, **wait**.
-//! - Upon `Locked` from all: `Commit`. If somebody cannot: `Abort`.
-//! - Upon either: do it, give the locks to who waits.
+//! - On a request: send `Lock` to every participant at once.
+//! - On `Lock`: if the keys are free, force the work and answer `Locked`; otherwise **wait**.
+//! - On `Locked` from all: `Commit`, or `Abort` if any refused.
+//! - On either: apply it, and pass the locks to the waiters.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Site, Version, Work};
@@ -38,7 +32,7 @@ pub type TwoPhaseLocking = Site<Rules>;
 
 #[derive(Default)]
 pub struct Rules {
-    /// Locks that are asked for, in the order in which they came.
+    /// The pending lock requests, in arrival order.
     waiting: Vec<(TxId, RequestId, Work)>,
 }
 
@@ -75,7 +69,7 @@ impl Version for Rules {
 }
 
 impl TwoPhaseLocking {
-    /// Who finds its locks free takes them; the others wait.
+    /// Grants every waiting request whose keys are free.
     fn lock(&mut self, cx: &mut Cx<Self>) {
         for (tx, request, work) in std::mem::take(&mut self.state.waiting) {
             if self.store.is_locked(&work) {

@@ -1,22 +1,15 @@
-//! WATCH and MULTI, and no EXEC.
+//! A Redis transaction that omits EXEC when the key has no value yet.
 //!
-//! # What the article says
+//! # The bug
 //!
-//! The article says: "version control" protects a set of commands: WATCH the key, look at its
-//! value, MULTI, write. Its listing has no EXEC where the key has no value yet; and where it has
-//! one, it looks whether "the value has not changed", which is
-//! [`OptimisticByValue`](super::OptimisticByValue).
+//! After MULTI, commands are only queued. Without EXEC they never run, and are dropped with the
+//! connection, although the client is told that they succeeded. No fault is needed.
 //!
-//! # What is wrong
+//! # Rules
 //!
-//! After MULTI commands are queued and not run. Nobody says EXEC, so nothing is ever done: the
-//! client is told that it is, the connection ends, and its queue with it. No fault is needed.
-//!
-//! # The rules
-//!
-//! - Upon a request: `Watch` the row's key and `Get` it.
-//! - Upon `Nil`: compute; `Multi`, `Set`.
-//! - Upon `Queued`: reply; and that was all.
+//! - On a request: `Watch` the row's key and `Get` it.
+//! - On `Nil`: compute, then `Multi` and `Set`.
+//! - On `Queued`: reply.
 
 use super::stock::{Config, Durable, Op, Ret, Role, Row, View};
 use macros::Deserialize;
@@ -31,11 +24,11 @@ pub enum Msg {
     Queued { request: RequestId, ret: Ret },
 }
 
-/// One node of a stock keeper.
+/// A node of an inventory service.
 #[derive(Debug)]
 pub struct WatchWithoutExec {
     config: Config,
-    /// At the store: what each connection, one for each request, has queued.
+    /// Store: the queued write of each connection, one per request.
     queued: Map<RequestId, Row>,
 }
 

@@ -79,7 +79,7 @@ pub struct Update {
     pub ret: Ret,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Worker to store: what is the row, and is the operation done?

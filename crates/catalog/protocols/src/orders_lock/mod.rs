@@ -87,7 +87,7 @@ pub enum Stage {
     Compensated { cause: Cause },
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// To the lock server, and from it.
@@ -112,7 +112,7 @@ pub enum Msg {
     Left { number: u32 },
 }
 
-/// What stands in the logs.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Of the lock server.
@@ -127,7 +127,7 @@ pub enum Record {
     Wrote { order: Order, stage: Stage, fence: u64 },
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Of the lock server.

@@ -35,9 +35,9 @@ struct Attempt {
     number: u32,
     /// Which of this life's.
     nth: u32,
-    /// The bound of 5.7, on the own monotonic clock.
+    /// The end of the lease, on the holder's monotonic clock.
     until: Duration,
-    /// Of the grant; 0 before it.
+    /// The grant's fence, or 0 before the grant.
     fence: u64,
     phase: Phase,
     /// What is known of the order once its state is read or written.

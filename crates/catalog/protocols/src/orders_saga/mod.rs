@@ -68,7 +68,7 @@ use service::Service;
 /// The last step that may be refused: when it is done, the order will be completed (11.4).
 const PIVOT: Step = Step::Charge;
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Orchestrator to service: do it.
@@ -81,7 +81,7 @@ pub enum Msg {
     Compensated { step: Step, number: u32 },
 }
 
-/// What stands in the logs.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Orchestrator: an order, whose first step may be called.
@@ -98,7 +98,7 @@ pub enum Record {
     Undid { step: Step, order: Order, undone: bool },
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Orchestrator: no answer to the call yet.

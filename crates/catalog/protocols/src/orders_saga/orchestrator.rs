@@ -47,7 +47,7 @@ impl Orchestrator {
         }
     }
 
-    /// What a record says, now or in the log.
+    /// Applies a record, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         let (number, stage) = match *record {
             Record::Started { order } => {

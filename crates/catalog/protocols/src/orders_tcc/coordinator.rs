@@ -54,7 +54,7 @@ impl Coordinator {
         }
     }
 
-    /// What a record says, now or in the log.
+    /// Applies a record, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         let (number, decided, missing) = match *record {
             Record::Started { order } => {

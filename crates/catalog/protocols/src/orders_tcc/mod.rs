@@ -74,7 +74,7 @@ pub enum Call {
     Cancel,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Coordinator to branch: do that.
@@ -83,7 +83,7 @@ pub enum Msg {
     Called { call: Call, branch: Role, number: u32, done: bool },
 }
 
-/// What stands in the logs.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Coordinator: an order, which branches may have heard of.

@@ -115,7 +115,7 @@ impl Ballot {
 pub enum Vote {
     /// The participant can commit, whatever happens to it.
     Prepared {
-        /// What its Reads saw, in order.
+        /// The values read, in order.
         values: Vec<i64>,
     },
     /// It cannot, or nobody knows.
@@ -137,7 +137,6 @@ pub struct Accepted {
     pub participant: NodeId,
     /// In which ballot.
     pub ballot: Ballot,
-    /// The vote.
     pub vote: Vote,
 }
 
@@ -146,25 +145,22 @@ pub struct Accepted {
 pub enum Msg {
     /// Coordinator: do this under locks, and vote.
     Prepare {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
-        /// What is to be done, in order.
+        /// The actions, in order.
         work: Vec<(Key, Action)>,
         /// Whom it concerns.
         group: Group,
     },
     /// Leader to acceptor: promise me this ballot.
     Phase1a {
-        /// The transaction.
         tx: TxId,
         /// The ballot.
         ballot: Ballot,
     },
     /// Acceptor: promised.
     Phase1b {
-        /// The transaction.
         tx: TxId,
         /// The ballot.
         ballot: Ballot,
@@ -173,7 +169,6 @@ pub enum Msg {
     },
     /// Participant in ballot 0, leader in a higher one: accept this.
     Phase2a {
-        /// The transaction.
         tx: TxId,
         /// The ballot.
         ballot: Ballot,
@@ -184,7 +179,6 @@ pub enum Msg {
     },
     /// Acceptor: accepted.
     Phase2b {
-        /// The transaction.
         tx: TxId,
         /// The ballot.
         ballot: Ballot,
@@ -193,59 +187,43 @@ pub enum Msg {
     },
     /// Acceptor: it has promised a higher ballot.
     Outbid {
-        /// The transaction.
         tx: TxId,
         /// The one that it has promised.
         promised: Ballot,
     },
     /// Leader: the outcome.
-    Decision {
-        /// The transaction.
-        tx: TxId,
-        /// The outcome.
-        outcome: Outcome,
-    },
+    Decision { tx: TxId, outcome: Outcome },
     /// Participant in doubt: what happened?
     Inquiry {
-        /// The transaction.
         tx: TxId,
         /// Whom it concerns.
         group: Group,
     },
 }
 
-/// What stands in the log.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Participant, forced: what it starts with, by ascending key.
-    Opened {
-        /// Its accounts.
-        balances: Vec<(Key, i64)>,
-    },
+    Opened { balances: Vec<(Key, i64)> },
     /// Participant, forced: PREPARE.
     Prepared(Redo),
     /// Participant, forced: COMMIT. The operation's id takes effect together with its changes.
     Committed {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
     },
     /// Participant, forced if it is its vote: ABORT.
-    Aborted {
-        /// The transaction.
-        tx: TxId,
-    },
+    Aborted { tx: TxId },
     /// Acceptor, forced: it takes nothing of a lower ballot any more.
     Promised {
-        /// The transaction.
         tx: TxId,
         /// The ballot.
         ballot: Ballot,
     },
     /// Acceptor, forced with the last vote that it tells of.
     Accepted {
-        /// The transaction.
         tx: TxId,
         /// The ballot.
         ballot: Ballot,
@@ -257,9 +235,8 @@ pub enum Record {
 /// What a participant must know to end a transaction after a crash.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Redo {
-    /// The transaction.
     pub tx: TxId,
-    /// Its operation.
+    /// The client request that the transaction executes.
     pub request: RequestId,
     /// Whom it concerns.
     pub group: Group,
@@ -269,7 +246,7 @@ pub struct Redo {
     pub writes: Vec<(Key, i64)>,
 }
 
-/// What a node waits for. Each belongs to one transaction.
+/// A timer for one transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Leader: the decision.
@@ -282,7 +259,6 @@ pub enum Timer {
 pub enum PaxosCommit {
     /// Takes requests, and leads first.
     Coordinator(Coordinator),
-    /// One that votes.
     Participant(Participant),
     /// One of those that agree on votes, and leads when it is asked.
     Acceptor(Acceptor),

@@ -6,7 +6,7 @@ use node::{Map, Set};
 use std::iter;
 use std::time::Duration;
 
-/// One that votes.
+/// Stores balances, executes work and votes.
 pub struct Participant {
     me: NodeId,
     /// How long after its vote it first inquires.
@@ -14,7 +14,7 @@ pub struct Participant {
     inquiry_interval: Duration,
     balances: Map<Key, i64>,
     locks: Map<Key, TxId>,
-    /// Operations that are in the balances (1.20).
+    /// The operations already applied to the balances.
     applied: Set<RequestId>,
     txs: Map<TxId, State>,
 }

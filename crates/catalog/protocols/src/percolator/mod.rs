@@ -132,7 +132,7 @@ pub enum Fate {
     Alive,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Worker to oracle: what time is it?
@@ -165,7 +165,7 @@ pub enum Msg {
     Checked { lock: Tx, tx: Tx, row: Row, fate: Fate },
 }
 
-/// What stands in the logs.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Oracle: it may have given out everything up to here.

@@ -76,7 +76,7 @@ use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId, Set};
 use serde::Serialize;
 use worker::Worker;
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Worker to coordinator: let me have the epoch behind this one.
@@ -109,7 +109,7 @@ pub enum Msg {
     Fetched { from: u32, records: Vec<(u32, u32)> },
 }
 
-/// What stands in the logs.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Coordinator: where a transactional id stands.
@@ -118,7 +118,7 @@ pub enum Record {
     Appended { partition: Partition, entry: Entry },
 }
 
-/// What a node waits for.
+/// A resend timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Coordinator: all markers of this transactional id.

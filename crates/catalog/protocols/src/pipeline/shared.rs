@@ -39,7 +39,7 @@ impl fmt::Debug for Partition {
     }
 }
 
-/// What clients ask.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
     /// Let this be processed.
@@ -82,7 +82,7 @@ pub fn transform(input: u32) -> (Partition, u32) {
     (Partition { topic: Topic::Output, index }, input.rotate_left(1))
 }
 
-/// What a node is there for.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Decides how transactions end.
@@ -106,10 +106,9 @@ pub enum Offsets {
     Apart,
 }
 
-/// What an operator writes down; the same for every node of a cluster but for its role.
+/// A node's configuration. All fields but `role` are the same on every node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What the node is there for.
     pub role: Role,
     /// How many brokers share the partitions. They have the numbers behind the coordinator's.
     pub brokers: u16,
@@ -183,7 +182,7 @@ pub struct Appended {
     pub entry: Entry,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// As the coordinator: transactional ids of which a transaction is open.

@@ -102,7 +102,7 @@ pub struct Lease {
     pub nth: u32,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Front to cache: the page, in this version or a newer one.
@@ -138,7 +138,7 @@ pub enum Record {
     Heard { page: Page, version: Version },
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// A front: a request's next step.

@@ -30,7 +30,7 @@ impl fmt::Debug for Content {
     }
 }
 
-/// What clients ask.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
     /// What stands on this page?
@@ -68,10 +68,9 @@ pub enum Ret {
     },
 }
 
-/// What an operator writes down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The node with the database.
     pub database: NodeId,
@@ -100,7 +99,7 @@ impl Config {
     }
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Keeps the pages.
@@ -122,14 +121,14 @@ pub struct Commit {
     pub content: Content,
 }
 
-/// What a node's log promises.
+/// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// At the database: what was committed, in order.
     pub commits: Vec<Commit>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// At a cache: what it has.

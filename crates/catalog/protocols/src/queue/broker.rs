@@ -5,7 +5,7 @@ use node::{Incarnation, Map, NodeId, Set};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// How often a lease is doubled, at most.
+/// The maximum number of times a lease is doubled.
 const MAX_DOUBLINGS: u32 = 5;
 
 /// A message in a queue.
@@ -13,24 +13,24 @@ const MAX_DOUBLINGS: u32 = 5;
 struct Entry {
     stamp: Stamp,
     letter: Letter,
-    /// How often it has been delivered in this life.
+    /// The number of deliveries in this incarnation.
     tries: u32,
-    /// Who has it.
+    /// The current lease, if any.
     lease: Option<Receipt>,
 }
 
-/// The queues.
+/// Stores the queues and leases their messages to consumers.
 #[derive(Debug)]
 pub struct Broker {
     config: Config,
-    /// By their places, in the order in which they were published.
+    /// The messages by position, in publication order.
     entries: Map<u32, Entry>,
     next: u32,
-    /// The last life and number of each producer (7.1).
+    /// The last incarnation and sequence number of each producer.
     producers: Map<NodeId, (Incarnation, u32)>,
     /// Consumers without a message, in the order in which they asked.
     waiting: Map<Queue, VecDeque<NodeId>>,
-    /// Acknowledged since the log was compacted.
+    /// The number of messages acknowledged since the last compaction.
     acked: u32,
 }
 
@@ -71,7 +71,7 @@ impl Broker {
         *last = (*last).max((epoch, seq));
     }
 
-    /// It is forced before it is acknowledged, and before anybody gets it (7.1).
+    /// Forces a new message before confirming or delivering it.
     pub(super) fn on_publish(
         &mut self,
         from: NodeId,
@@ -105,7 +105,7 @@ impl Broker {
         self.deliver(cx);
     }
 
-    /// Leases what may go to those who wait (7.2).
+    /// Leases deliverable messages to waiting consumers.
     fn deliver(&mut self, cx: &mut Context) {
         let mut older = Set::new();
         for (at, entry) in &mut self.entries {
@@ -130,7 +130,7 @@ impl Broker {
         }
     }
 
-    /// It is seen to, says who has it now (7.2).
+    /// Removes a message, if `receipt` is its current lease.
     pub(super) fn on_ack(&mut self, receipt: Receipt, cx: &mut Context) {
         let Some(entry) = self.leased(receipt) else {
             if self.entries.contains_key(&receipt.at) {
@@ -149,7 +149,7 @@ impl Broker {
         self.deliver(cx);
     }
 
-    /// It may go again at once (7.3).
+    /// Ends a lease early, so that the message can be redelivered.
     pub(super) fn on_nack(&mut self, receipt: Receipt, cx: &mut Context) {
         if let Some(entry) = self.leased(receipt) {
             entry.lease = None;
@@ -158,7 +158,7 @@ impl Broker {
         }
     }
 
-    /// Whoever had it has had its time (7.2).
+    /// Ends an expired lease, so that the message can be redelivered.
     pub(super) fn on_lease(&mut self, receipt: Receipt, cx: &mut Context) {
         if let Some(entry) = self.leased(receipt) {
             cx.mark("a lease ran out");
@@ -167,12 +167,12 @@ impl Broker {
         }
     }
 
-    /// The message that is leased with this receipt, and with no later one.
+    /// Returns the message whose current lease is `receipt`.
     fn leased(&mut self, receipt: Receipt) -> Option<&mut Entry> {
         self.entries.get_mut(&receipt.at).filter(|entry| entry.lease == Some(receipt))
     }
 
-    /// All there is, as a log.
+    /// Returns the whole state as a compacted log.
     fn records(&self) -> Vec<Record> {
         let last = |(&producer, &(epoch, seq)): (&NodeId, &(Incarnation, u32))| Record::Last {
             stamp: Stamp { producer, epoch, seq },
@@ -192,8 +192,8 @@ impl Broker {
     }
 }
 
-/// Each try has twice the time of the one before, or a message whose consumers have too little of
-/// it would never be acknowledged in time.
+/// Returns the lease for the `nth` delivery. It doubles each time, so that a slow consumer
+/// eventually finishes within it.
 fn lease(first: Duration, nth: u32) -> Duration {
     first * (1 << (nth - 1).min(MAX_DOUBLINGS))
 }

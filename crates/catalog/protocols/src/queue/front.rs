@@ -1,16 +1,16 @@
-//! A front: it publishes what clients ask, and brings them the replies. It remembers nothing over a
-//! crash; a client that asks again is published again, and the inbox knows the job.
+//! The front end, which publishes client requests and relays their replies. It has no durable
+//! state: a retried request is published again, and the store's inbox deduplicates it.
 
 use super::producer::Producer;
 use super::{Config, Context, Letter, Msg, Op, Queue, Receipt, Ret, Stamp, Timer, View};
 use node::{Map, RequestId};
 
-/// Between clients and the queues.
+/// Publishes client requests and relays their replies.
 #[derive(Debug)]
 pub struct Front {
     config: Config,
     pub(super) producer: Producer,
-    /// What clients have asked here, not answered yet.
+    /// The client requests not yet answered.
     asked: Map<RequestId, Op>,
 }
 
@@ -39,7 +39,7 @@ impl Front {
         cx.set_background_timer(self.config.poll, Timer::Poll);
     }
 
-    /// A reply finds its request by its name (7.4).
+    /// Passes a reply to the client whose request id it carries.
     pub(super) fn on_deliver(&mut self, receipt: Receipt, letter: Letter, cx: &mut Context) {
         if let Letter::Reply { id, ret, .. } = letter {
             self.answer(id, ret, cx);

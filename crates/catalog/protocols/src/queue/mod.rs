@@ -1,78 +1,69 @@
-//! A durable queue: what is accepted is done once, and in order for each account.
+//! A durable queue: each accepted job is done exactly once, in order per account.
 //!
-//! Clients ask *fronts*. A front publishes each job to the *broker*, whose log holds the queues;
-//! *workers* take jobs from there and do them in one transaction at the *store*; its replies go
-//! back through a queue of each front's own. Nobody else remembers anything over a crash. The rules
-//! are those of AMQP 0-9-1 (confirms, acknowledgements), of Kafka's idempotent producer (KIP-98)
-//! and of the transactional outbox.
+//! Clients call *front ends*, which publish jobs to the *broker*. *Workers* take jobs from it and
+//! run each as one transaction at the *store*. Replies return through one queue per front end. Only
+//! the broker and the store have durable state. The rules come from AMQP 0-9-1 (confirms and
+//! acknowledgements), Kafka's idempotent producer (KIP-98) and the transactional outbox.
 //!
-//! # Producer: a front, and the store's relay
+//! # Producer (a front end, or the store's relay)
 //!
-//! - **7.1** What is published bears a *stamp*: who, in which life (the epoch), and its number
-//!   there, without a gap. Upon `Publish` the broker forces the message with its stamp, then says
-//!   `Published`. A stamp that it has is answered again and changes nothing; one after a gap is not
-//!   taken, because what is missing comes again first; an older life is not heard any more.
-//! - Each is sent again until it is answered.
+//! - **7.1** Each message has a *stamp*: producer, epoch and a gapless sequence number. On
+//!   `Publish` the broker forces the message, then answers `Published`. It confirms a duplicate
+//!   again, and ignores a message after a gap or from an older epoch.
+//! - Each message is resent until it is confirmed.
 //!
 //! # Broker
 //!
-//! - **7.2** Upon `Take`: lease the oldest message that may go, with a *receipt*. A message may go
-//!   when nobody has a lease on it and no older one of its account is in the queue. When the lease
-//!   is over, the message may go again; each try has twice the time of the one before. `Ack` drops
-//!   the message, but only with the receipt of its present lease: an older one changes nothing.
-//! - **7.3** `Nack` ends the lease at once. The receipt says which try it is for.
+//! - **7.2** On `Take`: lease the oldest deliverable message, with a *receipt*. A message is
+//!   deliverable if it is not leased and no older one for its account is queued. An expired lease
+//!   makes it deliverable again, with twice the lease. `Ack` drops the message only if its receipt
+//!   is current.
+//! - **7.3** `Nack` ends the lease at once.
 //!
 //! # Worker
 //!
-//! - Upon a job: do it, and `Commit` at the store; upon `Committed`: `Ack` (7.2). What it cannot do
-//!   it gives back with `Nack`.
-//! - **7.3** A job that has been tried often enough is not tried again: it becomes a dead letter by
-//!   the same transaction, so that it is either done or dead, whatever is still on its way.
+//! - On a job: run it and `Commit` at the store. On `Committed`: `Ack`. If the job fails: `Nack`.
+//! - **7.3** After too many attempts a job is dead-lettered by the same transaction, so it is
+//!   either done or dead, never both.
 //!
 //! # Store
 //!
-//! - **7.2** Upon `Commit`: the effect, the *inbox* row that is named by the client's request, and
-//!   the *outbox* row with the reply are one record. If the inbox has a row, nothing is done; but a
-//!   job that was published again is replied to again, because it may be a new life of the front
-//!   that asks.
-//! - **7.5** The relay publishes what is in the outbox, **then** marks it.
-//! - **7.6** It goes by the order of commits and not by any number that was given before: a reply
-//!   is in the outbox when its transaction is durable, and until it is marked.
-//! - Inbox rows are thrown away after the retention time.
+//! - **7.2** On `Commit`: write the effect, the *inbox* row keyed by the request id, and the
+//!   *outbox* row with the reply as one record. If the inbox row exists, skip the effect, but reply
+//!   again to a republished job, since the front end may have restarted.
+//! - **7.5** The relay publishes an outbox row, **then** marks it.
+//! - **7.6** The relay follows commit order, not ids assigned earlier.
+//! - Inbox rows are deleted after the retention time.
 //!
-//! # Front
+//! # Front end
 //!
-//! - Upon a request: publish the job; its name is the client's request (the correlation id). A
-//!   client that does not wait is told `Accepted` upon `Published`.
-//! - **7.4** A reply is given to the client whose request it names, and to no other; if that is not
-//!   known here any more, to nobody. It is acknowledged in either case.
+//! - On a request: publish the job with the request id as its correlation id. A client that does
+//!   not wait gets `Accepted` on `Published`.
+//! - **7.4** A reply goes only to the client whose request id it carries, if that is still waiting.
+//!   It is acknowledged either way.
 //!
 //! # Costs
 //!
-//! Publishing: 2 messages, 1 force. Consuming: 3 messages (`Take`, `Deliver`, `Ack`) and no force
-//! at the broker; for a job beside that the transaction: 1 force, and 2 messages, since the store
-//! is a node of its own. So a job costs 7 messages and 2 forces, and one whose client waits 5
-//! messages and 1 force more for its reply.
+//! Publishing takes 2 messages and 1 force, consuming 3 messages, and the transaction 2 messages
+//! and 1 force: 7 messages and 2 forces per job. A reply adds 5 messages and 1 force.
 //!
 //! # Deviations
 //!
-//! - Leases and the count of tries are volatile: a restarted broker delivers what it has from the
-//!   first try on. A receipt names the broker's life, so that one from before fits nothing.
-//! - `Acked` and `Marked` are not forced. What is lost of them comes again, and is known.
-//! - Since gaps are not taken, the last number of each producer is all that must be remembered of
-//!   its stamps.
-//! - The retention time begins anew when the store restarts.
+//! - Leases and delivery counts are volatile. A receipt includes the broker's incarnation, so older
+//!   ones never match.
+//! - `Acked` and `Marked` are not forced. Losing them causes duplicates, which are recognized.
+//! - Gaps are rejected, so the broker remembers only each producer's last stamp.
+//! - The retention time restarts when the store does.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss: what a client is told to
-//! be accepted is done once, or lies among the dead letters and is never done; jobs of one account
-//! are done in the order in which the broker has them; a reply is that to the client's own request;
-//! when faults have ended, the queues are drained.
+//! Under any loss, duplication, reordering, pause, crash and power loss: an accepted job is done
+//! once, or is dead-lettered and never done. One account's jobs are done in the broker's order.
+//! Each client gets the reply to its own request. Once faults heal, the queues drain.
 //!
-//! **Cannot**: deliver exactly once (the effect happens once, the delivery does not); protect an
-//! effect outside the store; know a copy that comes after the retention time; serve while the
-//! broker or the store is down.
+//! It cannot deliver exactly once (only the effect happens once), protect an effect outside the
+//! store, recognize a duplicate after the retention time, or serve while the broker or the store is
+//! down.
 
 mod broker;
 mod front;
@@ -93,11 +84,11 @@ use serde::Serialize;
 use store::Store;
 use worker::Worker;
 
-/// What is in a queue. `id` names the job everywhere, over all copies: it is the inbox's key and
-/// the correlation id.
+/// A queued message. `id` identifies the job across duplicates, and serves as the inbox key and the
+/// correlation id.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Letter {
-    /// To any worker; a client may wait for the reply.
+    /// A job for any worker. `wait` is set if the client wants the result.
     Job { id: RequestId, job: Job, wait: bool },
     /// To the front that published the job under that stamp.
     Reply { id: RequestId, reply_to: Stamp, ret: Ret },
@@ -106,9 +97,9 @@ pub enum Letter {
 /// Which of the broker's queues.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Queue {
-    /// What workers take.
+    /// The queue that workers consume.
     Jobs,
-    /// What this front takes.
+    /// The reply queue of one front end.
     Replies(NodeId),
 }
 
@@ -126,7 +117,7 @@ impl Letter {
         }
     }
 
-    /// What it must be in order with.
+    /// Returns the account whose messages this one must be ordered with.
     fn account(&self) -> Option<u16> {
         match self {
             Self::Job { job, .. } => Some(job.account),
@@ -135,63 +126,60 @@ impl Letter {
     }
 }
 
-/// What a producer gives to what it publishes (7.1).
+/// The producer id, epoch and sequence number that deduplicate a published message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Stamp {
-    /// Who.
     pub producer: NodeId,
-    /// In which life.
+    /// The producer's incarnation.
     pub epoch: Incarnation,
-    /// Counted from 1 in this life.
+    /// The sequence number within the epoch, from 1.
     pub seq: u32,
 }
 
-/// A lease (7.2): the place of a message in the queue as one life of the broker counts, and which
-/// try it is.
+/// Identifies one delivery of a message, and so one lease on it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Receipt {
-    /// The broker's life.
+    /// The broker's incarnation.
     pub life: Incarnation,
-    /// The message's place.
+    /// The message's position in that incarnation.
     pub at: u32,
-    /// Counted from 1 in this life.
+    /// The delivery count in that incarnation, from 1.
     pub nth: u32,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Producer to broker.
     Publish { stamp: Stamp, letter: Letter },
     /// Broker to producer: it is durable.
     Published { stamp: Stamp },
-    /// Consumer to broker: one, when there is one.
+    /// Consumer to broker: deliver one message when available.
     Take { queue: Queue },
     /// Broker to consumer; with the stamp under which it was published.
     Deliver { receipt: Receipt, stamp: Stamp, letter: Letter },
-    /// Consumer to broker: it is seen to.
+    /// Consumer to broker: the message is processed.
     Ack { receipt: Receipt },
     /// Consumer to broker: try again.
     Nack { receipt: Receipt },
-    /// Worker to store: this is done; or given up, if it is dead. The reply, if one is wanted, is
-    /// to what was published under that stamp.
+    /// Worker to store: commit this job, or dead-letter it. `reply_to` is set if a reply is wanted.
     Commit { receipt: Receipt, id: RequestId, job: Job, reply_to: Option<Stamp>, dead: bool },
-    /// Store to worker: it is durable, now or since before.
+    /// Store to worker: the job is durably committed.
     Committed { receipt: Receipt },
 }
 
-/// What stands in the logs of broker and store.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Broker: a message, and whose it is.
+    /// Broker: a published message.
     Published { stamp: Stamp, letter: Letter },
-    /// Broker: it is seen to.
+    /// Broker: the message is acknowledged.
     Acked { stamp: Stamp },
-    /// Broker, in a snapshot: the last of a producer.
+    /// Broker, in a snapshot: a producer's last stamp.
     Last { stamp: Stamp },
     /// Store: the effect, the inbox row and the outbox row, in one record (7.2).
     Committed { id: RequestId, job: Job, reply_to: Option<Stamp>, ret: Ret },
-    /// Store: an outbox row of its own, with a reply that was given before.
+    /// Store: an outbox row that repeats an earlier reply.
     Again { id: RequestId, reply_to: Stamp, ret: Ret },
     /// Store: the relay has published this row of the outbox (7.5).
     Marked { reply_to: Stamp },
@@ -200,12 +188,12 @@ pub enum Record {
     Kept { id: RequestId, job: Job, ret: Ret },
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Producer: no answer to `Publish` yet.
     Publish(Stamp),
-    /// Broker: a consumer has had its time.
+    /// Broker: a lease has expired.
     Lease(Receipt),
     /// Consumer: nothing was delivered.
     Poll,
@@ -218,13 +206,9 @@ pub enum Timer {
 /// One node of a queue.
 #[derive(Debug)]
 pub enum DurableQueue {
-    /// The queues.
     Broker(Broker),
-    /// The accounts.
     Store(Store),
-    /// Between clients and the queues.
     Front(Front),
-    /// Between the queues and the accounts.
     Worker(Worker),
 }
 

@@ -4,7 +4,7 @@ use super::{Config, Context, Letter, Msg, Stamp, Timer};
 use node::{Map, NodeId};
 use std::time::Duration;
 
-/// What fronts and the store's relay publish with. A new life begins a new epoch.
+/// The publisher used by front ends and the store's relay. Each incarnation is a new epoch.
 #[derive(Debug)]
 pub struct Producer {
     broker: NodeId,
@@ -25,14 +25,14 @@ impl Producer {
         self.send(stamp, cx);
     }
 
-    /// At first, and again until it is answered.
+    /// Sends a message to the broker, and sets the resend timer.
     pub(super) fn send(&mut self, stamp: Stamp, cx: &mut Context) {
         let Some(&letter) = self.unanswered.get(&stamp) else { return };
         cx.send(self.broker, Msg::Publish { stamp, letter });
         cx.set_timer(self.resend, Timer::Publish(stamp));
     }
 
-    /// What the broker has now, unless that was known.
+    /// Returns the confirmed message, or `None` if it was already confirmed.
     pub(super) fn on_published(&mut self, stamp: Stamp, cx: &mut Context) -> Option<Letter> {
         let letter = self.unanswered.remove(&stamp)?;
         cx.cancel_timer(Timer::Publish(stamp));

@@ -1,5 +1,4 @@
-//! What clients and judges share with every queue: operations, results, configuration, and what an
-//! invariant may look at.
+//! Queues: the types shared by their protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{Map, NodeId, RequestId};
@@ -7,14 +6,14 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// What is to be done: a line on an account's statement.
+/// A job: one line to add to an account's statement.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Job {
     /// The account. Jobs of one account are done in the order of the queue.
     pub account: u16,
     /// What is credited to it.
     pub amount: u32,
-    /// No worker can do it, however often it tries.
+    /// Whether the job fails on every attempt.
     pub poison: bool,
 }
 
@@ -25,41 +24,38 @@ impl fmt::Debug for Job {
     }
 }
 
-/// A request: let this be done, once.
+/// A request to run a job exactly once.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Op {
-    /// What.
     pub job: Job,
-    /// The client wants to know what came of it, and not only that it is in the queue.
+    /// Whether the client waits for the result, rather than just for the job to be queued.
     pub wait: bool,
 }
 
-/// What a client is told.
+/// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// It is in the queue, and will be done or be found among the dead letters.
+    /// The job is queued, and will be either done or dead-lettered.
     Accepted,
-    /// It is done: this line of this account's statement, counted from 1.
+    /// The job is done.
     Done {
-        /// Whose statement.
         account: u16,
-        /// Which line.
+        /// The job's line in the account's statement, from 1.
         line: u32,
     },
-    /// It is among the dead letters, and will never be done.
+    /// The job is dead-lettered and will never be done.
     Dead,
 }
 
-/// What an operator writes down.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// The node with the queues.
     pub broker: NodeId,
     /// The node with the accounts.
     pub store: NodeId,
-    /// How long a consumer has for a message that it takes first, before another one gets it.
+    /// The lease for a message's first delivery (the visibility timeout).
     #[serde(with = "humantime_serde")]
     pub lease: Duration,
     /// How long a node waits for an answer before it asks again.
@@ -70,7 +66,7 @@ pub struct Config {
     pub poll: Duration,
     /// How often a message is tried before it is given up.
     pub tries: u32,
-    /// How often a worker fails, in so many of a hundred tries.
+    /// The percentage of attempts in which a worker fails.
     pub trouble: u8,
     /// How long the store remembers what it has done: longer than any copy can be on its way.
     #[serde(with = "humantime_serde")]
@@ -79,12 +75,12 @@ pub struct Config {
     pub compact_after: u32,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// The queues.
+    /// Stores the queues.
     Broker,
-    /// The accounts.
+    /// Stores the accounts.
     Store,
     /// Takes clients' requests, and brings them the replies.
     Front,
@@ -92,8 +88,7 @@ pub enum Role {
     Worker,
 }
 
-/// What a node's log promises. What is done is kept one by one, so that a second effect of one job
-/// can be seen.
+/// The state recorded in a node's log. Effects are listed individually to reveal duplicates.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// At the broker: the jobs that are in the queue, the oldest one first.
@@ -104,12 +99,11 @@ pub struct Durable {
     pub dead: Vec<RequestId>,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// What it has begun and not ended: a message in a queue, a reply that is not published, a
-    /// client that waits.
+    /// The unfinished requests: queued messages, unpublished replies or waiting clients.
     pub open: Vec<RequestId>,
-    /// At the broker: those of them that have been delivered more than once.
+    /// Broker: the queued messages that have been delivered more than once.
     pub again: Vec<RequestId>,
 }

@@ -6,12 +6,12 @@ use node::{Map, RequestId, Set};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// What is known of a job that has been done, or is dead.
+/// The inbox row of a job that is done or dead-lettered.
 #[derive(Clone, Debug)]
 struct Row {
     ret: Ret,
     since: Duration,
-    /// For which of its publications the reply has been put into the outbox.
+    /// The publications of this job whose reply has been put in the outbox.
     replied: Set<Stamp>,
 }
 
@@ -29,7 +29,7 @@ type Kept = (RequestId, Job, Ret);
 pub struct Store {
     config: Config,
     inbox: Map<RequestId, Row>,
-    /// What is to be published, in the order of commits (7.6).
+    /// The replies to publish, in commit order.
     outbox: VecDeque<(RequestId, Stamp, Ret)>,
     pub(super) relay: Producer,
     /// Every statement and the dead letters, in the order of commits.
@@ -81,7 +81,7 @@ impl Store {
         }
     }
 
-    /// The effect, the inbox row and the outbox row, all or none (7.2).
+    /// Writes the effect, the inbox row and the outbox row in one record.
     pub(super) fn on_commit(
         &mut self,
         id: RequestId,
@@ -109,7 +109,7 @@ impl Store {
         }
     }
 
-    /// What is in the outbox is published.
+    /// Publishes a reply from the outbox.
     fn reply(&mut self, id: RequestId, reply_to: Option<Stamp>, ret: Ret, cx: &mut Context) {
         if let Some(reply_to) = reply_to {
             self.put_out(id, reply_to, ret);
@@ -124,7 +124,7 @@ impl Store {
         }
     }
 
-    /// The broker has it: only now is it marked (7.5).
+    /// Marks an outbox row as published, once the broker has confirmed it.
     pub(super) fn on_published(&mut self, stamp: Stamp, cx: &mut Context) {
         if let Some(Letter::Reply { reply_to, .. }) = self.relay.on_published(stamp, cx) {
             cx.persist(Record::Marked { reply_to });
@@ -147,7 +147,7 @@ impl Store {
         cx.set_background_timer(self.config.retention / 4, Timer::Sweep);
     }
 
-    /// All there is, as a log.
+    /// Returns the whole state as a compacted log.
     fn records(&self) -> Vec<Record> {
         let kept = self.kept.iter().map(|&(id, job, ret)| match self.inbox.contains_key(&id) {
             true => Record::Committed { id, job, reply_to: None, ret },

@@ -1,19 +1,19 @@
-//! A worker: it takes jobs and sees them through. It remembers nothing over a crash.
+//! The worker, which consumes and runs jobs. It has no durable state.
 
 use super::{Config, Context, Job, Letter, Msg, Queue, Receipt, Stamp, Timer, View};
 use node::{Map, RequestId};
 
-/// A job that it sees to.
+/// A job in progress.
 #[derive(Clone, Copy, Debug)]
 struct Task {
     id: RequestId,
     job: Job,
     reply_to: Option<Stamp>,
-    /// It is given up (7.3).
+    /// Whether the job is being dead-lettered.
     dead: bool,
 }
 
-/// Between the queues and the accounts.
+/// Takes jobs from the broker and commits them at the store.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
@@ -33,7 +33,7 @@ impl Worker {
         cx.set_background_timer(self.config.poll, Timer::Poll);
     }
 
-    /// Does it and commits, gives it back, or gives it up.
+    /// Commits, rejects or dead-letters a delivered job.
     pub(super) fn on_deliver(
         &mut self,
         receipt: Receipt,
@@ -55,14 +55,14 @@ impl Worker {
         self.commit(receipt, cx);
     }
 
-    /// At first, and again until it is answered.
+    /// Sends `Commit` to the store, and sets the resend timer.
     pub(super) fn commit(&mut self, receipt: Receipt, cx: &mut Context) {
         let Some(&Task { id, job, reply_to, dead }) = self.tasks.get(&receipt) else { return };
         cx.send(self.config.store, Msg::Commit { receipt, id, job, reply_to, dead });
         cx.set_timer(self.config.resend, Timer::Commit(receipt));
     }
 
-    /// The effect is durable, and only now may the message go (7.2).
+    /// Acknowledges the message, now that its effect is durable.
     pub(super) fn on_committed(&mut self, receipt: Receipt, cx: &mut Context) {
         if self.tasks.remove(&receipt).is_some() {
             cx.cancel_timer(Timer::Commit(receipt));

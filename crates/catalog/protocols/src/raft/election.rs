@@ -1,10 +1,9 @@
-//! Elections: Pre-Vote, and rules 4.1 and 4.3.
+//! Leader election, with Pre-Vote.
 
 use super::*;
 
 impl<M: Machine> Raft<M> {
-    /// Waits for a leader or for votes, not equally long everywhere, so that seldom two servers
-    /// stand at a time.
+    /// Resets the election timer to a random timeout, which makes split votes rare.
     pub(super) fn await_election(&mut self, cx: &mut Cx<Self>) {
         let shortest = self.config.election;
         let more = u64::try_from(shortest.as_nanos()).unwrap_or(u64::MAX);
@@ -75,7 +74,7 @@ impl<M: Machine> Raft<M> {
         self.count_votes(cx);
     }
 
-    /// Upon a candidate's request.
+    /// Handles a candidate's request for a vote.
     pub(super) fn on_request_vote(
         &mut self,
         candidate: NodeId,
@@ -87,7 +86,7 @@ impl<M: Machine> Raft<M> {
             return;
         }
         let newer = term > self.term;
-        // 4.1 One vote in a term; a vote for the same candidate may be told again.
+        // One vote per term; the vote for the same candidate may be repeated.
         let free = newer || self.voted_for.is_none_or(|voted| voted == candidate);
         let up_to_date = self.is_up_to_date(last);
         let granted = term >= self.term && free && up_to_date;
@@ -108,7 +107,7 @@ impl<M: Machine> Raft<M> {
         cx.send(candidate, Msg::Vote { term: self.term, granted });
     }
 
-    /// Upon a vote.
+    /// Counts a vote.
     pub(super) fn on_vote(&mut self, from: NodeId, term: Term, granted: bool, cx: &mut Cx<Self>) {
         if term > self.term {
             self.follow(None, cx);
@@ -130,7 +129,7 @@ impl<M: Machine> Raft<M> {
         }
     }
 
-    /// Leads its term, and begins it with a no-op (4.6).
+    /// Becomes leader, and begins the term with a no-op entry.
     fn lead(&mut self, cx: &mut Cx<Self>) {
         if self.log.last().term > 0 {
             cx.mark("leader changed");
@@ -147,20 +146,21 @@ impl<M: Machine> Raft<M> {
         cx.set_background_timer(self.config.heartbeat, Timer::Heartbeat);
     }
 
-    /// 4.1 The term and the vote in it are on disk before anything else leaves the server.
+    /// Enters `term`, forcing it and the vote before any message that depends on them is sent.
     pub(super) fn enter(&mut self, term: Term, voted_for: Option<NodeId>, cx: &mut Cx<Self>) {
         (self.term, self.voted_for) = (term, voted_for);
         cx.force(Record::Term { term, voted_for });
     }
 
-    /// Thesis 4.2.3: a leader, or who heard from one within the shortest election timeout.
+    /// Returns whether this server leads, or has heard from a leader within the minimum election
+    /// timeout (thesis 4.2.3).
     fn hears_a_leader(&self, cx: &mut Cx<Self>) -> bool {
         let now = cx.now();
         let recently = |heard: Duration| now < heard.saturating_add(self.config.election);
         matches!(self.role, Role::Leader(_)) || self.heard.is_some_and(recently)
     }
 
-    /// 4.3 A log that lacks a committed entry is older than those of a majority.
+    /// Returns whether a log that ends at `last` is at least as up to date as this server's.
     fn is_up_to_date(&self, last: Position) -> bool {
         let own = self.log.last();
         (last.term, last.index) >= (own.term, own.index)

@@ -1,19 +1,18 @@
-//! The log in memory: the entries behind a snapshot.
+//! The in-memory log: the entries after the snapshot.
 
 use super::{Index, Payload, Position, Term};
 use macros::Deserialize;
 use serde::Serialize;
 
-/// An entry. Its index is its place.
+/// A log entry. Its index is its position in the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Entry<C> {
     /// The term in which a leader made it.
     pub term: Term,
-    /// What it holds.
     pub payload: Payload<C>,
 }
 
-/// The entries behind a position.
+/// The entries that follow a base position.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Log<C> {
     base: Position,
@@ -27,17 +26,17 @@ impl<C> Default for Log<C> {
 }
 
 impl<C> Log<C> {
-    /// These entries, the first of which comes right behind `base`.
+    /// Creates a log whose first entry directly follows `base`.
     pub(super) fn behind(base: Position, entries: Vec<Entry<C>>) -> Self {
         Self { base, entries }
     }
 
-    /// The entry before the first one.
+    /// Returns the position just before the first entry.
     pub(super) fn base(&self) -> Position {
         self.base
     }
 
-    /// The last entry, or the one before the first where there is none.
+    /// Returns the position of the last entry, or the base if the log is empty.
     pub(super) fn last(&self) -> Position {
         let term = self.entries.last().map_or(self.base.term, |entry| entry.term);
         Position { index: self.base.index + self.entries.len() as Index, term }
@@ -57,7 +56,7 @@ impl<C> Log<C> {
         self.entries.get(usize::try_from(place).ok()?)
     }
 
-    /// The entries behind an index.
+    /// Returns the entries after `index`.
     pub(super) fn behind_index(&self, index: Index) -> &[Entry<C>] {
         let place = usize::try_from(index.saturating_sub(self.base.index)).unwrap_or(usize::MAX);
         self.entries.get(place..).unwrap_or_default()

@@ -1,17 +1,16 @@
-//! Membership changes by one server: rule 4.8.
+//! Single-server membership changes.
 
 use super::*;
 
 impl<M: Machine> Raft<M> {
-    /// Upon a change of membership at the leader.
+    /// Handles a membership change at the leader.
     pub(super) fn on_change(&mut self, request: RequestId, members: Members, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &self.role else { return };
         if members.is_empty() {
             return cx.fail(request, "the last server cannot be removed");
         }
-        // 4.8 Two majorities that differ by one server have one in common, those that differ by
-        // two need not; and the last change of an earlier leader may be unknown to a majority as
-        // long as nothing of this term is committed.
+        // Majorities overlap only if the configurations differ by one server. And until an entry of
+        // this term commits, a majority may not know an earlier leader's last change.
         let changing = self.members_at > self.commit;
         let term_begun = self.commit >= leader.no_op;
         if changing || !term_begun {
@@ -21,12 +20,12 @@ impl<M: Machine> Raft<M> {
         self.propose(request, Payload::Configuration { request, members }, cx);
     }
 
-    /// A server goes by the latest configuration in its log, committed or not.
+    /// Adopts the latest configuration in the log, committed or not.
     pub(super) fn find_members(&mut self) {
         (self.members, self.members_at) = self.members_as_of(self.log.last().index);
     }
 
-    /// The configuration as of an entry, and the entry that brought it.
+    /// Returns the configuration as of `index`, and the index of the entry that introduced it.
     pub(super) fn members_as_of(&self, index: Index) -> (Members, Index) {
         let base = self.log.base().index;
         let behind = (base + 1..=index).rev().find_map(|at| match self.log.get(at)?.payload {

@@ -89,7 +89,7 @@ use serde::Serialize;
 use state::{Snapshot, State};
 use std::time::Duration;
 
-/// What servers say to each other.
+/// A message between servers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, serde::Deserialize)]
 #[serde(bound = "")]
 pub enum Msg<M: Machine> {
@@ -100,7 +100,7 @@ pub enum Msg<M: Machine> {
         /// The last entry of its log.
         last: Position,
     },
-    /// The answer.
+    /// The response to `RequestVote`.
     Vote {
         /// The voter's term.
         term: Term,
@@ -111,31 +111,28 @@ pub enum Msg<M: Machine> {
     Append {
         /// The leader's term.
         term: Term,
-        /// How many rounds it has begun for reads.
+        /// The leader's current ReadIndex round.
         round: u64,
         /// The entry before the new ones.
         prev: Position,
-        /// The new ones.
         entries: Vec<Entry<M::Command>>,
-        /// All up to here is committed.
+        /// The leader's commit index.
         commit: Index,
     },
-    /// A leader to a follower that lacks what its log no longer has.
+    /// A leader: install this snapshot, since the entries that you lack are compacted.
     InstallSnapshot {
         /// The leader's term.
         term: Term,
-        /// How many rounds it has begun for reads.
+        /// The leader's current ReadIndex round.
         round: u64,
-        /// The state at the beginning of its log.
         snapshot: Snapshot<M>,
     },
-    /// The answer to either.
+    /// The response to `Append` or `InstallSnapshot`.
     Appended {
         /// The follower's term.
         term: Term,
         /// The round that it answers.
         round: u64,
-        /// What became of the entries.
         outcome: Outcome,
     },
     /// A pre-candidate: would you vote for me?
@@ -145,7 +142,7 @@ pub enum Msg<M: Machine> {
         /// The last entry of its log.
         last: Position,
     },
-    /// The answer.
+    /// The response to `RequestPreVote`.
     PreVote {
         /// The requested term if granted, otherwise the voter's.
         term: Term,
@@ -154,22 +151,21 @@ pub enum Msg<M: Machine> {
     },
 }
 
-/// What became of entries at a follower.
+/// The result of an append at a follower.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Outcome {
-    /// Its log is the leader's up to this index.
+    /// The follower's log matches the leader's up to this index.
     Matches(Index),
-    /// It lacks the entry before them. Up to this index, its commit index, it has the leader's.
+    /// The follower lacks the preceding entry. Its log matches up to this index, its commit index.
     Lacks(Index),
 }
 
-/// What stands in the log on disk.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, serde::Deserialize)]
 #[serde(bound = "")]
 pub enum Record<M: Machine> {
     /// The server's term, and its vote in it.
     Term {
-        /// The term.
         term: Term,
         /// For whom it has voted.
         voted_for: Option<NodeId>,
@@ -178,42 +174,47 @@ pub enum Record<M: Machine> {
     Entry(Entry<M::Command>),
     /// The entries from this index on are gone.
     Truncate {
-        /// The first of them.
+        /// The first index removed.
         from: Index,
     },
-    /// The entries before the ones that follow, as their effects.
+    /// A snapshot that replaces all earlier entries.
     Snapshot(Snapshot<M>),
 }
 
-/// What a server waits for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// A word from a leader, or a majority's votes.
+    /// The election timeout.
     Election,
     /// The next heartbeat.
     Heartbeat,
 }
 
-/// What a server is in its term.
+/// A server's role in its current term.
 enum Role<C> {
-    /// It does what the leader says, once it knows who that is.
-    Follower { leader: Option<NodeId> },
-    /// It asks whether it could win the next term.
-    PreCandidate { votes: Members },
-    /// It wants to lead.
-    Candidate { votes: Members },
-    /// It leads.
+    /// Replicates the log of the leader, if one is known.
+    Follower {
+        leader: Option<NodeId>,
+    },
+    /// Asks whether it could win the next term.
+    PreCandidate {
+        votes: Members,
+    },
+    /// Collects votes.
+    Candidate {
+        votes: Members,
+    },
     Leader(Leader<C>),
 }
 
-/// What a leader keeps in mind: all of it is volatile.
+/// A leader's volatile state.
 struct Leader<C> {
-    /// The no-op with which its term began.
+    /// The index of the no-op that began this term.
     no_op: Index,
     peers: Map<NodeId, Peer>,
-    /// Who waits for which entry.
+    /// The client request waiting for each entry.
     waiting: Map<Index, RequestId>,
-    /// How many rounds it has begun for reads.
+    /// The leader's current ReadIndex round.
     round: u64,
     reads: Vec<Read<C>>,
 }
@@ -223,7 +224,7 @@ struct Leader<C> {
 struct Peer {
     /// The next entry to send.
     next: Index,
-    /// Its log is the leader's up to here.
+    /// The highest index known to match the leader's log.
     matched: Index,
     /// The latest round that it has answered.
     round: u64,
@@ -233,7 +234,7 @@ struct Peer {
 pub struct Raft<M: Machine> {
     me: NodeId,
     config: Config,
-    /// On disk, as are the vote, the snapshot and the log behind it.
+    /// The current term. It is durable, like the vote, the snapshot and the log.
     term: Term,
     voted_for: Option<NodeId>,
     snapshot: Snapshot<M>,
@@ -241,7 +242,7 @@ pub struct Raft<M: Machine> {
     /// The latest configuration in the log, and the entry that brought it.
     members: Members,
     members_at: Index,
-    /// All up to here is committed, and applied to the state.
+    /// The commit index. All entries up to it are applied.
     commit: Index,
     state: State<M>,
     role: Role<M::Command>,
@@ -342,7 +343,7 @@ impl<M: Machine> Raft<M> {
         &self.state.machine
     }
 
-    /// Who leads, as far as a server knows that does not lead itself.
+    /// Returns the leader that this server follows, if it knows one.
     fn known_leader(&self) -> Option<NodeId> {
         match self.role {
             Role::Follower { leader } => leader,
@@ -350,13 +351,13 @@ impl<M: Machine> Raft<M> {
         }
     }
 
-    /// The members but for this server itself.
+    /// Returns the members other than this server.
     fn others(&self) -> Members {
         self.members.without(self.me)
     }
 
-    /// Becomes a follower. Who waits here is sent on: a command of theirs may be in the log, and
-    /// whoever leads next commits it or answers the next copy of the request.
+    /// Becomes a follower, and redirects waiting clients. Their commands may be in the log; the
+    /// next leader either commits them or handles the retry.
     fn follow(&mut self, leader: Option<NodeId>, cx: &mut Cx<Self>) {
         let before = std::mem::replace(&mut self.role, Role::Follower { leader });
         if let Role::Leader(deposed) = before {

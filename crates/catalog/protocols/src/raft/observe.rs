@@ -1,4 +1,4 @@
-//! What judges may look at.
+//! The state that invariants inspect.
 
 use super::*;
 

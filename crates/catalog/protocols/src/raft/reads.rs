@@ -1,4 +1,4 @@
-//! Reads by ReadIndex: rules 4.6 and 4.7.
+//! Linearizable reads with ReadIndex.
 
 use super::*;
 
@@ -6,14 +6,14 @@ use super::*;
 pub(super) struct Read<C> {
     pub(super) request: RequestId,
     query: C,
-    /// Served once all up to here is applied …
+    /// The query waits until this index is applied.
     index: Index,
-    /// … and a majority has answered this round or a later one.
+    /// The query waits until a majority has answered this round or a later one.
     round: u64,
 }
 
 impl<M: Machine> Raft<M> {
-    /// Upon a query at the leader.
+    /// Queues a query at the leader, and starts a new round.
     pub(super) fn on_query(&mut self, request: RequestId, query: M::Command, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &mut self.role else { return };
         // 4.7 The round begins after the index was taken.

@@ -1,4 +1,4 @@
-//! Replication: rules 4.2, 4.4 and 4.5.
+//! Log replication.
 
 use super::*;
 
@@ -21,7 +21,7 @@ impl<M: Machine> Raft<M> {
         let entry = Entry { term: self.term, payload };
         self.log.push(entry.clone());
         self.find_members();
-        // 4.2 It counts itself from now on.
+        // The leader counts towards the majority once the entry is forced.
         cx.force(Record::Entry(entry));
         self.send_to_all(cx);
         self.advance_commit(cx);
@@ -45,8 +45,7 @@ impl<M: Machine> Raft<M> {
     fn send_entries(&mut self, to: NodeId, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &mut self.role else { return };
         let (term, round, last) = (self.term, leader.round, self.log.last().index);
-        // What was appended in this very step is sent at once, in the hope that all before it is
-        // there.
+        // For a new peer, optimistically assume that it has all earlier entries.
         let new = Peer { next: last, matched: 0, round: 0 };
         let peer = leader.peers.entry(to).or_insert(new);
         let before = peer.next.saturating_sub(1);
@@ -67,8 +66,8 @@ impl<M: Machine> Raft<M> {
         }
     }
 
-    /// Whether a message is from the leader of this server's term, which it enters if it is newer.
-    /// An earlier leader is told the term, and no round: it may lead this one too.
+    /// Returns whether `from` leads the current term, entering `term` if it is newer. A stale
+    /// leader is sent the term but no round, since it may since have won this term too.
     pub(super) fn follows(&mut self, from: NodeId, term: Term, cx: &mut Cx<Self>) -> bool {
         if term < self.term {
             let outcome = Outcome::Lacks(self.commit);
@@ -84,7 +83,7 @@ impl<M: Machine> Raft<M> {
         true
     }
 
-    /// Upon the leader's entries.
+    /// Appends a leader's entries, and returns the result.
     pub(super) fn on_append(
         &mut self,
         prev: Position,
@@ -99,7 +98,7 @@ impl<M: Machine> Raft<M> {
             return Outcome::Lacks(self.commit);
         }
         let matched = prev.index + entries.len() as Index;
-        // 4.5 What it has stays, also behind the last of these entries: they may be old.
+        // Keep matching entries and any that follow them: this message may be stale.
         let held = |(index, entry): &(Index, &Entry<M::Command>)| {
             *index <= self.log.base().index || self.log.term_at(*index) == Some(entry.term)
         };
@@ -113,7 +112,7 @@ impl<M: Machine> Raft<M> {
             new.iter().for_each(|entry| self.log.push(entry.clone()));
             self.find_members();
         }
-        // It is known of no entry behind these that it is the leader's.
+        // Later entries are not known to match the leader's.
         self.commit_up_to(commit.min(matched), cx);
         Outcome::Matches(matched)
     }
@@ -127,7 +126,7 @@ impl<M: Machine> Raft<M> {
         }
     }
 
-    /// Upon a follower's answer.
+    /// Handles a follower's response to an append.
     pub(super) fn on_appended(
         &mut self,
         from: NodeId,

@@ -1,35 +1,31 @@
-//! The replicated state, its sessions and snapshots: rules 4.9 and 4.10.
+//! The replicated state, client sessions and snapshots.
 
 use super::*;
 
-/// What all servers have alike after the same entries.
+/// The replicated state, which is equal on all servers that have applied the same entries.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, serde::Deserialize)]
 #[serde(bound = "")]
 pub struct State<M: Machine> {
-    /// The machine.
     pub machine: M,
     /// The last request of each client, and its answer.
     pub sessions: Map<NodeId, Session<M::Answer>>,
 }
 
-/// What a client was told last.
+/// A client's last request and its response.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Session<A> {
-    /// Its request.
     pub call: u32,
-    /// The answer.
     pub ret: Ret<A>,
 }
 
-/// The state up to an entry, in the place of the entries.
+/// A snapshot, which replaces the entries up to a position.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, serde::Deserialize)]
 #[serde(bound = "")]
 pub struct Snapshot<M: Machine> {
-    /// The last of them.
+    /// The last entry included.
     pub last: Position,
     /// The configuration as of that entry.
     pub members: Members,
-    /// What they led to.
     pub state: State<M>,
 }
 
@@ -40,8 +36,8 @@ impl<M: Machine> Default for State<M> {
 }
 
 impl<M: Machine> State<M> {
-    /// 4.9 Executes a command, unless it was before. Nothing is answered to a request that is
-    /// older than the client's last.
+    /// Executes a command once; a duplicate gets the stored response. A request older than the
+    /// client's last gets no response.
     fn execute(
         &mut self,
         request: RequestId,
@@ -90,8 +86,7 @@ impl<M: Machine> Raft<M> {
         self.leave_if_removed(cx);
     }
 
-    /// Replaces the applied part of a log that has grown long by the state: when a leader sends
-    /// its heartbeat, and when a follower hears one.
+    /// Replaces the applied entries with a snapshot if the log is long. Runs on every heartbeat.
     pub(super) fn compact(&mut self, cx: &mut Cx<Self>) {
         let applied = self.commit - self.log.base().index;
         if self.config.compact_after == 0 || applied < self.config.compact_after.into() {
@@ -107,7 +102,7 @@ impl<M: Machine> Raft<M> {
         self.replace_log(snapshot, rest, cx);
     }
 
-    /// 4.10 Upon a leader's snapshot.
+    /// Installs a leader's snapshot.
     pub(super) fn on_install(&mut self, snapshot: Snapshot<M>, cx: &mut Cx<Self>) -> Outcome {
         let last = snapshot.last;
         if last.index > self.commit {
@@ -121,7 +116,7 @@ impl<M: Machine> Raft<M> {
         Outcome::Matches(last.index)
     }
 
-    /// Puts a snapshot and the entries behind it in the log's place, on disk and in memory.
+    /// Replaces the log, on disk and in memory, with a snapshot and the entries after it.
     fn replace_log(
         &mut self,
         snapshot: Snapshot<M>,
@@ -137,7 +132,7 @@ impl<M: Machine> Raft<M> {
         self.find_members();
     }
 
-    /// Begins with a snapshot, at a restart.
+    /// Restores the state from a snapshot after a restart.
     pub(super) fn restore(&mut self, snapshot: Snapshot<M>) {
         self.commit = snapshot.last.index;
         self.state = snapshot.state.clone();

@@ -10,7 +10,7 @@ const MAX_DOUBLINGS: u32 = 10;
 #[derive(Debug)]
 pub struct Holder {
     config: Config,
-    /// Attempts of this incarnation.
+    /// The number of attempts made in this incarnation.
     seq: u32,
     /// How many of them in a row came to nothing.
     lost: u32,

@@ -137,9 +137,7 @@ pub enum Timer {
 pub enum Redlock {
     /// Has keys.
     LockServer(LockServer),
-    /// Keeps the objects.
     Store(Store),
-    /// Runs the clients' workflow.
     Holder(Holder),
 }
 

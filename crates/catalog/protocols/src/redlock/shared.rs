@@ -41,7 +41,7 @@ impl fmt::Debug for Token {
     }
 }
 
-/// What clients ask (`Increment`), and the steps that a holder records.
+/// A client request (`Increment`), or a step that a holder records in the history.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
     /// A client: add one to the object, once, however often this request arrives.
@@ -50,21 +50,19 @@ pub enum Op {
     Acquire(Object),
     /// A step: make it last longer.
     Extend {
-        /// Which lock.
         object: Object,
         /// Under which token it is held.
         token: Token,
     },
     /// A step: delete the key everywhere. Its invocation ends the hold.
     Release {
-        /// Which lock.
         object: Object,
         /// Under which token it was held.
         token: Token,
     },
 }
 
-/// What clients are told (`Incremented`), and how a holder's steps end.
+/// The response to a client (`Incremented`), or the result of a holder's step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
     /// To a client: what its increment made of the object.
@@ -82,22 +80,20 @@ pub enum Ret {
     Released,
 }
 
-/// What a node is.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Has keys.
     LockServer,
     /// Keeps the objects.
     Store,
-    /// Runs the clients' workflow.
+    /// Acquires locks and updates objects for clients.
     Holder,
 }
 
-/// What a node of the cluster is told at its installation. All but `role` should be the same
-/// everywhere.
+/// A node's configuration. All fields but `role` should be the same on every node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What this node is.
     pub role: Role,
     /// How many lock servers there are: nodes 0 to `servers` − 1. Then comes the store.
     pub servers: u16,
@@ -159,7 +155,6 @@ pub struct Durable {
 /// A key that a lock server has.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Key {
-    /// Which lock.
     pub object: Object,
     /// Who has it.
     pub token: Token,
@@ -167,7 +162,7 @@ pub struct Key {
     pub expires: Duration,
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum View {
     /// The keys of a lock server; some may have run out.

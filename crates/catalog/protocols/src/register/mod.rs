@@ -60,7 +60,7 @@ use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
 use std::fmt;
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// What do you hold?
@@ -75,7 +75,7 @@ pub enum Msg {
     Heartbeat,
 }
 
-/// What stands in the log.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// A front end has chosen the timestamp of a write.
@@ -84,7 +84,7 @@ pub enum Record {
     Stored { key: u8, ts: Ts, value: u32 },
 }
 
-/// What a node waits for.
+/// A resend timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// A majority, for the operation of this client.

@@ -22,7 +22,6 @@ pub enum Op {
     Write {
         /// The register.
         key: u8,
-        /// What it is to hold.
         value: u32,
     },
 }
@@ -36,7 +35,7 @@ impl Op {
     }
 }
 
-/// What a client is told.
+/// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
     /// The register held this: the answer to a read.
@@ -109,7 +108,7 @@ pub struct Recorded {
     pub value: u32,
 }
 
-/// What a node's log promises.
+/// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// As a replica: what it holds under each key that was ever stored here.
@@ -125,7 +124,7 @@ impl Durable {
     }
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// As a front end: the operations that still run here, at most one for each client.

@@ -25,7 +25,6 @@ pub enum RegisterCommand {
     Write {
         /// The register.
         key: u8,
-        /// What it is to hold.
         value: u32,
     },
     /// Let it hold so much more, modulo 2³².

@@ -129,7 +129,6 @@ pub type Index = u64;
 pub struct Position {
     /// The place.
     pub index: Index,
-    /// The term.
     pub term: Term,
 }
 
@@ -165,7 +164,6 @@ pub enum Payload<C> {
 pub enum Fact<C> {
     /// The server is in this term, and has voted in it or not yet.
     Term {
-        /// The term.
         term: Term,
         /// For whom.
         voted_for: Option<NodeId>,
@@ -174,17 +172,16 @@ pub enum Fact<C> {
     Entry {
         /// The term in which it was made.
         term: Term,
-        /// What it holds.
         payload: Payload<C>,
     },
     /// The entries from this one on are gone.
     Truncated {
-        /// The first of them.
+        /// The first index removed.
         from: Index,
     },
     /// All entries up to this one are gone: their effects are kept instead.
     Snapshot {
-        /// The last of them.
+        /// The last entry included.
         last: Position,
         /// The configuration as of that entry.
         members: Members,

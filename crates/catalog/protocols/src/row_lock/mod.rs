@@ -119,7 +119,7 @@ pub struct Attempt {
     pub nth: u32,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Worker to store: a connection, please; end it when you have waited so long for me.
@@ -143,7 +143,7 @@ pub enum Record {
     Committed { operation: RequestId, item: Item, row: Row, ret: Ret },
 }
 
-/// What nodes wait for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Worker: an operation's next step.

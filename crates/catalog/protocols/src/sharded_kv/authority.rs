@@ -1,14 +1,14 @@
-//! The authority: who has which range, and since when.
+//! The authority, which assigns each range an owner and an epoch.
 
 use super::{Config, Context, Msg, Owner, Range, Record, Ret, Timer, View, first_owners};
 use node::{Map, NodeId, RequestId};
 
-/// Numbers the owners of each range.
+/// Assigns ranges to servers, with a new epoch for every move.
 #[derive(Debug)]
 pub struct Authority {
     config: Config,
     owners: Map<Range, Owner>,
-    /// Moves of which the owner before has still to hear, and who that is.
+    /// The moves that the previous owner has not yet confirmed, with that owner.
     open: Map<Range, NodeId>,
 }
 
@@ -24,7 +24,7 @@ impl Authority {
         }
     }
 
-    /// What a record says, now or in the log.
+    /// Applies a record, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         match *record {
             Record::Assigned { range, owner } => {
@@ -37,7 +37,7 @@ impl Authority {
         }
     }
 
-    /// 13.1: one authority decides epochs.
+    /// Assigns a range to a new owner in its next epoch.
     pub(super) fn on_move(
         &mut self,
         from: NodeId,
@@ -60,7 +60,7 @@ impl Authority {
         cx.send(from, Msg::Answer { request, ret: Some(Ret::Moves) });
     }
 
-    /// Tells the owner before to give the range away, and again until it has.
+    /// Tells the previous owner to give up the range, and sets the resend timer.
     pub(super) fn tell(&mut self, range: Range, cx: &mut Context) {
         if let (Some(before), Some(owner)) = (self.open.get(&range), self.owners.get(&range)) {
             cx.send(*before, Msg::Give { range, owner: *owner });

@@ -1,56 +1,51 @@
-//! A key-value store whose ranges move from server to server while clients write.
+//! A key-value store whose ranges move between servers while clients write.
 //!
-//! Placement says where a key should be; it gives no consistency, for who has an old map has
-//! another owner. So one *authority* numbers the owners of each range: its *epochs*. *Servers* hand
-//! a range over from one epoch to the next, and *routers* ask for clients, by maps that may be old.
+//! Placement alone gives no consistency, because a node with a stale map picks a different owner.
+//! So one *authority* numbers each range's owners with *epochs*. *Servers* hand a range over from
+//! one epoch to the next, and *routers* forward client requests using maps that may be stale.
 //!
 //! # Authority
 //!
-//! - **13.1** Upon a move: force `Assigned` with the range's next epoch, **then** reply, and tell
-//!   the owner of the epoch before to `Give`, again until it `Gave`. The next move of the range
-//!   waits for that.
+//! - **13.1** On a move: force `Assigned` with the range's next epoch, **then** reply, and resend
+//!   `Give` to the previous owner until it answers `Gave`. The range's next move waits for that.
 //!
 //! # Server
 //!
-//! - **13.1** Upon an `Ask`: serve it if the range is here. If not, tell a router whose epoch is
-//!   older who has `Moved` it where; one whose epoch is not has come before the range, and asks
-//!   again.
-//! - **13.2** Upon `Give`: force `Released`, which ends reads and writes, **then** send the range
-//!   to its next owner, and again until it is `Taken`. A server that does not have the range yet
-//!   keeps silent.
-//! - **13.2** Upon `Take`: force the range with all it holds if the epoch is new here, and serve it
-//!   from then on. Say `Taken` in any case.
-//! - A write is forced before it is answered. Each client's last write is remembered with the range
-//!   and moves with it: a copy that comes to the next owner is not done again.
+//! - **13.1** On `Ask`: serve it if the range is here. Otherwise answer `Moved` if the router's
+//!   epoch is older. If it is not, the range has yet to arrive, and the router retries.
+//! - **13.2** On `Give`: force `Released`, which stops reads and writes, **then** resend the range
+//!   to its next owner until it is `Taken`. A server that does not have the range yet stays silent.
+//! - **13.2** On `Take`: if the epoch is new, force the range's data and serve it. Answer `Taken`
+//!   either way.
+//! - A write is forced before it is answered. Each client's last write moves with the range, so the
+//!   next owner recognizes a duplicate.
 //!
 //! # Router
 //!
-//! - Upon a request: ask the owner by the map, and again until there is an answer.
-//! - Upon `Moved`: believe it if its epoch is newer, and ask there. A server that gave a range away
-//!   knows the next owner for ever, so every old map leads to the owner of today.
+//! - On a request: ask the owner in the map, and resend until answered.
+//! - On `Moved`: adopt a newer epoch and ask that owner. A server always remembers where a range
+//!   went, so every stale map leads to the current owner.
 //!
 //! # Costs
 //!
-//! A read takes 2 messages, a write 2 and 1 force; by a map that is n moves old 2n messages more. A
-//! move takes 6 messages and 3 forces: one each at the authority and at both servers.
+//! A read takes 2 messages, and a write 2 messages and 1 force, plus 2n messages if the map is n
+//! moves behind. A move takes 6 messages and 3 forces.
 //!
 //! # Deviations
 //!
-//! - The first owners stand in the configuration, and operators say who comes next: where a key
-//!   should be is another subject.
-//! - The authority is one node with a forced log. It is asked for moves only.
-//! - **13.3** An owner that cannot be reached is waited for: nobody has a lease.
-//! - A move that comes twice is done twice if another one came between: it is a wish, and harms
-//!   nobody.
+//! - The configuration lists the first owners, and operators choose later ones.
+//! - The authority is a single node with a durable log, used only for moves.
+//! - **13.3** There are no leases, so a move waits for an unreachable owner.
+//! - A duplicated move is repeated if another came in between, which is harmless.
 //!
-//! # Promises
+//! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: at most one server serves
-//! a key at a time; no acknowledged write is lost, whoever has its key; each key is linearizable.
-//! When faults have ended, every operation and every move ends.
+//! a key at a time, no acknowledged write is lost, and each key is linearizable. Once faults heal,
+//! every operation and move finishes.
 //!
-//! **Cannot**: serve a range while its owner is down, or while it is on its way; move it away from
-//! an owner that is lost for good; keep two keys consistent with each other.
+//! It cannot serve a range that is in transit or whose owner is down, move one away from a
+//! permanently lost owner, or keep two keys consistent with each other.
 
 mod authority;
 mod router;
@@ -68,17 +63,17 @@ use router::Router;
 use serde::Serialize;
 use server::Server;
 
-/// Who has a range, and since which epoch.
+/// A range's owner, and the epoch in which it became the owner.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Owner {
     epoch: u32,
     node: NodeId,
 }
 
-/// What is in a range.
+/// The data of one range.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Shard {
-    /// What keys hold that were ever written.
+    /// The value of every key that has been written.
     pub(crate) cells: Map<u8, u32>,
     /// The last write of each client.
     pub(crate) last: Map<NodeId, u32>,
@@ -95,67 +90,64 @@ impl Shard {
     }
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Router to server or authority: a client asks, and this epoch is the newest I know.
+    /// Router to server or authority: a client's request, with the newest epoch the router knows.
     Ask { request: RequestId, op: Op, epoch: u32 },
-    /// To the router: tell the client; nothing if it has asked for something newer since.
+    /// To the router: the response, or `None` if the client has since sent a newer request.
     Answer { request: RequestId, ret: Option<Ret> },
     /// Server to router: somebody else has it.
     Moved { range: Range, owner: Owner },
-    /// Authority to server: let that one have it.
+    /// Authority to server: hand the range over to `owner`.
     Give { range: Range, owner: Owner },
-    /// Server to authority: I no longer serve it, and see to the rest.
+    /// Server to authority: it has stopped serving the range and will complete the handover.
     Gave { range: Range, epoch: u32 },
-    /// Server to server: it is yours.
+    /// Old owner to new owner: the range's data.
     Take { range: Range, epoch: u32, shard: Shard },
-    /// Server to server: I have it.
+    /// New owner to old owner: the data is durable.
     Taken { range: Range, epoch: u32 },
 }
 
-/// What stands in the logs.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Authority: who has the range from this epoch on.
     Assigned { range: Range, owner: Owner },
-    /// Authority: the owner before has heard of it.
+    /// Authority: the previous owner has confirmed the move.
     Settled { range: Range },
-    /// Server: a key holds this.
+    /// Server: a write.
     Written { request: RequestId, key: u8, value: u32 },
-    /// Server: I no longer serve the range; that one will.
+    /// Server: stopped serving the range, which goes to `owner`.
     Released { range: Range, owner: Owner },
-    /// Server: I serve the range.
+    /// Server: started serving the range.
     Acquired { range: Range, epoch: u32, shard: Shard },
     /// Server: the next owner has the range.
     HandedOver { range: Range },
 }
 
-/// What a node waits for.
+/// A resend timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Router: an answer.
+    /// Router: a request is unanswered.
     Answer(RequestId),
-    /// Authority: the owner to give the range away.
+    /// Authority: `Give` is unanswered.
     Gave(Range),
-    /// Server: the next owner to take it.
+    /// Server: `Take` is unanswered.
     Taken(Range),
 }
 
 /// One node of the store.
 #[derive(Debug)]
 pub enum Shards {
-    /// Decides who has which range.
     Authority(Authority),
-    /// Has ranges.
     Server(Server),
-    /// Asks for clients.
     Router(Router),
 }
 
 type Context = Cx<Shards>;
 
-/// Who has which range in the first epoch.
+/// Returns each range's owner in the first epoch.
 fn first_owners(config: &Config) -> Map<Range, Owner> {
     config.ranges().map(|(range, node)| (range, Owner { epoch: 1, node })).collect()
 }

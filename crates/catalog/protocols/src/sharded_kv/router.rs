@@ -3,13 +3,13 @@
 use super::{Config, Context, Msg, Op, Owner, Range, Ret, Timer, View, first_owners};
 use node::{Map, RequestId};
 
-/// Asks whoever has a range by its map.
+/// Forwards client requests to the owner in its map.
 #[derive(Debug)]
 pub struct Router {
     config: Config,
-    /// The newest epoch that it has heard of; a restart makes it old again.
+    /// The newest known owner of each range. A restart resets it.
     map: Map<Range, Owner>,
-    /// What has no answer yet.
+    /// The unanswered requests.
     running: Map<RequestId, Op>,
 }
 
@@ -23,7 +23,7 @@ impl Router {
         self.ask(request, cx);
     }
 
-    /// Asks by the map, and again until there is an answer.
+    /// Sends a request to the owner in the map, and sets the resend timer.
     pub(super) fn ask(&mut self, request: RequestId, cx: &mut Context) {
         let Some(op) = self.running.get(&request).copied() else { return };
         let Some(Owner { epoch, node }) = self.map.get(&op.range()).copied() else { return };
@@ -39,7 +39,7 @@ impl Router {
         }
     }
 
-    /// Only a newer epoch is news.
+    /// Updates the map if the epoch is newer.
     pub(super) fn on_moved(&mut self, range: Range, owner: Owner, cx: &mut Context) {
         if self.map.get(&range).is_none_or(|known| known.epoch >= owner.epoch) {
             return;

@@ -13,7 +13,7 @@ pub struct Server {
     config: Config,
     /// The newest owner that it knows of each range: itself only while it serves it.
     owners: Map<Range, Owner>,
-    /// What is in the ranges that it serves, and in those that nobody has taken yet.
+    /// The data of the ranges being served or handed over.
     shards: Map<Range, Shard>,
 }
 
@@ -25,7 +25,7 @@ impl Server {
         Self { me, config: config.clone(), owners, shards }
     }
 
-    /// What was on its way when it crashed is sent again.
+    /// Replays the log and resumes unfinished handovers.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         log.iter().for_each(|record| self.apply(record));
         for range in self.moving() {
@@ -34,7 +34,7 @@ impl Server {
         }
     }
 
-    /// What a record says, now or in the log.
+    /// Applies a record, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         match record {
             Record::Written { request, key, value } => {
@@ -57,7 +57,7 @@ impl Server {
         cx.force(record);
     }
 
-    /// 13.1: a server refuses keys that it does not own in the newest epoch it knows.
+    /// Serves a request if this server owns its range, and otherwise redirects it.
     pub(super) fn on_ask(
         &mut self,
         from: NodeId,
@@ -96,7 +96,7 @@ impl Server {
         cx.send(from, Msg::Answer { request, ret });
     }
 
-    /// 13.2: the old owner stops writes for the range, forces that, and hands its data over.
+    /// Stops serving a range, forces that, and starts the handover.
     pub(super) fn on_give(&mut self, from: NodeId, range: Range, next: Owner, cx: &mut Context) {
         let Some(owner) = self.owners.get(&range).copied() else { return };
         if owner.epoch < next.epoch {
@@ -109,7 +109,7 @@ impl Server {
         cx.send(from, Msg::Gave { range, epoch: next.epoch });
     }
 
-    /// Sends a range to its next owner, and again until that one has it.
+    /// Sends a range to its next owner, and sets the resend timer.
     pub(super) fn hand_over(&mut self, range: Range, cx: &mut Context) {
         let Some(Owner { epoch, node }) = self.owners.get(&range).copied() else { return };
         let Some(shard) = self.shards.get(&range).filter(|_| node != self.me) else { return };
@@ -117,7 +117,7 @@ impl Server {
         cx.set_timer(self.config.resend, Timer::Taken(range));
     }
 
-    /// 13.2: the new owner serves only after it holds the data durably.
+    /// Forces a received range, then serves it.
     pub(super) fn on_take(
         &mut self,
         from: NodeId,

@@ -1,5 +1,4 @@
-//! What clients and judges share with a sharded key-value store: operations, results,
-//! configuration, and what an invariant may look at.
+//! The sharded key-value store: the types shared by its protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{Map, NodeId, RequestId};
@@ -12,7 +11,7 @@ pub const INITIAL: u32 = 0;
 /// How many keys a range has.
 const WIDTH: u8 = 2;
 
-/// Keys that live and move together, by their place in the order of keys.
+/// A range of adjacent keys that move together, identified by its index.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, serde::Deserialize,
 )]
@@ -26,32 +25,23 @@ impl Range {
     }
 }
 
-/// What a client asks.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// What does the key hold?
-    Read {
-        /// The key.
-        key: u8,
-    },
-    /// Let the key hold this.
-    Write {
-        /// The key.
-        key: u8,
-        /// What it is to hold.
-        value: u32,
-    },
-    /// An operator's: let another server have a range.
+    /// Reads a key.
+    Read { key: u8 },
+    /// Writes a key.
+    Write { key: u8, value: u32 },
+    /// Moves a range to another server.
     Move {
-        /// The range.
         range: Range,
-        /// Who is to have it.
+        /// The new owner.
         to: NodeId,
     },
 }
 
 impl Op {
-    /// The range that it is about.
+    /// Returns the range that the operation accesses.
     pub fn range(self) -> Range {
         match self {
             Self::Read { key } | Self::Write { key, .. } => Range::of(key),
@@ -60,36 +50,35 @@ impl Op {
     }
 }
 
-/// What a client is told.
+/// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// The key held this: the answer to a read.
+    /// The response to a read.
     Value(u32),
-    /// The key has held what was asked: the answer to a write.
+    /// The response to a write.
     Written,
-    /// It is decided who gets the range: the answer to a move.
+    /// The response to a move: it is decided, but may still be in progress.
     Moves,
 }
 
-/// What a node is there for.
+/// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// Decides who has which range.
     Authority,
     /// Has ranges, and serves their keys.
     Server,
-    /// Asks servers for clients, by a map that may be old.
+    /// Forwards client requests, using a map that may be stale.
     Router,
 }
 
-/// What an operator writes down; the same for every node of a cluster but for its role.
+/// A node's configuration. All fields but `role` are the same on every node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// What the node is there for.
     pub role: Role,
-    /// Who decides.
+    /// The node that assigns ranges.
     pub authority: NodeId,
-    /// Who has each range at first.
+    /// The initial owner of each range.
     pub owners: Vec<NodeId>,
     /// How long a node waits for an answer before it asks again.
     #[serde(with = "humantime_serde")]
@@ -97,43 +86,34 @@ pub struct Config {
 }
 
 impl Config {
-    /// Who has which range at first.
+    /// Returns each range with its initial owner.
     pub fn ranges(&self) -> impl Iterator<Item = (Range, NodeId)> {
         (0..).map(Range).zip(self.owners.iter().copied())
     }
 }
 
-/// What a server has on record, in the order in which it happened.
+/// An event in a server's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Step {
-    /// A key holds another value.
-    Wrote {
-        /// The key.
-        key: u8,
-        /// What it holds.
-        value: u32,
-    },
-    /// It has stopped serving a range.
-    Gave {
-        /// The range.
-        range: Range,
-    },
-    /// It serves a range.
+    /// A key was written.
+    Wrote { key: u8, value: u32 },
+    /// The server stopped serving a range.
+    Gave { range: Range },
+    /// The server started serving a range.
     Took {
-        /// The range.
         range: Range,
         /// What its keys hold, of those that were ever written.
         cells: Map<u8, u32>,
     },
 }
 
-/// What a running node believes.
+/// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     /// Who has which range, as far as it knows. A server that names itself serves it.
     pub owners: Map<Range, NodeId>,
-    /// As a router: what has no answer yet.
+    /// Router: the unanswered requests.
     pub running: Vec<RequestId>,
-    /// As a server or the authority: ranges that are on their way.
+    /// Server or authority: the ranges in transit.
     pub moving: Vec<Range>,
 }

@@ -1,13 +1,13 @@
-//! The coordinator: rules 2.2, 2.5 and 2.6.
+//! The coordinator of three-phase commit.
 
 use super::*;
 use node::{Map, Set};
 use std::time::Duration;
 
-/// The one that leads as long as it lives.
+/// Leads each transaction unless it crashes.
 pub struct Coordinator {
     participants: Vec<NodeId>,
-    /// 2Δ
+    /// The round-trip bound, 2Δ.
     round_trip: Duration,
     next: u32,
     txs: Map<TxId, Transaction>,
@@ -20,12 +20,12 @@ struct Transaction {
 }
 
 enum Phase {
-    /// CanCommit is out; what those saw who have voted Yes.
+    /// CanCommit has been sent; collects the readings of the Yes voters.
     Voting {
         op: Op,
         votes: Map<NodeId, Vec<i64>>,
     },
-    /// PreCommit is out.
+    /// PreCommit has been sent.
     PreCommitted {
         values: Vec<Reading>,
         acks: Set<NodeId>,
@@ -46,7 +46,7 @@ impl Coordinator {
         }
     }
 
-    /// 2.5 It may not decide alone what it has only pre-committed.
+    /// Replays the log and asks for the outcome of every transaction that is only pre-committed.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Cx<ThreePhaseCommit>) {
         for record in log {
             let (tx, request, parts, phase) = match record {
@@ -66,7 +66,7 @@ impl Coordinator {
         op: &Op,
         cx: &mut Cx<ThreePhaseCommit>,
     ) {
-        // A copy of a request joins the transaction that runs for it; after an abort it may run.
+        // A duplicate request joins its running transaction. After an abort it may start a new one.
         for running in self.txs.values().filter(|tx| tx.request == request) {
             match running.phase {
                 Phase::Voting { .. } | Phase::PreCommitted { .. } | Phase::Recovering => return,
@@ -138,7 +138,7 @@ impl Coordinator {
     pub(super) fn on_timer(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         match self.txs.get(&tx).map(|transaction| &transaction.phase) {
             Some(Phase::Voting { .. }) => self.abort(tx, "not all have voted in time", cx),
-            // 2.6 What is missing has crashed.
+            // A participant that has not acked is assumed to have crashed.
             Some(Phase::PreCommitted { .. }) => {
                 cx.mark("coordinator committed without every ack");
                 self.commit(tx, cx);
@@ -148,7 +148,7 @@ impl Coordinator {
         }
     }
 
-    /// 2.2 Any No, or all Yes.
+    /// Counts a vote: aborts on any No, and pre-commits on all Yes.
     fn on_vote(&mut self, tx: TxId, from: NodeId, vote: Vote, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
         let Phase::Voting { op, votes } = &mut transaction.phase else { return };
@@ -175,7 +175,7 @@ impl Coordinator {
         cx.set_timer(self.round_trip, tx);
     }
 
-    /// 2.2 The decision point.
+    /// Forces the commit, which is the decision point.
     fn commit(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
         let Phase::PreCommitted { values, .. } = &mut transaction.phase else { return };
@@ -187,7 +187,7 @@ impl Coordinator {
         cx.cancel_timer(tx);
     }
 
-    /// 2.2 Abort, which nobody can have committed.
+    /// Aborts a transaction that no participant can have committed.
     fn abort(&mut self, tx: TxId, reason: &'static str, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
         transaction.phase = Phase::Aborted;
@@ -196,7 +196,7 @@ impl Coordinator {
         cx.fail(transaction.request, reason);
     }
 
-    /// 2.5 Ask everybody how it ended, again and again.
+    /// Asks every participant for the outcome, and sets the resend timer.
     fn inquire(&self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(transaction) = self.txs.get(&tx) else { return };
         if let Phase::Recovering = transaction.phase {

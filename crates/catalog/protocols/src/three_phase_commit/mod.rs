@@ -1,58 +1,61 @@
-//! Three-phase commit (Skeen: *Nonblocking Commit Protocols*) with its termination protocol.
+//! Three-phase commit (Skeen, *Nonblocking Commit Protocols*) with its termination protocol.
 //!
-//! Between a Yes and a commit stands a state of its own, `pc`: nobody commits while a live one does
-//! not know that all have voted Yes. So those who survive can always tell how it must end.
+//! A pre-committed state, `pc`, lies between having voted Yes (`w`) and committing. Nobody commits
+//! until every live participant knows that all voted Yes, so survivors can always determine the
+//! outcome.
 //!
-//! **All** (2.1) CanCommit and Vote; PreCommit and PreAck; DoCommit; Abort. `w` is a Yes without
-//! more, `pc` a Yes with PreCommit. (2.3) `w`, `pc` and an outcome are forced before the message
-//! that reveals them.
+//! - 2.1 The messages are CanCommit and Vote, PreCommit and PreAck, DoCommit, and Abort.
+//! - 2.3 `w`, `pc` and the outcome are forced before any message reveals them.
 //!
-//! **Coordinator** ([`Coordinator`])
-//! - 2.2 Send CanCommit to every participant. All Yes: force pre-commit, send PreCommit. All acks:
-//!   force commit, reply ok, send DoCommit. Any No, or no vote in time: reply fail, send Abort.
-//! - 2.6 No PreAck in time: commit all the same. That is right only if a time-out comes when every
-//!   live participant holds PreCommit: what is missing has really crashed.
+//! # Coordinator
 //!
-//! **Participant** ([`Participant`])
-//! - 2.2 Upon receiving CanCommit: do the work under locks, force `w`, vote Yes; or force abort,
-//!   vote No. PreCommit: force `pc`, send PreAck. DoCommit, Abort: force that, apply, release.
-//! - 2.4 Termination. A participant that has heard nothing for too long asks the other participants
-//!   for their states, in one round, and then decides alone for all: any committed → commit; any
-//!   aborted → abort; any `pc` → PreCommit to the rest, and *then* commit; all `w` → abort. One
-//!   that is asked and has not voted forces abort before it says so.
-//! - The survivor that does so is elected by its place in the list: one that asks gives way to one
-//!   before it, and does not answer one behind it.
+//! - 2.2 Send CanCommit to every participant. On all Yes: force pre-commit and send PreCommit. On
+//!   all acks: force commit, reply, and send DoCommit. On a No or a timeout: fail and send Abort.
+//! - 2.6 If a PreAck times out, commit anyway. This is correct only if the silent participant has
+//!   really crashed.
 //!
-//! **Restart** 2.5 A recovering node may not decide alone, because the others may have decided
-//! without it. It takes its locks again, asks for the outcome, and is silent about a transaction
-//! that it does not know the end of: for all others it stays crashed. A coordinator without a
-//! record has never sent PreCommit, so nobody can commit: it answers abort.
+//! # Participant
 //!
-//! **Time** Everything depends on a bound Δ for a message with its handling, syncs included; a
-//! round trip is 2Δ, [`Config::vote_timeout`]. A leader waits 2Δ for votes and acks, and 3Δ for
-//! states: another one that asked as late as Δ after it must be heard of first. A follower hears
-//! from its leader at least every 4Δ, and waits 5Δ.
+//! - 2.2 On CanCommit: execute under locks, force `w` and vote Yes, or force abort and vote No. On
+//!   PreCommit: force `pc` and send PreAck. On DoCommit or Abort: force it, apply it and release.
+//! - 2.4 On a timeout, ask the other participants for their states and decide for all. If any
+//!   committed, commit; if any aborted, abort; if any is `pc`, send PreCommit and *then* commit; if
+//!   all are `w`, abort. A participant that has not voted forces abort before it answers.
+//! - The first survivor in the list is elected: one that is asking yields to earlier ones, and
+//!   ignores later ones.
+//!
+//! # Restart
+//!
+//! 2.5 A recovering node must not decide alone, because the others may have decided without it. It
+//! retakes its locks, asks for the outcome, and otherwise stays silent about the transaction. A
+//! coordinator with no record never sent PreCommit, so it answers abort.
+//!
+//! # Timing
+//!
+//! Δ bounds the delivery and handling of a message, syncs included; [`Config::vote_timeout`] is 2Δ.
+//! A leader waits 2Δ for votes and acks, and 3Δ for states, so that it hears from a rival that
+//! asked up to Δ later. A follower hears from its leader at least every 4Δ, and waits 5Δ.
 //!
 //! # Deviations
 //!
-//! - There is no execution round: a vote carries what was read, and locks stay to the end. So
-//!   one that only reads takes part like any other.
-//! - Locks are exclusive, and nobody waits for one: a conflict is a No.
-//! - A copy of a request finds its transaction in the log of its only coordinator, not in the data.
-//! - DoCommit is not acked, so nobody knows what may be forgotten: logs keep every transaction.
-//! - A coordinator does not log aborts, see Restart.
-//! - Survivors do not ask the coordinator, which they hold for crashed.
+//! - There is no execution round: votes carry the values read, and readers take part like writers.
+//! - Locks are exclusive, and a conflict is a No.
+//! - Duplicate requests are recognized from the single coordinator's log, not from the data.
+//! - DoCommit is not acked, so logs keep every transaction.
+//! - The coordinator does not log aborts.
+//! - Survivors do not ask the coordinator, which they assume has crashed.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! AC1–AC5, and no live participant waits for a crashed one, **in the synchronous profile alone**:
-//! every delay within Δ, nothing lost, nobody paused, clocks that run alike, and who has crashed
-//! stays down. A commit costs 5N messages, two forces at the coordinator and three at each
-//! participant. An abort by one No voter costs 3N, no force at the coordinator, two at each Yes and
-//! one at the No.
+//! AC1–AC5, and no live participant waits for a crashed one, but **only under synchrony**: delays
+//! within Δ, no loss, no pauses, equal clock rates, and no restarts. Otherwise two false suspicions
+//! break it without any crash. With restarts, it blocks once all who knew of a transaction have
+//! crashed.
 //!
-//! It cannot be safe without synchrony: two false suspicions and no crash break it. With restarts,
-//! it cannot go on once all who knew of a transaction have crashed.
+//! # Costs
+//!
+//! A commit takes 5N messages, two forces at the coordinator and three per participant. An abort by
+//! one No takes 3N messages, two forces per Yes voter and one at the No voter.
 
 mod coordinator;
 mod observe;
@@ -68,150 +71,111 @@ use macros::Deserialize;
 use node::{Cx, Node, NodeId, RequestId};
 use serde::Serialize;
 
-/// What coordinator and participants say to each other.
+/// A message between the coordinator and participants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Coordinator: do this under locks, and vote.
     CanCommit {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
-        /// What is to be done, in order.
+        /// The actions, in order.
         work: Vec<(Key, Action)>,
-        /// Everybody who votes.
+        /// All participants of the transaction.
         parts: Vec<NodeId>,
     },
     /// Participant: the vote.
-    Vote {
-        /// The transaction.
-        tx: TxId,
-        /// The vote.
-        vote: Vote,
-    },
-    /// Whoever leads: all have voted Yes.
-    PreCommit {
-        /// The transaction.
-        tx: TxId,
-    },
+    Vote { tx: TxId, vote: Vote },
+    /// Coordinator or elected survivor: all have voted Yes.
+    PreCommit { tx: TxId },
     /// Participant: it knows that all have voted Yes.
-    PreAck {
-        /// The transaction.
-        tx: TxId,
-    },
-    /// The outcome.
-    DoCommit {
-        /// The transaction.
-        tx: TxId,
-    },
-    /// The outcome.
-    Abort {
-        /// The transaction.
-        tx: TxId,
-    },
-    /// Survivor to the others: how far are you?
+    PreAck { tx: TxId },
+    /// The outcome is commit.
+    DoCommit { tx: TxId },
+    /// The outcome is abort.
+    Abort { tx: TxId },
+    /// A survivor asks the other participants for their states.
     AskState {
-        /// The transaction.
         tx: TxId,
-        /// Its how-manieth question.
+        /// The number of the survivor's round of questions.
         round: u32,
     },
-    /// The answer.
+    /// The response to `AskState`.
     TellState {
-        /// The transaction.
         tx: TxId,
-        /// Of the question.
+        /// The round being answered.
         round: u32,
-        /// How far it is.
         state: State,
     },
-    /// One that recovers to everybody: how did it end?
-    Inquire {
-        /// The transaction.
-        tx: TxId,
-    },
+    /// A recovering node asks everyone for the outcome.
+    Inquire { tx: TxId },
 }
 
 /// A participant's vote.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Vote {
-    /// It can commit.
+    /// The participant can commit.
     Yes {
-        /// What its Reads saw, in order.
+        /// The values read, in order.
         values: Vec<i64>,
     },
     /// It has aborted.
     No,
 }
 
-/// How far a participant is.
+/// A participant's state in a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum State {
     /// `w`: voted Yes.
     Waiting,
-    /// `pc`: knows that all have.
+    /// `pc`: knows that all have voted Yes.
     PreCommitted,
-    /// The end.
     Committed,
-    /// The end.
     Aborted,
 }
 
-/// What stands in the log. All are forced.
+/// A log record. All are forced.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Coordinator: all have voted Yes.
     PreCommit {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
-        /// Everybody who votes.
+        /// All participants of the transaction.
         parts: Vec<NodeId>,
     },
     /// Coordinator: the decision.
     Commit {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
-        /// Everybody who votes.
+        /// All participants of the transaction.
         parts: Vec<NodeId>,
     },
-    /// Participant: what it starts with, by ascending key.
-    Opened {
-        /// Its accounts.
-        balances: Vec<(Key, i64)>,
-    },
+    /// Participant: the initial balances, sorted by key.
+    Opened { balances: Vec<(Key, i64)> },
     /// Participant: `w`.
     Voted(Redo),
     /// Participant: `pc`.
-    PreCommitted {
-        /// The transaction.
-        tx: TxId,
-    },
+    PreCommitted { tx: TxId },
     /// Participant: the outcome. The operation's id takes effect together with its changes.
     Committed {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
     },
     /// Participant: the outcome.
-    Aborted {
-        /// The transaction.
-        tx: TxId,
-    },
+    Aborted { tx: TxId },
 }
 
 /// What a participant must know to end a transaction without its coordinator.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Redo {
-    /// The transaction.
     pub tx: TxId,
-    /// Its operation.
+    /// The client request that the transaction executes.
     pub request: RequestId,
-    /// Everybody who votes.
+    /// All participants of the transaction.
     pub parts: Vec<NodeId>,
     /// All keys that it has locked.
     pub locks: Vec<Key>,
@@ -219,11 +183,9 @@ pub struct Redo {
     pub writes: Vec<(Key, i64)>,
 }
 
-/// One machine of the protocol.
+/// A node of three-phase commit.
 pub enum ThreePhaseCommit {
-    /// The one that leads as long as it lives.
     Coordinator(Coordinator),
-    /// One that votes.
     Participant(Participant),
 }
 
@@ -233,7 +195,7 @@ impl Node for ThreePhaseCommit {
     type Ret = Ret;
     type Msg = Msg;
     type Record = Record;
-    /// Each transaction has one: what it means when it runs out is said by its state.
+    /// One timer per transaction, whose meaning depends on the transaction's state.
     type Timer = TxId;
 
     fn new(id: NodeId, config: &Config) -> Self {

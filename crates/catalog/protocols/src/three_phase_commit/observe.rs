@@ -1,5 +1,5 @@
-//! What invariants see. The log is read here by code of its own: a slip in the protocol's own
-//! replay must not hide itself from its judge.
+//! The state that invariants inspect. It parses the log independently of the protocol's recovery
+//! code, so that a recovery bug cannot hide itself.
 
 use super::*;
 use node::{Map, Observe};

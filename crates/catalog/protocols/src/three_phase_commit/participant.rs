@@ -1,14 +1,14 @@
-//! The participant: rules 2.2, 2.4 and 2.5.
+//! The participant of three-phase commit, including the termination protocol.
 
 use super::*;
 use crate::commit::execute;
 use node::{Map, Set};
 use std::time::Duration;
 
-/// One that votes.
+/// Stores balances, executes work and votes.
 pub struct Participant {
     me: NodeId,
-    /// Δ
+    /// The delay bound, Δ.
     bound: Duration,
     balances: Map<Key, i64>,
     locks: Map<Key, TxId>,
@@ -21,25 +21,25 @@ enum Transaction {
     Aborted,
 }
 
-/// Voted Yes, and not told how it ended.
+/// A transaction that has a Yes vote but no outcome.
 struct Open {
     redo: Redo,
-    /// `pc`, and no longer `w`.
+    /// Whether the state is `pc` rather than `w`.
     pre_committed: bool,
-    /// Its own questions so far.
+    /// The number of times this participant has asked for states.
     round: u32,
     part: Part,
 }
 
-/// What it does about an open transaction.
+/// A participant's role in an open transaction.
 enum Part {
-    /// Somebody leads.
+    /// Waits for the coordinator or an elected survivor.
     Follows,
-    /// It has asked the others, and these are their states.
+    /// Has asked the others, and collects their states.
     Asks(Set<State>),
-    /// It has sent PreCommit to the others, and will commit.
+    /// Has sent PreCommit to the others, and will commit.
     Commits,
-    /// It was down in between.
+    /// Has restarted, so it only asks for the outcome.
     Recovers,
 }
 
@@ -54,7 +54,7 @@ impl Participant {
         }
     }
 
-    /// 2.5 Locks first; then it asks, and does not decide.
+    /// Replays the log, retakes its locks, and asks for the outcomes of open transactions.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Cx<ThreePhaseCommit>) {
         if log.is_empty() {
             let balances = self.balances.iter().map(|(key, balance)| (*key, *balance)).collect();
@@ -127,7 +127,7 @@ impl Participant {
         }
     }
 
-    /// 2.2 The vote. A copy has been answered; one that comes after the outcome is not wanted.
+    /// Executes the work and votes. Duplicates and late requests are ignored.
     fn on_can_commit(
         &mut self,
         tx: TxId,
@@ -153,7 +153,7 @@ impl Participant {
         cx.set_timer(self.bound * 5, tx);
     }
 
-    /// 2.2 All have voted Yes, says whoever leads.
+    /// Pre-commits, and acknowledges to the sender.
     fn on_pre_commit(&mut self, tx: TxId, from: NodeId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) else { return };
         // 2.5
@@ -166,7 +166,7 @@ impl Participant {
         cx.set_timer(self.bound * 5, tx);
     }
 
-    /// 2.4 The question of one that wants to decide for all.
+    /// Answers a survivor that is running the termination protocol.
     fn on_ask_state(&mut self, tx: TxId, from: NodeId, round: u32, cx: &mut Cx<ThreePhaseCommit>) {
         if let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) {
             match open.part {
@@ -184,7 +184,7 @@ impl Participant {
         cx.send(from, Msg::TellState { tx, round, state });
     }
 
-    /// How far it is. Who has not voted aborts before it says so.
+    /// Returns the state of `tx`, first aborting it if this participant has not voted.
     fn state(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) -> State {
         match self.txs.get(&tx) {
             Some(Transaction::Open(open)) if open.pre_committed => State::PreCommitted,
@@ -198,7 +198,7 @@ impl Participant {
         }
     }
 
-    /// 2.4 Nobody leads: ask the others how far they are.
+    /// Starts the termination protocol by asking the others for their states.
     fn ask(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) else { return };
         open.round += 1;
@@ -208,7 +208,7 @@ impl Participant {
         cx.set_timer(self.bound * 3, tx);
     }
 
-    /// 2.4 Who has not answered is down; decide for the rest.
+    /// Decides from the states received, treating silent participants as crashed.
     fn terminate(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) else { return };
         let Part::Asks(seen) = &open.part else { return };
@@ -233,7 +233,7 @@ impl Participant {
         }
     }
 
-    /// 2.4 What this survivor has decided, for all.
+    /// Applies this survivor's decision and sends it to the others.
     fn end(&mut self, tx: TxId, outcome: Outcome, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get(&tx) else { return };
         let parts = open.redo.parts.clone();
@@ -252,7 +252,7 @@ impl Participant {
         }
     }
 
-    /// To all other participants of an open transaction.
+    /// Sends `msg` to the other participants of an open transaction.
     fn tell(&self, tx: TxId, msg: &Msg, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get(&tx) else { return };
         for &to in open.redo.parts.iter().filter(|part| **part != self.me) {
@@ -260,14 +260,14 @@ impl Participant {
         }
     }
 
-    /// 2.5 Ask everybody how it ended, again and again.
+    /// Asks every participant for the outcome, and sets the resend timer.
     fn inquire(&self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         cx.send(tx.coordinator, Msg::Inquire { tx });
         self.tell(tx, &Msg::Inquire { tx }, cx);
         cx.set_timer(self.bound * 2, tx);
     }
 
-    /// 2.2 The outcome, which changes nothing where it is known.
+    /// Commits `tx`, unless its outcome is already known.
     fn commit(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get(&tx) else { return };
         let request = open.redo.request;
@@ -276,7 +276,7 @@ impl Participant {
         self.release(tx, cx);
     }
 
-    /// The same. Who has not voted yet will not.
+    /// Aborts `tx`, unless its outcome is already known. An abort before the vote prevents voting.
     fn abort(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         if let Some(Transaction::Committed | Transaction::Aborted) = self.txs.get(&tx) {
             return;
@@ -317,7 +317,7 @@ impl Participant {
 }
 
 impl Open {
-    /// From `w` to `pc`.
+    /// Moves from `w` to `pc`.
     fn pre_commit(&mut self, cx: &mut Cx<ThreePhaseCommit>) {
         if !self.pre_committed {
             cx.force(Record::PreCommitted { tx: self.redo.tx });

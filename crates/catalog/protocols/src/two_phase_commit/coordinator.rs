@@ -1,4 +1,4 @@
-//! The coordinator: rules 1.1–1.4, 1.11, and its side of the execution round.
+//! The coordinator of two-phase commit, including its side of the execution round.
 
 mod presumed_commit;
 
@@ -6,7 +6,7 @@ use super::*;
 use node::{Map, Set};
 use std::time::Duration;
 
-/// The one that decides.
+/// Runs transactions and decides their outcomes.
 pub struct Coordinator {
     participants: Vec<NodeId>,
     vote_timeout: Duration,
@@ -27,13 +27,13 @@ struct Transaction {
 enum Phase {
     /// The execution round (1.18).
     Working { op: Op, parts: Vec<NodeId>, done: Map<NodeId, (Incarnation, Vec<i64>)> },
-    /// Prepare is out. Votes are a set keyed by participant, never a count (G1).
+    /// Prepare has been sent. Votes are keyed by participant so that duplicates count once.
     Voting { parts: Vec<NodeId>, values: Vec<Reading>, votes: Map<NodeId, Vote> },
-    /// On record; some writers have not acked.
+    /// The commit is logged, and some writers have not acknowledged it.
     Committed { writers: Vec<NodeId>, unacked: Set<NodeId> },
-    /// Latched, and not on record: after a restart, or once forgotten, it is presumed.
+    /// The abort is final but not logged; after a restart it is presumed.
     Aborted,
-    /// Where commit is presumed: on record; some have not acked (1.16).
+    /// Presumed commit: the abort is logged, and some participants have not acknowledged it.
     Aborting { parts: Vec<NodeId>, unacked: Set<NodeId> },
 }
 
@@ -51,7 +51,7 @@ impl Coordinator {
         }
     }
 
-    /// 1.11 Every COMMIT without END: send Decision(C) again. Nothing else.
+    /// Resends the decision for every COMMIT record that has no END.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Cx<TwoPhaseCommit>) {
         if self.presume == Presume::Commit {
             return self.recover(log, cx);
@@ -78,7 +78,7 @@ impl Coordinator {
     }
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<TwoPhaseCommit>) {
-        // A copy of a request joins the transaction that runs for it; after an abort it may run.
+        // A duplicate request joins its running transaction. After an abort it may start a new one.
         for running in self.txs.values().filter(|tx| tx.request == request) {
             match running.phase {
                 Phase::Working { .. } | Phase::Voting { .. } => return,
@@ -89,7 +89,7 @@ impl Coordinator {
         self.begin(request, op, cx);
     }
 
-    /// The execution round of a new transaction (1.18).
+    /// Starts a transaction with its execution round.
     fn begin(&mut self, request: RequestId, op: Op, cx: &mut Cx<TwoPhaseCommit>) {
         let numbers = op.participants();
         let parts: Vec<NodeId> = numbers
@@ -132,7 +132,7 @@ impl Coordinator {
             (Msg::Refused { .. }, Some(Phase::Working { .. })) => {
                 self.abort(tx, Some(from), "refused", cx);
             }
-            // 1.20 One Already is enough: this transaction aborts, the operation has its effect.
+            // One Already is enough: the operation has taken effect, so this transaction aborts.
             (Msg::Already { .. }, Some(Phase::Working { .. })) => {
                 cx.mark("retry found its operation applied");
                 self.latch_abort(tx, Some(from), cx);
@@ -145,7 +145,7 @@ impl Coordinator {
                 self.latch_abort(tx, None, cx);
                 request.into_iter().for_each(|request| self.begin(request, op.clone(), cx));
             }
-            // 1.17 No record: it has committed. Where nobody was asked to prepare, nobody asks.
+            // No record means committed. Participants inquire only after being asked to prepare.
             (Msg::Inquiry { .. }, None) if self.presume == Presume::Commit => {
                 cx.mark("commit was presumed");
                 cx.send(from, Msg::Decision { tx, outcome: Outcome::Commit });
@@ -176,14 +176,14 @@ impl Coordinator {
                     self.commit(tx, cx);
                 }
             }
-            // 1.2, G4 END only after all acks.
+            // END is written only after every ack.
             (Msg::Ack { .. }, Some(Phase::Committed { unacked, .. })) => {
                 unacked.remove(&from);
                 if unacked.is_empty() {
                     self.end(tx, cx);
                 }
             }
-            // 1.4 An Inquiry: on record, pending (G3), or presumed.
+            // Answer from the log, stay silent while voting, or presume the outcome.
             (Msg::Inquiry { .. }, Some(Phase::Committed { .. })) => {
                 cx.send(from, Msg::Decision { tx, outcome: Outcome::Commit });
             }
@@ -191,27 +191,27 @@ impl Coordinator {
             (Msg::Inquiry { .. }, Some(Phase::Aborted) | None) => {
                 cx.send(from, Msg::Decision { tx, outcome: Outcome::Abort });
             }
-            // G2 The decision is a latch: what comes late changes nothing.
+            // The decision is final, so late messages change nothing.
             _ => {}
         }
     }
 
     pub(super) fn on_timer(&mut self, timer: Timer, cx: &mut Cx<TwoPhaseCommit>) {
         match timer {
-            // 1.3 T_vote, which covers the execution round.
+            // The vote timeout also covers the execution round.
             Timer::Vote(tx) => {
                 let phase = self.txs.get(&tx).map(|transaction| &transaction.phase);
                 if let Some(Phase::Working { .. } | Phase::Voting { .. }) = phase {
                     self.abort(tx, None, "not all have voted in time", cx);
                 }
             }
-            // 1.2 Again and again until each one has acked.
+            // Resend until everyone has acknowledged.
             Timer::Resend(tx) => self.tell(tx, cx),
             Timer::Work(_) | Timer::Inquire(_) => {}
         }
     }
 
-    /// 1.1 Every participant has done its work and holds its locks: ask for the votes.
+    /// Asks for votes, once every participant has executed its work and holds its locks.
     fn prepare(&mut self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         self.collect(tx, cx);
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
@@ -234,7 +234,7 @@ impl Coordinator {
         transaction.phase = Phase::Voting { parts, values, votes: Map::new() };
     }
 
-    /// 1.2 The decision point.
+    /// Forces COMMIT, which is the decision point.
     fn commit(&mut self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
         let Phase::Voting { parts, values, votes } = &transaction.phase else { return };
@@ -250,13 +250,13 @@ impl Coordinator {
         let unacked = writers.iter().copied().collect();
         transaction.phase = Phase::Committed { writers, unacked };
         self.tell(tx, cx);
-        // 1.15 No acks: what has no record has committed.
+        // Presumed commit needs no acks.
         if self.presume == Presume::Commit {
             self.forget(tx, cx);
         }
     }
 
-    /// 1.2, 1.16 The outcome on record to everybody who has not acked it, and again later.
+    /// Sends the logged outcome to all who have not acknowledged it, and sets the resend timer.
     fn tell(&self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         let (outcome, unacked) = match self.txs.get(&tx).map(|transaction| &transaction.phase) {
             Some(Phase::Committed { unacked, .. }) => (Outcome::Commit, unacked),
@@ -269,14 +269,14 @@ impl Coordinator {
         cx.set_timer(self.resend_interval, Timer::Resend(tx));
     }
 
-    /// 1.2 Lazy END.
+    /// Writes a lazy END.
     fn end(&mut self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         if !self.forget(tx, cx) {
             cx.persist(Record::End { tx });
         }
     }
 
-    /// It is over. With enough of those, a log of the open ones alone: whether that was written.
+    /// Drops a finished transaction, and compacts the log when due. Returns whether it compacted.
     fn forget(&mut self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) -> bool {
         self.txs.remove(&tx);
         cx.cancel_timer(Timer::Resend(tx));
@@ -289,7 +289,7 @@ impl Coordinator {
         true
     }
 
-    /// What the log must say of an open transaction.
+    /// Returns the records that compaction must keep for an open transaction.
     fn records(&self, tx: TxId, transaction: &Transaction) -> Vec<Record> {
         let request = transaction.request;
         match &transaction.phase {
@@ -307,7 +307,7 @@ impl Coordinator {
         }
     }
 
-    /// 1.3 Abort, and reply fail.
+    /// Aborts the transaction and fails the client's request.
     fn abort(
         &mut self,
         tx: TxId,
@@ -321,7 +321,7 @@ impl Coordinator {
         }
     }
 
-    /// 1.3 Latch Aborted; Decision(A) to whoever has neither refused nor voted No or ReadOnly.
+    /// Makes the abort final, and notifies the participants that may still hold locks.
     fn latch_abort(&mut self, tx: TxId, knows: Option<NodeId>, cx: &mut Cx<TwoPhaseCommit>) {
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
         let told: Vec<NodeId> = match &transaction.phase {
@@ -343,7 +343,7 @@ impl Coordinator {
         }
     }
 
-    /// The oldest transaction that is not over; all below it are aborted, or at their END.
+    /// Returns the oldest unfinished transaction. All older ones are aborted or ended.
     fn low_water(&self, next: TxId) -> TxId {
         let open = self.txs.iter().find(|(_, old)| !matches!(old.phase, Phase::Aborted));
         open.map_or(next, |(tx, _)| *tx)
@@ -369,7 +369,7 @@ impl Coordinator {
     }
 }
 
-/// Those to whom the outcome matters.
+/// Returns the participants that did not vote ReadOnly.
 fn not_read_only(parts: &[NodeId], votes: &Map<NodeId, Vote>) -> Vec<NodeId> {
     let waits = |part: &&NodeId| votes.get(*part) != Some(&Vote::ReadOnly);
     parts.iter().filter(waits).copied().collect()

@@ -1,72 +1,90 @@
-//! Two-phase commit with presumed abort (R*: Mohan, Lindsay, Obermarck), an execution round, and
-//! cooperative termination. What is different where commit is presumed stands in files of its own:
-//! coordinator/presumed_commit.rs and participant/presumed_commit.rs.
+//! Two-phase commit with presumed abort (R*: Mohan, Lindsay and Obermarck), an execution round and
+//! cooperative termination. The `presumed_commit.rs` files add presumed commit. To *force* a record
+//! is to write and sync it; a *lazy* record is not synced.
 //!
-//! **Coordinator** ([`Coordinator`])
-//! - 1.1 Send Prepare to every participant; set timer T_vote.
-//! - 1.2 All votes Yes or ReadOnly: force COMMIT, reply ok to the client, send Decision(C) to every
-//!   participant that is not ReadOnly, again and again until each one has acked; lazy END.
-//! - 1.3 Any No, or T_vote: latch Aborted (volatile), send Decision(A), await no acks, reply fail.
-//! - 1.4 Upon receiving Inquiry: COMMIT on record → Decision(C). Voting not finished → no answer.
-//!   Otherwise (no record) → Decision(A): that is presumed abort.
+//! # Coordinator
 //!
-//! **Participant** ([`Participant`])
-//! - 1.5 Upon receiving Prepare: force PREPARE, vote Yes. If it cannot: abort, vote No. If it only
-//!   read: release, vote ReadOnly; no force, and nothing more to come.
-//! - 1.6 Timeout before voting: abort unilaterally, and vote No from then on.
-//! - 1.7 Timeout after Yes: keep the locks, send Inquiry, with backoff, for ever; PeerAsk the other
-//!   writers as well.
-//! - 1.8 Upon receiving Decision(C) while prepared: force COMMIT, apply once, release, Ack. Already
-//!   committed: Ack, and apply nothing.
-//! - 1.9 Upon receiving Decision(A) while prepared or idle: abort, lazy ABORT, release.
-//! - 1.10 Upon receiving PeerAsk: committed → PeerTell(C). Aborted or not voted → force ABORT
-//!   unless it is durable already, then PeerTell(A). Prepared itself, or never a writer → no
-//!   answer.
+//! - 1.1 Send Prepare to every participant, and start the vote timeout.
+//! - 1.2 If all vote Yes or ReadOnly: force COMMIT, reply to the client, and resend Decision(C) to
+//!   the Yes voters until each has acked. Then write a lazy END.
+//! - 1.3 On a No or the timeout: abort in memory, send Decision(A) without awaiting acks, and fail
+//!   the request.
+//! - 1.4 On Inquiry: answer Decision(C) if COMMIT is logged, nothing while voting, and otherwise
+//!   Decision(A) (presumed abort).
 //!
-//! **Guards**: G1 votes are a set keyed by participant · G2 the decision is a latch · G3 an Inquiry
-//! while voting means pending · G4 END only after all acks · G5 a decision against one's own
-//! outcome is ignored · G6 who has not voted aborts durably before it tells "abort" · G7 a Decision
-//! for a forgotten transaction is acked · G8 what is finished is not started again: below the
-//! coordinator's low-water mark Work, Prepare and Decision(A) are ignored without a record · G9 an
-//! outcome is forgotten only below that mark, and PeerAsk below it gets no answer.
+//! # Participant
 //!
-//! **Restart**: 1.11 coordinator: Decision(C) again for every COMMIT without END · 1.12
-//! participant: every PREPARE without outcome takes its locks again before anything is served, and
-//! inquires · 1.13 who scans prepared transactions must know those in flight: nobody scans, see G3.
+//! - 1.5 On Prepare: force PREPARE and vote Yes, or abort and vote No. If it only read: release the
+//!   locks and vote ReadOnly, without logging.
+//! - 1.6 On a timeout before voting: abort unilaterally, and vote No from then on.
+//! - 1.7 On a timeout after Yes: keep the locks, and send Inquiry to the coordinator and PeerAsk to
+//!   the other writers, with backoff, forever.
+//! - 1.8 On Decision(C) while prepared: force COMMIT, apply, release and Ack. If already committed:
+//!   only Ack.
+//! - 1.9 On Decision(A) while prepared or idle: write a lazy ABORT and release.
+//! - 1.10 On PeerAsk: if committed, PeerTell(C). If aborted or not yet voted, make ABORT durable,
+//!   then PeerTell(A). If prepared, or not a writer, stay silent.
 //!
-//! **Data**: 1.18 an execution round takes every lock before the first Prepare leaves: without
-//! waiting, or by age (participant/wound_wait.rs); work is volatile, so Done carries the
-//! participant's incarnation, Prepare repeats it, and Work that was given up is not taken again ·
-//! 1.19 reading everything is such a transaction · 1.20 the operation's id is stored with the data
-//! it changed and outlives the transaction's outcome; one participant that finds it is enough for
-//! ok.
+//! # Guards
+//!
+//! - G1 Votes are a set keyed by participant.
+//! - G2 A decision is final.
+//! - G3 An Inquiry during voting gets no answer.
+//! - G4 END is written only after all acks.
+//! - G5 A decision that contradicts the local outcome is ignored.
+//! - G6 A participant that has not voted aborts durably before it answers "abort".
+//! - G7 A Decision for a forgotten transaction is acked.
+//! - G8 Below the coordinator's low-water mark, Work, Prepare and Decision(A) are ignored.
+//! - G9 Outcomes are forgotten only below that mark, where PeerAsk gets no answer.
+//!
+//! # Restart
+//!
+//! - 1.11 The coordinator resends Decision(C) for every COMMIT without END.
+//! - 1.12 A participant retakes the locks of every PREPARE without an outcome before serving
+//!   anything, and inquires.
+//! - 1.13 Nothing scans for orphaned prepared transactions, which would race with voting (see G3).
+//!
+//! # Data
+//!
+//! - 1.18 The execution round takes every lock before the first Prepare, without waiting or by
+//!   wound-wait. Work is volatile, so Done carries the participant's incarnation and Prepare
+//!   repeats it. Abandoned work is never executed again.
+//! - 1.19 Reading all accounts is an ordinary transaction.
+//! - 1.20 The request id is stored with the data it changed, and outlives the outcome. One
+//!   participant that finds it is enough to report success.
 //!
 //! # Deviations
 //!
-//! - The execution round is never left out, so that ReadOnly votes are always allowed (1.5).
-//! - All locks are exclusive, also those of reads.
-//! - PREPARE holds new balances, not changes: redoing it needs the locks, as in a real store.
-//! - A unilateral abort (1.5, 1.6) leaves a record at writers only. A reader's could contradict a
-//!   commit whose ReadOnly vote a crash made it forget. Decision(A) leaves one anywhere.
-//! - Decision(A) does not go to whoever has refused or voted No or ReadOnly.
-//! - The low-water mark rides on Work. It is the oldest transaction that is neither aborted nor at
-//!   its END; a participant makes it durable with the checkpoint that drops outcomes below it.
-//! - The horizon for retries has no end: operation ids stay in every checkpoint.
-//! - A transaction that changes nothing ends with its last ReadOnly vote: no COMMIT, no force.
+//! - The execution round is never skipped, so ReadOnly votes are always allowed.
+//! - All locks are exclusive, including read locks.
+//! - PREPARE holds new balances rather than deltas, so redoing it needs the locks.
+//! - Only writers log a unilateral abort. A reader's record could contradict a commit whose
+//!   ReadOnly vote it forgot in a crash. Decision(A) is logged everywhere.
+//! - Decision(A) is not sent to participants that refused or voted No or ReadOnly.
+//! - The low-water mark, the oldest transaction that is neither aborted nor ended, is piggybacked
+//!   on Work. It becomes durable with the checkpoint that drops the outcomes below it.
+//! - Request ids never expire: every checkpoint keeps them.
+//! - A read-only transaction ends with its last vote, without COMMIT or a force.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! AC1–AC5; each operation is applied at most once, exactly once if its client was told ok; an
-//! operation's readings are of one moment. A commit costs 4N messages counted from Prepare, one
-//! force at the coordinator and two at each of N participants (2 and 0 for one that only reads). An
-//! abort by one No voter costs 3N − 1, no force at the coordinator and one for each Yes. Where
-//! commit is presumed, a commit costs 3N, two forces and one at each participant, and an abort by
-//! one No voter 4N − 2, two and two for each Yes.
+//! AC1–AC5 (see [`commit`](crate::commit)). Each operation is applied at most once, exactly once if
+//! it was acknowledged, and reads a consistent snapshot.
 //!
-//! It cannot be non-blocking: while the coordinator is down and every other writer that can be
-//! reached is prepared too, a prepared participant waits, and its locks with it. A client whose
-//! coordinator restarted gets no answer; it asks again under the same id. An abort stores nothing:
-//! a later copy of the request may still commit.
+//! It is blocking: while the coordinator is down and every reachable writer is prepared, a prepared
+//! participant waits and keeps its locks. After a coordinator restart the client must retry with
+//! the same id. Aborts are not remembered, so a later duplicate of the request may still commit.
+//!
+//! # Costs
+//!
+//! Counted from Prepare, with N participants:
+//!
+//! - A commit takes 4N messages, one force at the coordinator and two per participant. A read-only
+//!   participant takes 2 messages and no force.
+//! - An abort by one No takes 3N − 1 messages, and one force per Yes voter.
+//! - Under presumed commit, a commit takes 3N messages, two forces at the coordinator and one per
+//!   participant. An abort takes 4N − 2 messages, two forces at the coordinator and two per Yes
+//!   voter.
 
 mod coordinator;
 mod observe;
@@ -83,87 +101,54 @@ use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, RequestId};
 use serde::Serialize;
 
-/// What coordinator and participants say to each other.
+/// A message between the coordinator and participants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Coordinator: do this under locks, and keep them.
+    /// Coordinator: execute this work and keep its locks.
     Work {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
-        /// What is to be done, in order.
+        /// The actions, in order.
         work: Vec<(Key, Action)>,
         /// All of this coordinator's transactions below it are over.
         low_water: TxId,
     },
-    /// Participant: done.
+    /// Participant: the work is executed.
     Done {
-        /// The transaction.
         tx: TxId,
-        /// In this life: locks and work are volatile.
+        /// The participant's incarnation, because a restart loses locks and work.
         incarnation: Incarnation,
-        /// What the Reads saw, in order.
+        /// The values read, in order.
         values: Vec<i64>,
     },
     /// Participant: not done. A lock is taken, or a balance would fall below 0.
-    Refused {
-        /// The transaction.
-        tx: TxId,
-    },
+    Refused { tx: TxId },
     /// Participant: this operation has committed before.
-    Already {
-        /// The transaction.
-        tx: TxId,
-    },
+    Already { tx: TxId },
     /// Coordinator: please vote.
     Prepare {
-        /// The transaction.
         tx: TxId,
-        /// Who changes something: who may not vote ReadOnly, and whom to ask when in doubt.
+        /// The participants that write. They may not vote ReadOnly, and can be asked when in doubt.
         writers: Vec<NodeId>,
-        /// The life in which the receiver did the work.
+        /// The incarnation in which the receiver executed the work.
         incarnation: Incarnation,
     },
     /// Participant: the vote.
-    Vote {
-        /// The transaction.
-        tx: TxId,
-        /// The vote.
-        vote: Vote,
-    },
+    Vote { tx: TxId, vote: Vote },
     /// Coordinator: the outcome.
-    Decision {
-        /// The transaction.
-        tx: TxId,
-        /// The outcome.
-        outcome: Outcome,
-    },
+    Decision { tx: TxId, outcome: Outcome },
     /// Participant: the outcome is durable here.
-    Ack {
-        /// The transaction.
-        tx: TxId,
-    },
+    Ack { tx: TxId },
     /// Participant in doubt to its coordinator: what happened?
-    Inquiry {
-        /// The transaction.
-        tx: TxId,
-    },
+    Inquiry { tx: TxId },
     /// Participant in doubt to another one: what happened?
-    PeerAsk {
-        /// The transaction.
-        tx: TxId,
-    },
+    PeerAsk { tx: TxId },
     /// Participant to one in doubt: this is the outcome.
-    PeerTell {
-        /// The transaction.
-        tx: TxId,
-        /// The outcome.
-        outcome: Outcome,
-    },
+    PeerTell { tx: TxId, outcome: Outcome },
     /// Participant to the coordinator of a lock's holder: an older transaction wants the lock.
     Wound {
-        /// The holder.
+        /// The transaction that holds the lock.
         tx: TxId,
     },
 }
@@ -171,7 +156,7 @@ pub enum Msg {
 /// A participant's vote.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Vote {
-    /// It can commit, whatever happens to it.
+    /// The participant is prepared and can commit even after a crash.
     Yes,
     /// It has aborted.
     No,
@@ -179,63 +164,50 @@ pub enum Vote {
     ReadOnly,
 }
 
-/// What stands in the log.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Coordinator, forced: COMMIT, the decision.
     Commit {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
-        /// Who must ack.
+        /// The participants that must acknowledge.
         writers: Vec<NodeId>,
     },
     /// Coordinator, lazy: END, all have acked.
-    End {
-        /// The transaction.
-        tx: TxId,
-    },
+    End { tx: TxId },
     /// Participant, forced: PREPARE.
     Prepared(Redo),
     /// Participant, forced: COMMIT. The operation's id takes effect together with its changes.
     Committed {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
     },
     /// Participant, lazy unless a peer is told: ABORT.
-    Aborted {
-        /// The transaction.
-        tx: TxId,
-    },
-    /// Participant: all that the log before it said, but for prepared transactions.
+    Aborted { tx: TxId },
+    /// Participant: a summary of the earlier log, except for prepared transactions.
     Checkpoint(Checkpoint),
     /// Coordinator that presumes commit, forced: COLLECTING, votes are asked for.
     Collecting {
-        /// The transaction.
         tx: TxId,
-        /// Its operation.
+        /// The client request that the transaction executes.
         request: RequestId,
-        /// Who is asked.
+        /// The participants asked to vote.
         parts: Vec<NodeId>,
     },
     /// Coordinator that presumes commit, forced: ABORT, the decision.
-    Abort {
-        /// The transaction.
-        tx: TxId,
-    },
+    Abort { tx: TxId },
 }
 
 /// What a participant must know to commit after a crash.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Redo {
-    /// The transaction.
     pub tx: TxId,
-    /// Its operation.
+    /// The client request that the transaction executes.
     pub request: RequestId,
-    /// Whom to ask.
+    /// The participants to ask when in doubt.
     pub writers: Vec<NodeId>,
     /// All keys that it has locked.
     pub locks: Vec<Key>,
@@ -243,39 +215,37 @@ pub struct Redo {
     pub writes: Vec<(Key, i64)>,
 }
 
-/// A participant's state of committed things.
+/// A snapshot of a participant's committed state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Checkpoint {
     /// Committed balances.
     pub balances: Vec<(Key, i64)>,
-    /// Operations that are in the balances.
+    /// The operations already applied to the balances.
     pub applied: Vec<RequestId>,
-    /// Outcomes that may still be asked for.
+    /// Committed transactions that peers may still ask about.
     pub committed: Vec<TxId>,
-    /// Outcomes that may still be asked for.
+    /// Aborted transactions that peers may still ask about.
     pub aborted: Vec<TxId>,
-    /// Below these, one for each coordinator, outcomes are gone.
+    /// For each coordinator, the id below which outcomes have been discarded.
     pub low_water: Vec<TxId>,
 }
 
-/// What a node waits for. Each belongs to one transaction.
+/// A timer for one transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Coordinator: T_vote, from the request to the last vote.
     Vote(TxId),
     /// Coordinator: acks are missing.
     Resend(TxId),
-    /// Participant: before the vote.
+    /// Participant: the timeout for Prepare to arrive.
     Work(TxId),
-    /// Participant: after Yes.
+    /// Participant: the next inquiry after voting Yes.
     Inquire(TxId),
 }
 
-/// One machine of the protocol.
+/// A node of two-phase commit.
 pub enum TwoPhaseCommit {
-    /// The one that decides.
     Coordinator(Coordinator),
-    /// One that votes.
     Participant(Participant),
 }
 
@@ -335,7 +305,7 @@ impl Node for TwoPhaseCommit {
 }
 
 impl Msg {
-    /// The transaction that it is about.
+    /// Returns the transaction that the message refers to.
     fn tx(&self) -> TxId {
         match self {
             Self::Work { tx, .. }

@@ -1,4 +1,4 @@
-//! The participant: rules 1.5–1.10, 1.12, and its side of the execution round.
+//! The participant of two-phase commit, including its side of the execution round.
 
 mod presumed_commit;
 mod wound_wait;
@@ -8,7 +8,7 @@ use node::{Map, Set};
 use std::time::Duration;
 use wound_wait::Queue;
 
-/// One that votes.
+/// Stores balances, executes work and votes.
 pub struct Participant {
     me: NodeId,
     work_timeout: Duration,
@@ -17,21 +17,21 @@ pub struct Participant {
     ask_peers: bool,
     compact_after: u32,
     locking: Locking,
-    /// Work that waits for locks, where the policy is to wait.
+    /// The work waiting for locks under wound-wait.
     queue: Queue,
     balances: Map<Key, i64>,
     locks: Map<Key, TxId>,
-    /// Operations that are in the balances (1.20).
+    /// The operations already applied to the balances.
     applied: Set<RequestId>,
     txs: Map<TxId, State>,
-    /// For each coordinator, the transaction below which all is over.
+    /// For each coordinator, the id below which all transactions have finished.
     low_water: Map<NodeId, TxId>,
-    /// Outcomes that the log still has and nobody can ask for.
+    /// The number of logged outcomes that compaction could discard.
     spent: u32,
 }
 
 enum State {
-    /// Done and locked, all volatile.
+    /// The work is executed and holds its locks, but nothing is logged.
     Working {
         request: RequestId,
         writes: Map<Key, i64>,
@@ -42,13 +42,13 @@ enum State {
         redo: Redo,
         asked: u32,
     },
-    /// Voted ReadOnly: a crash makes it forget even that.
+    /// Voted ReadOnly, which is not logged.
     ReadOnly,
     Committed,
     Aborted(Logged),
 }
 
-/// What the log says of an abort.
+/// Whether an abort has been logged and synced.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Logged {
     Nothing,
@@ -76,7 +76,7 @@ impl Participant {
         }
     }
 
-    /// 1.12 Locks first, then inquire.
+    /// Replays the log, retakes the locks of prepared transactions, then asks for their outcomes.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Cx<TwoPhaseCommit>) {
         if log.is_empty() {
             return cx.snapshot(self.checkpoint());
@@ -165,7 +165,7 @@ impl Participant {
         }
     }
 
-    /// 1.18 Do the work under locks; without waiting, unless it has waited.
+    /// Executes the work under locks, or refuses it.
     fn on_work(
         &mut self,
         tx: TxId,
@@ -174,7 +174,7 @@ impl Participant {
         cx: &mut Cx<TwoPhaseCommit>,
     ) {
         match self.txs.get(&tx) {
-            // G8
+            // A late message must not restart a finished transaction.
             None if self.forgotten(tx) => return,
             None => {}
             // Refused before, given up or aborted: a late copy must not take the locks again.
@@ -196,7 +196,8 @@ impl Participant {
         cx.send(tx.coordinator, Msg::Done { tx, incarnation: cx.incarnation(), values });
     }
 
-    /// New balances and what was read; nothing if a key is locked or a balance would be negative.
+    /// Returns the new balances and the values read, or `None` on a locked key or a negative
+    /// balance.
     fn execute(&self, work: &[(Key, Action)]) -> Option<(Map<Key, i64>, Vec<i64>)> {
         let (mut writes, mut values) = (Map::new(), Vec::new());
         for (key, action) in work {
@@ -216,7 +217,7 @@ impl Participant {
         Some((writes, values))
     }
 
-    /// 1.5 The vote.
+    /// Votes on a transaction.
     fn on_prepare(
         &mut self,
         tx: TxId,
@@ -226,9 +227,9 @@ impl Participant {
     ) {
         let writer = writers.contains(&self.me);
         let vote = match self.txs.get(&tx) {
-            // G8
+            // A late message must not restart a finished transaction.
             None if self.forgotten(tx) => return,
-            // A copy: it has been answered, and told the outcome or not interested in it.
+            // A duplicate: the participant already knows the outcome or does not need it.
             Some(State::Committed | State::ReadOnly) => return,
             Some(State::Prepared { .. }) => Vote::Yes,
             // 1.18 The locks have been held ever since Done only if this is the same life.
@@ -254,7 +255,7 @@ impl Participant {
         cx.send(tx.coordinator, Msg::Vote { tx, vote });
     }
 
-    /// 1.5 Force PREPARE: from here on it has given up the right to abort.
+    /// Forces PREPARE, giving up the right to abort unilaterally.
     fn promise(&mut self, redo: Redo, cx: &mut Cx<TwoPhaseCommit>) {
         let tx = redo.tx;
         cx.force(Record::Prepared(redo.clone()));
@@ -263,7 +264,7 @@ impl Participant {
         cx.set_timer(self.inquiry_interval, Timer::Inquire(tx));
     }
 
-    /// The outcome, from the coordinator or from a peer.
+    /// Applies an outcome from the coordinator or a peer.
     fn on_decision(&mut self, tx: TxId, outcome: Outcome, cx: &mut Cx<TwoPhaseCommit>) {
         if self.presume == Presume::Commit {
             return self.on_recorded_decision(tx, outcome, cx);
@@ -278,32 +279,31 @@ impl Participant {
                 cx.send(tx.coordinator, Msg::Ack { tx });
             }
             (Outcome::Commit, Some(State::Committed)) => cx.send(tx.coordinator, Msg::Ack { tx }),
-            // G7
+            // Acknowledge a forgotten transaction, so that the coordinator can finish.
             (Outcome::Commit, None) if self.forgotten(tx) => {
                 cx.send(tx.coordinator, Msg::Ack { tx });
             }
-            // G8
             (Outcome::Abort, None) if self.forgotten(tx) => {}
             // 1.9
             (Outcome::Abort, Some(State::Prepared { .. } | State::Working { .. }) | None) => {
                 self.abort(tx, true, cx);
             }
-            // G5 It contradicts, or repeats, what has been decided here.
+            // Ignore a decision that repeats or contradicts the local outcome.
             (Outcome::Commit, Some(State::Aborted(_) | State::Working { .. }) | None)
             | (Outcome::Abort, Some(State::Committed | State::Aborted(_)))
             | (_, Some(State::ReadOnly)) => {}
         }
     }
 
-    /// 1.10 Another writer is in doubt.
+    /// Answers a peer that is in doubt.
     fn on_peer_ask(&mut self, from: NodeId, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         let outcome = match self.txs.get(&tx) {
-            // G9
+            // The outcome has been discarded, so stay silent.
             None if self.forgotten(tx) => return,
             Some(State::Prepared { .. } | State::ReadOnly) => return,
             Some(State::Committed) => Outcome::Commit,
             Some(State::Aborted(Logged::Durably)) => Outcome::Abort,
-            // G6
+            // Abort durably before answering "abort".
             Some(State::Working { .. } | State::Aborted(_)) | None => {
                 self.release(tx, cx);
                 cx.force(Record::Aborted { tx });
@@ -314,7 +314,7 @@ impl Participant {
         cx.send(from, Msg::PeerTell { tx, outcome });
     }
 
-    /// 1.7 Ask the coordinator, and the other writers; the pauses double.
+    /// Asks the coordinator and the other writers for the outcome, with exponential backoff.
     fn inquire(&mut self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         let Some(State::Prepared { redo, asked }) = self.txs.get_mut(&tx) else { return };
         *asked = (*asked + 1).min(3);
@@ -328,7 +328,7 @@ impl Participant {
         cx.set_timer(pause, Timer::Inquire(tx));
     }
 
-    /// The redo of a prepared transaction, and its operation's id, become part of the data.
+    /// Applies a prepared transaction's writes and remembers its request id.
     fn apply(&mut self, tx: TxId) {
         if let Some(State::Prepared { redo, .. }) = self.txs.insert(tx, State::Committed) {
             self.balances.extend(redo.writes);
@@ -336,7 +336,7 @@ impl Participant {
         }
     }
 
-    /// Aborts what is not decided yet; `record` says whether that is worth an ABORT (lazy).
+    /// Aborts an undecided transaction, and writes a lazy ABORT if `record` is set.
     fn abort(&mut self, tx: TxId, record: bool, cx: &mut Cx<TwoPhaseCommit>) {
         if let Some(State::Aborted(_)) = self.txs.get(&tx) {
             return;
@@ -358,12 +358,12 @@ impl Participant {
         }
     }
 
-    /// Whether the transaction is over, and its outcome gone (G8, G9).
+    /// Returns whether `tx` is below its coordinator's low-water mark.
     fn forgotten(&self, tx: TxId) -> bool {
         self.low_water.get(&tx.coordinator).is_some_and(|mark| tx < *mark)
     }
 
-    /// The mark rises. It never removes a PREPARE without outcome (G8).
+    /// Raises the low-water mark. A prepared transaction is never discarded.
     fn forget_below(&mut self, mark: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         let known = self.low_water.entry(mark.coordinator).or_insert(mark);
         *known = mark.max(*known);
@@ -383,7 +383,7 @@ impl Participant {
         }
     }
 
-    /// The log that says all that must be remembered.
+    /// Returns a compacted log with all the state that must survive.
     fn checkpoint(&mut self) -> Vec<Record> {
         self.spent = 0;
         let (mut committed, mut aborted, mut prepared) = (Vec::new(), Vec::new(), Vec::new());
@@ -429,7 +429,7 @@ impl Participant {
                 State::Aborted(Logged::Lazily | Logged::Durably) => {
                     view.decisions.push((tx, Outcome::Abort));
                 }
-                // It may only mean that a crash has made it forget a ReadOnly vote.
+                // Not durable: such an abort may only stem from a forgotten ReadOnly vote.
                 State::Aborted(Logged::Nothing) | State::ReadOnly => {}
             }
         }

@@ -133,7 +133,7 @@ pub struct Attempt {
     pub nth: u32,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Worker to store: a connection, please.

@@ -1,25 +1,19 @@
-//! The node lock table of an article: whoever finds a free node has the lock.
+//! A lock table spread over several nodes, where a client takes the first free node.
 //!
-//! # What the article claims
+//! # The bug
 //!
-//! Lock state is kept on several nodes, each with its own table; a client asks for the lock of a
-//! key, gets a node that is free, and "the other nodes wait".
-//!
-//! # What is wrong
-//!
-//! The listing takes the first free *node* and ignores the key. With three nodes the same key is
-//! locked three times, by three holders who all believe that they are alone; a fourth request is
-//! refused, though it may be for another key that nobody has. No fault is needed. The right way is
-//! one owner for each key: the node that a hash of the key names.
+//! The table ignores the key. With three nodes, the same key can be locked three times at once,
+//! while a fourth request is refused even for a free key. No fault is needed. The fix is one owner
+//! per key, chosen by hashing it.
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;
 use node::NodeId;
 
-/// How many nodes the article's table has.
+/// The number of nodes in the lock table.
 const NODES: usize = 3;
 
-/// As many locks as there are nodes, whichever keys they are for.
+/// Grants one lock per node, regardless of the key.
 #[derive(Debug)]
 pub struct FirstFreeNode;
 

@@ -1,23 +1,18 @@
-//! Locks whose holders trust them: nobody looks at a fence.
+//! Locks without fencing: acquire, read, modify, write, release. The variants differ only in the
+//! lock server's [`Rules`].
 //!
-//! # What the articles claim
+//! # Common rules
 //!
-//! "Only one node accesses the resource at a time", because it has the lock: get the lock, read,
-//! change, write, give the lock back. They differ in what the lock server does, and so do the
-//! exhibits: one set of [`Rules`] each.
+//! - Server, on `Acquire`: if the rules allow it, force the grant, start the TTL and answer
+//!   `Granted`. If this attempt already holds the lock, answer `Granted` again. Otherwise stay
+//!   silent; the holder retries. On `Release`: end the grants that the rules select. After a
+//!   restart, every lease gets a full TTL.
+//! - Holder: acquire, read, work, write, release, reply. It trusts its lease for a full TTL from
+//!   when it learned of it, and does not check the clock in between.
+//! - Store, on `Read`: return the value. On `Write`: force and apply it, once per request.
 //!
-//! # What all have in common
-//!
-//! - Lock server, upon `Acquire`: granted by the rules → force the grant, set the TTL, answer
-//!   `Granted`; held by this very attempt → `Granted` again; else silence, and the holder asks
-//!   again. Upon `Release`: the grants that the rules name end. After a restart every lease lasts
-//!   a full TTL more.
-//! - Holder: acquire, read, work, write, release, reply. It believes in its lease for a full TTL
-//!   from when it learnt of it, and does not look at the clock in between.
-//! - Store, upon `Read`: the value. Upon `Write`: force and apply it, once for each request.
-//!
-//! Server and store are otherwise as reliable as the right ones (durable grants, requests applied
-//! once), so that rules and the missing fence are all that can go wrong. Logs are never compacted.
+//! The server and store are otherwise as reliable as the correct ones, so only the rules and the
+//! missing fence can fail. Logs are never compacted.
 
 mod first_free_node;
 mod redis;
@@ -39,24 +34,23 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::marker::PhantomData;
 
-/// A holder's attempt to get a lock, by a random number, as the articles' requests go by a UUID.
+/// The random id of an attempt to acquire a lock, like a UUID.
 pub type Attempt = u64;
 
-/// A lock that is held, as the lock server knows it.
+/// A held lock, as recorded by the lock server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Held {
-    /// Which lock, by whom, under which number.
     pub lease: Lease,
-    /// Whose attempt got it.
+    /// The attempt that acquired it.
     pub attempt: Attempt,
 }
 
-/// What a lock server does: all that the exhibits differ in.
+/// The lock server's policy, which is all that the naive locks differ in.
 pub trait Rules: Debug + Send + Sync + 'static {
-    /// Whether this attempt gets the lock of `object`, while these are held.
+    /// Returns whether `attempt` gets the lock on `object`, given the `held` locks.
     fn grants(held: &[Held], object: Object, attempt: Attempt) -> bool;
 
-    /// Whether a `Release` by `owner` of its grant `fence` ends the one that is held.
+    /// Returns whether a `Release` from `owner` for the grant `fence` frees `held`.
     fn releases(held: &Held, object: Object, owner: NodeId, fence: u64) -> bool;
 }
 
@@ -79,7 +73,7 @@ pub enum Msg {
         attempt: Attempt,
         request: RequestId,
     },
-    /// `done` says that the request had been applied and wrote this value.
+    /// `done` is set if the request was already applied and wrote this value.
     Value {
         attempt: Attempt,
         value: u64,
@@ -116,13 +110,13 @@ pub enum Timer {
 #[derive(Debug)]
 pub struct Lock<R> {
     config: Config,
-    /// Lock server: the last number given out, and who has which lock.
+    /// Lock server: the last fence issued, and the held locks.
     fence: u64,
     held: Vec<Held>,
     /// Store: the objects, and what each request wrote.
     objects: Map<Object, Stored>,
     done: Map<(Object, RequestId), u64>,
-    /// Holder: the first request is being worked on.
+    /// Holder: the pending requests; the first is in progress.
     queue: VecDeque<(RequestId, Object)>,
     work: Option<Work>,
     rules: PhantomData<R>,
@@ -209,7 +203,7 @@ impl<R: Rules> Node for Lock<R> {
                 cx.send(from, Msg::Value { attempt, value, done });
             }
             Msg::Write { object, attempt, fence, request, value } => {
-                // Whoever holds the lock may write; and whoever writes says that he holds it.
+                // The store trusts that every writer holds the lock.
                 if !self.done.contains_key(&(object, request)) {
                     self.log(Record::Write { object, fence, request, value }, cx);
                 }
@@ -241,7 +235,7 @@ impl<R: Rules> Node for Lock<R> {
 }
 
 impl<R: Rules> Lock<R> {
-    /// What a record means, while it is written and when it is read at start.
+    /// Applies a record, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         match *record {
             Record::Grant { object, owner, attempt, fence } => {
@@ -260,7 +254,7 @@ impl<R: Rules> Lock<R> {
         }
     }
 
-    /// The end of a lease is lazy; all else is forced.
+    /// Logs and applies a record. Only the end of a lease is not forced.
     fn log(&mut self, record: Record, cx: &mut Context<R>) {
         self.apply(&record);
         match record {
@@ -290,7 +284,7 @@ impl<R: Rules> Lock<R> {
         }
     }
 
-    /// Sends what is waited for to be answered, now and again until it is.
+    /// Sends the current step's request and sets the resend timer.
     fn ask(&self, cx: &mut Context<R>) {
         let Some(Work { object, attempt, request, hold, phase, .. }) = self.work else { return };
         let Config { server, store, resend, .. } = self.config;
@@ -349,7 +343,7 @@ impl<R: Rules> Lock<R> {
         }
     }
 
-    /// The request has been applied: give the lock back, and go on with the next one.
+    /// Releases the lock after a request is applied, and starts the next request.
     fn finish(&mut self, attempt: Attempt, value: u64, cx: &mut Context<R>) {
         if let Some(work) = self.work.take_if(|work| work.attempt == attempt) {
             cx.cancel_timer(Timer::Resend(attempt));

@@ -1,23 +1,17 @@
-//! The Redis lock of an article: `SET key value NX PX ttl`, and `DEL key`.
+//! The simple Redis lock: `SET key value NX PX ttl` to acquire, `DEL key` to release.
 //!
-//! # What the article claims
+//! # The bug
 //!
-//! `SET … NX` succeeds for one, the expiry frees the lock of a crashed holder, `release()` deletes
-//! the key: "the lock guarantees that only one client works on the resource".
-//!
-//! # What is wrong
-//!
-//! `release()` deletes the key whoever owns it. A holds the lock and takes longer than the TTL; B
-//! gets it; A finishes and deletes *B's* key; C gets the lock while B works: two holders at once,
-//! both within their time, and an update is lost. The value that `SET` stores is there to be
-//! compared before the key is deleted, in one script (and then still lacks a fence at the
-//! resource, as [`Unfenced`](super::Unfenced) shows).
+//! `DEL` removes the key whoever owns it. A holds the lock past its TTL; B acquires it; A finishes
+//! and deletes *B's* key; C acquires the lock while B is still working. Two holders are now within
+//! their leases, and an update is lost. The fix is to compare the stored value and delete in one
+//! script, which still lacks fencing, as [`Unfenced`](super::Unfenced) shows.
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;
 use node::NodeId;
 
-/// One key for each lock, deleted by whoever says so.
+/// One key per lock, which any client can delete.
 #[derive(Debug)]
 pub struct Redis;
 

@@ -1,23 +1,17 @@
-//! The lock server of an article: of all requests, the one with the smallest id is the holder.
+//! A lock server that gives each request a UUID and grants the lock to the smallest, intending
+//! first come, first served.
 //!
-//! # What the article claims
+//! # The bug
 //!
-//! Every request gets a unique id (a UUID); the server keeps them in a binary search tree and
-//! grants the lock to the smallest: "an orderly grant, first come, first served".
-//!
-//! # What is wrong
-//!
-//! A random id says nothing about who came first. While one request holds the lock, another comes
-//! whose id happens to be smaller: it is the smallest now, hence the holder, and works on the
-//! resource while the first one does. No fault is needed. It would be right with ids from a
-//! durable sequence, where whoever comes later has the larger one: that is the right lock server,
-//! whose sequence is also the fence.
+//! A random id says nothing about arrival order. A later request with a smaller id becomes the
+//! holder while the first is still working. No fault is needed. Ids from a durable sequence would
+//! be correct, and would also serve as fencing tokens.
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;
 use node::NodeId;
 
-/// The smallest id of those known is the holder.
+/// Grants the lock to the smallest id seen.
 #[derive(Debug)]
 pub struct SmallestId;
 

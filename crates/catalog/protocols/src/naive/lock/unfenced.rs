@@ -1,20 +1,13 @@
-//! A lease that is granted to one and released by its owner alone: all is right at the server.
+//! A lease with a TTL that only its owner can release. The server is correct, but the resource is
+//! not fenced.
 //!
-//! # What the articles claim
+//! # The bug
 //!
-//! A time limit, so that a crashed holder does not block everybody, and the owner compared before
-//! the lock is deleted: then the lock is safe. So say most pages about
-//! distributed locks.
-//!
-//! # What is wrong
-//!
-//! The time limit runs at the server, the work at the holder, and neither sees the other's clock. A
-//! holder that is paused for longer than the TTL (a long collection of garbage, a stopped virtual
-//! machine, a slow disk) wakes up, believes that it still has the lock, and writes what it computed
-//! from its old read over everything that others have written since: a lost update, with one fault.
-//! A message that was under way for that long does the same. No check of the own clock before the
-//! write helps, for the pause may come after the check; the resource must refuse the write, and for
-//! that it has to know the number of the grant (rules 5.8 and 5.9 of the right lock).
+//! A holder that pauses for longer than the TTL (garbage collection, a suspended VM, a slow disk)
+//! wakes up believing that it still has the lock, and overwrites later updates with a value
+//! computed from its old read. A delayed message does the same. Checking the clock before the write
+//! does not help, because the pause can come after the check. The resource must reject the write by
+//! its fencing token, as in [`lease_lock`](crate::lease_lock).
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;

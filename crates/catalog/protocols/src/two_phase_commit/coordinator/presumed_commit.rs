@@ -1,22 +1,23 @@
-//! The coordinator where commit is presumed (R*: Mohan, Lindsay, Obermarck), rules 1.14–1.17.
+//! The coordinator under presumed commit (R*: Mohan, Lindsay and Obermarck).
 //!
-//! - 1.14 Force COLLECTING, which names all participants, before the first Prepare.
-//! - 1.15 Commit: force COMMIT, send Decision(C). No acks: with that record it may forget.
-//! - 1.16 Abort: force ABORT, send Decision(A), again and again until all have acked who voted
-//!   neither No nor ReadOnly; lazy END.
-//! - 1.17 Restart: COLLECTING alone → abort, by 1.16. An Inquiry without a record → commit.
+//! - 1.14 Force COLLECTING, which lists all participants, before the first Prepare.
+//! - 1.15 To commit: force COMMIT and send Decision(C). No acks are needed before forgetting.
+//! - 1.16 To abort: force ABORT, resend Decision(A) until all who voted neither No nor ReadOnly
+//!   have acked, then write a lazy END.
+//! - 1.17 After a restart, abort transactions that have only COLLECTING. Answer an Inquiry without
+//!   a record with commit.
 //!
 //! # Deviations
 //!
-//! - An abort in the execution round leaves no record and awaits no ack: nobody was asked to
-//!   prepare, so nobody will inquire.
-//! - A transaction that changes nothing ends with a lazy END in place of COMMIT. If a crash takes
-//!   that, its readers are told of an abort that means nothing to them.
+//! - An abort in the execution round is neither logged nor acked: nobody has prepared, so nobody
+//!   will inquire.
+//! - A read-only transaction ends with a lazy END instead of COMMIT. If a crash loses it, the
+//!   readers receive an abort, which is harmless.
 
 use super::*;
 
 impl Coordinator {
-    /// 1.14 From here on, no record means commit.
+    /// Logs COLLECTING. Once the transaction's records are gone, it is presumed committed.
     pub(super) fn collect(&self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         let Some(Transaction { request, phase: Phase::Working { parts, .. } }) = self.txs.get(&tx)
         else {
@@ -27,7 +28,7 @@ impl Coordinator {
         }
     }
 
-    /// 1.16 ABORT is on record before anybody hears of it.
+    /// Forces ABORT, then notifies the participants.
     pub(super) fn abort_on_record(
         &mut self,
         tx: TxId,
@@ -45,7 +46,7 @@ impl Coordinator {
         }
     }
 
-    /// 1.17 COLLECTING alone: abort. ABORT without END: Decision(A) again.
+    /// Aborts transactions that have only a COLLECTING record, and resends unfinished aborts.
     pub(super) fn recover(&mut self, log: &[Record], cx: &mut Cx<TwoPhaseCommit>) {
         let mut undecided = Set::new();
         for record in log {
@@ -79,7 +80,7 @@ impl Coordinator {
         }
     }
 
-    /// All votes are ReadOnly. COLLECTING, where there is one, must not be found alone.
+    /// Ends a read-only transaction, logging END if it has a COLLECTING record.
     pub(super) fn end_unchanged(&mut self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         match self.presume {
             Presume::Abort => drop(self.txs.remove(&tx)),

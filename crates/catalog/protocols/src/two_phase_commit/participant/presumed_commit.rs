@@ -1,10 +1,10 @@
-//! The participant where commit is presumed, rules 1.15 and 1.16: it is the abort that must be
-//! durable before the coordinator hears of it, and the commit that may be asked for again.
+//! The participant under presumed commit. An abort must be durable before it is acknowledged, while
+//! a lost commit can be asked for again.
 
 use super::*;
 
 impl Participant {
-    /// The outcome, from the coordinator or from a peer.
+    /// Applies an outcome from the coordinator or a peer.
     pub(super) fn on_recorded_decision(
         &mut self,
         tx: TxId,
@@ -12,8 +12,8 @@ impl Participant {
         cx: &mut Cx<TwoPhaseCommit>,
     ) {
         match (outcome, self.txs.get(&tx)) {
-            // 1.15 Lazy, and no Ack: if a crash takes it, an Inquiry brings it back. What other
-            // transactions make of these balances is later in the log.
+            // Lazy and unacknowledged: if a crash loses the record, an Inquiry recovers it.
+            // Transactions that depend on these balances come later in the log.
             (Outcome::Commit, Some(State::Prepared { redo, .. })) => {
                 cx.persist(Record::Committed { tx, request: redo.request });
                 self.release(tx, cx);
@@ -26,7 +26,7 @@ impl Participant {
                 self.txs.insert(tx, State::Aborted(Logged::Durably));
                 cx.send(tx.coordinator, Msg::Ack { tx });
             }
-            // G7 What was never prepared, or has aborted, needs no record to stay so.
+            // A transaction that never prepared, or has aborted, needs no record.
             (Outcome::Abort, None) if self.forgotten(tx) => {
                 cx.send(tx.coordinator, Msg::Ack { tx });
             }
@@ -37,7 +37,7 @@ impl Participant {
                 self.abort(tx, true, cx);
                 cx.send(tx.coordinator, Msg::Ack { tx });
             }
-            // G5
+            // Ignore a decision that repeats or contradicts the local outcome.
             (Outcome::Abort, Some(State::Committed)) | (Outcome::Commit, _) => {}
         }
     }

@@ -1,27 +1,26 @@
-//! Locks that are waited for: wound-wait (Rosenkrantz, Stearns, Lewis), rules 5.20–5.22.
+//! Wound-wait locking (Rosenkrantz, Stearns and Lewis).
 //!
-//! - 5.20 All locks are held until the outcome is durable: strict two-phase locking.
-//! - 5.21 Each transaction has an age that it keeps over retries. An older requester wounds a
-//!   younger holder: the wound goes to that one's coordinator, which aborts it unless it has
-//!   decided, and begins again. Then the older one waits for the locks; a younger requester only
-//!   waits, also for locks that are free and that an older one waits for.
-//! - 5.22 Who is prepared cannot be wounded: it has given up the right to abort. The older one
-//!   waits. Nobody waits for ever, for who is prepared anywhere waits for no lock (1.18).
+//! - 5.20 All locks are held until the outcome is durable (strict two-phase locking).
+//! - 5.21 A transaction keeps its age across retries. An older requester wounds a younger holder,
+//!   whose coordinator aborts and restarts it unless it has already decided. The older one then
+//!   waits for the locks. A younger requester only waits, even for free locks that an older one is
+//!   waiting for.
+//! - 5.22 A prepared transaction cannot be wounded, so the older one waits. This cannot deadlock,
+//!   because a prepared transaction already holds all its locks.
 //!
-//! So a transaction that waits for a waiting one is always the younger, and no cycle can form.
+//! A transaction that waits for a waiting one is always the younger, so no cycle can form.
 //!
 //! # Deviations
 //!
-//! - The age is the operation's id: clients count upwards, and every retry keeps it.
-//! - A wound that finds its transaction voting does nothing: that one waits for no lock any more.
-//! - A wound is sent once for each pair. One that is lost costs T_vote, which covers waiting too.
-//! - A wound for a transaction that has been aborted is answered by its Decision(A), which was
-//!   lost. One that finds nothing is not: a participant that only read may have forgotten a commit,
-//!   too.
+//! - The age is the request id, which clients increment and retries keep.
+//! - Wounding a transaction that is voting has no effect, since it no longer waits for locks.
+//! - A wound is sent once per pair. If it is lost, the vote timeout ends the wait.
+//! - A wound for an aborted transaction is answered by resending Decision(A). A wound for an
+//!   unknown one is ignored, because a read-only participant may have forgotten a commit.
 
 use super::*;
 
-/// Smaller is older.
+/// A transaction's priority. Smaller is older.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Age {
     call: u32,
@@ -47,7 +46,7 @@ pub(super) struct Queue {
 
 struct Waiting {
     work: Vec<(Key, Action)>,
-    /// Whom it has wounded.
+    /// The transactions that this one has already wounded.
     wounded: Set<TxId>,
 }
 
@@ -58,7 +57,7 @@ impl Queue {
 }
 
 impl Participant {
-    /// Work takes its place; [`wake`](Self::wake) sees whether it must wait.
+    /// Queues work by age. [`wake`](Self::wake) decides whether it has to wait.
     pub(super) fn enqueue(
         &mut self,
         tx: TxId,
@@ -73,9 +72,9 @@ impl Participant {
         self.queue.waiting.entry(Age::new(request, tx)).or_insert(Waiting { work, wounded });
     }
 
-    /// Whoever finds its locks free takes them, the oldest first, and whoever is over leaves. What
-    /// an older one waits for is not free: else a wounded one, back again, would take it before
-    /// the other is through with waiting for somebody else, and be wounded again, and so on.
+    /// Runs queued work whose locks are free, oldest first, and drops finished transactions. A key
+    /// that an older transaction waits for does not count as free; otherwise a restarted victim
+    /// would take it and be wounded over and over.
     pub(in super::super) fn wake(&mut self, cx: &mut Cx<TwoPhaseCommit>) {
         let mut queue = std::mem::take(&mut self.queue);
         let mut wanted = Set::new();
@@ -106,7 +105,7 @@ impl Participant {
         self.queue = queue;
     }
 
-    /// Who holds one of these keys, and whether it is prepared.
+    /// Returns each holder of a key in `work`, and whether it is prepared.
     fn holders(&self, work: &[(Key, Action)]) -> Vec<(Age, bool)> {
         let locked = work.iter().filter_map(|(key, _)| self.locks.get(key));
         let holders = locked.filter_map(|tx| match self.txs.get(tx)? {
@@ -117,7 +116,7 @@ impl Participant {
         holders.collect()
     }
 
-    /// Whether it has been answered, given up or forgotten.
+    /// Returns whether `tx` has been executed, aborted or forgotten.
     fn is_over(&self, tx: TxId) -> bool {
         self.txs.contains_key(&tx) || self.forgotten(tx)
     }
