@@ -187,7 +187,7 @@ fn camel(id: &str) -> String {
     parts.collect()
 }
 
-/// Leaves a file that has not changed as it is.
+/// Writes a file unless it already has this content, to avoid rebuilds.
 fn write(path: &Path, text: &str) -> Result<(), String> {
     if fs::read_to_string(path).is_ok_and(|there| there == text) {
         return Ok(());

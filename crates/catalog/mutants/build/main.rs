@@ -53,8 +53,7 @@ const PROTOCOLS: &[Protocol] = &[
     protocol("pipeline", "PartitionedLog", ""),
 ];
 
-/// What the head of a patch must say, after its first line: `<id>: <what it does>`.
-/// `also` may be left out.
+/// The header fields of a patch, after its first line `<id>: <what it does>`. `also` is optional.
 const KEYS: [&str; 6] = ["schedule", "expected", "also", "class", "scenario", "source"];
 const CLASSES: [(&str, &str); 5] =
     [("E", "E"), ("M", "M"), ("H", "H"), ("V", "V"), ("control", "Control")];
@@ -103,7 +102,7 @@ fn generate(out: &Path) -> Result<String, String> {
     Ok(code)
 }
 
-/// The patches of a folder, in the order in which people count: A2 before A10.
+/// Lists the patches in a directory in natural order: A2 before A10.
 fn patches(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut found: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
@@ -142,13 +141,12 @@ fn read_patch(protocol: &Protocol, path: &Path, shown: &str) -> Result<Patch, St
     Ok(Patch { shown, id, scenario, constant, diff })
 }
 
-/// What stands between commas; a dash is nothing.
+/// Splits a comma-separated list. A dash is the empty list.
 fn signatures(list: &str) -> Vec<&str> {
     list.split(',').map(str::trim).filter(|one| !one.is_empty() && *one != "-").collect()
 }
 
-/// The first line, and what stands behind each key. A line that is indented continues the one
-/// before.
+/// Parses a patch header into its summary and fields. An indented line continues the previous one.
 fn read_head(id: &str, head: &str) -> Result<(String, [String; 6]), String> {
     let mut lines: Vec<String> = Vec::new();
     for line in head.lines().filter(|line| !line.trim().is_empty()) {

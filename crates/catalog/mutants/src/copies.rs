@@ -1,25 +1,25 @@
-//! All copies of a protocol as one node: an engine for each protocol, and not one for each copy,
-//! is what keeps the build short.
+//! Wraps all copies of a protocol in one node type, so that the engine is compiled once per
+//! protocol rather than once per bug.
 
 use node::{Cx, Effect, Node};
 use std::cell::Cell;
 
 thread_local! {
-    /// The bug that is on, among those which share a copy.
+    /// The active bug, among those that share a copy.
     static ON: Cell<u16> = const { Cell::new(0) };
 }
 
-/// Which bug is on: a copy with the bodies of many asks.
+/// Returns the active bug. Merged function bodies dispatch on it.
 pub fn on() -> u16 {
     ON.get()
 }
 
-/// Puts a bug on until the next call, before anything of its copy is called.
+/// Activates a bug. Call it before running any code of the bug's copy.
 pub fn put_on(bug: u16) {
     ON.set(bug);
 }
 
-/// Makes what a copy's handler has done that of the node which holds the copy.
+/// Moves the effects of a copy's handler to the wrapping node's context.
 pub fn hand_over<C: Node, N: Node<Op = C::Op, Ret = C::Ret>>(
     mut from: Cx<C>,
     to: &mut Cx<N>,
@@ -46,8 +46,8 @@ pub fn hand_over<C: Node, N: Node<Op = C::Op, Ret = C::Ret>>(
     to.context = from.context;
 }
 
-/// One of the copies' messages, records or timers. Its text and its hash are the copy's own, so
-/// that faults, digests and stories are as if the copy ran alone.
+/// Defines an enum over the copies' messages, records or timers. It formats and hashes like the
+/// inner value, so faults, digests and traces are the same as for the copy alone.
 macro_rules! one_of {
     ($Name:ident: $($Copy:ident $on:literal $Inner:ty),+) => {
         #[doc = concat!("A `", stringify!($Name), "` of one of the copies.")]
@@ -77,15 +77,14 @@ macro_rules! one_of {
     };
 }
 
-/// The node that is any one of these copies. All nodes of a run are of the same one, so what comes
-/// from another never arrives.
+/// Defines a node that is any one of the copies. All nodes of a run use the same copy.
 macro_rules! any_of {
     ($Right:ty: $($Copy:ident $on:literal $Inner:ty),+) => {
         one_of!(Msg: $($Copy $on $Inner),+);
         one_of!(Record: $($Copy $on $Inner),+);
         one_of!(Timer: $($Copy $on $Inner),+);
 
-        /// Any one of the copies, or the right protocol.
+        /// One of the patched copies, or the correct protocol.
         pub enum Node {
             $(#[doc = stringify!($Copy)] $Copy($Inner)),+
         }
@@ -98,7 +97,7 @@ macro_rules! any_of {
             type Record = Record;
             type Timer = Timer;
 
-            /// The right one: a copy is made by who has chosen it.
+            /// Creates the correct protocol. Copies are created through `COPIES`.
             fn new(id: NodeId, config: &Self::Config) -> Self {
                 Self::Right(<$Right>::new(id, config))
             }
@@ -157,7 +156,7 @@ macro_rules! any_of {
 
             fn durable(log: &[Record]) -> Self::Durable {
                 match log.first() {
-                    // Of nothing, all of them say the same.
+                    // All copies agree on an empty log.
                     None => <$Right>::durable(&[]),
                     $(Some(Record::$Copy(_)) => {
                         put_on($on);
@@ -178,7 +177,7 @@ macro_rules! any_of {
     };
 }
 
-/// The records of a log as those of the copy that has written it.
+/// Unwraps a log into the records of the copy that wrote it.
 macro_rules! own {
     ($log:ident, $Copy:ident) => {
         $log.iter().filter_map(|record| match record {

@@ -1,42 +1,41 @@
-//! Planted bugs: copies of the protocols, in each of which a patch breaks one rule.
+//! Planted bugs: copies of the protocols, each with one rule broken by a patch. They prove that the
+//! checks can fail.
 //!
-//! `patches/<protocol>/<id>.patch` is a unified diff below a head that says what it breaks. What
-//! the heads say is always here. With the feature `copies`, which takes minutes to build, the build
-//! script applies each patch to the sources of `protocols` and makes a module of the result, so
-//! that all of them can be tried without building again; one that no longer applies ends the build.
-//! Patches of functions' bodies share a module, in which each function asks which bug is on.
-//! A harness that finds none of them is green for nothing.
+//! `patches/<protocol>/<id>.patch` is a unified diff with a header that describes the bug. The
+//! descriptions are always compiled. With the feature `copies`, which takes minutes to build, the
+//! build script also applies each patch to `protocols` and compiles the result; a stale patch fails
+//! the build. Patches that change only function bodies share a module that selects the bug at run
+//! time.
 //!
-//! A copy has the operations, results and configuration of the right protocol, and its own
-//! messages, records and timers. All copies of a protocol are one type, `two_phase_commit::Node`,
-//! which runs under the protocol's scenarios and is judged by its judges; `COPIES` beside it says
-//! what makes each.
+//! A copy shares the correct protocol's operations, results and configuration, but has its own
+//! messages, records and timers. All copies of a protocol form one type, such as
+//! `two_phase_commit::Node`, which runs under the protocol's scenarios. `COPIES` lists their
+//! constructors.
 
 #[cfg(feature = "copies")]
 #[macro_use]
 mod copies;
 
-/// What is known of a planted bug.
+/// The description of a planted bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bug {
     /// Its name on command lines, in files and in tables.
     pub id: &'static str,
     /// The protocol that is patched: the file or folder of that name in `protocols`.
     pub protocol: &'static str,
-    /// The scenario that it comes under, whose campaigns must find it.
+    /// The scenario whose campaigns must find it.
     pub scenario: &'static str,
-    /// What it does.
+    /// A one-line summary.
     pub what: &'static str,
     /// A schedule that exposes it.
     pub schedule: &'static str,
-    /// Who must find it, any one of these: the `checker / class` of its anomaly. Empty for a
-    /// control.
+    /// The signatures (`checker / class`), any one of which must report it. Empty for a control.
     pub expected: &'static [&'static str],
-    /// Who else may be the first to see it, because it looks earlier in the run.
+    /// Other signatures that may report it first, because their checks run earlier.
     pub also: &'static [&'static str],
     /// How rare it is.
     pub class: Class,
-    /// Where it was seen, or measured.
+    /// Where the bug comes from: a real system, or a rule number in the protocol's module docs.
     pub source: &'static str,
 }
 
@@ -67,7 +66,8 @@ impl Class {
         }
     }
 
-    /// In so many cases a campaign must find it, or must not find a control.
+    /// Returns the number of cases within which a campaign must find the bug, or must pass a
+    /// control.
     pub fn budget(self) -> u64 {
         match self {
             Self::E => 100,
@@ -79,7 +79,7 @@ impl Class {
 }
 
 impl Bug {
-    /// One line for lists: its class, who must find it, what it does.
+    /// Returns a one-line description: the class, the expected signatures and the summary.
     pub fn about(&self) -> String {
         let expected = self.expected.first().copied().unwrap_or("nobody");
         format!("{:<7}  {expected:<31}  {}", self.class.name(), self.what)

@@ -21,7 +21,7 @@ const ACCOUNTS: u16 = 2;
 /// What each account starts with.
 const OPENING: i64 = 10;
 
-/// Transfers and sums over one coordinator or two.
+/// The bank workload: transfers and sums through one or two coordinators.
 #[derive(Clone, Copy)]
 pub struct Bank {
     locking: Locking,
@@ -38,20 +38,20 @@ pub fn bank() -> Trial<TwoPhaseCommit, Bank> {
     Trial::new("bank", about, shape(), PLAIN)
 }
 
-/// The same with strict two-phase locking and wound-wait (5.20–5.22).
+/// The bank with strict two-phase locking and wound-wait.
 pub fn wound_wait() -> Trial<TwoPhaseCommit, Bank> {
     let about = "the bank under strict two-phase locking: the older wounds, the younger waits";
     let shape = Shape { marks: WAITING, ..shape() };
     Trial::new("bank_wound_wait", about, shape, Bank { locking: Locking::WoundWait, ..PLAIN })
 }
 
-/// The exhibit that waits for locks and does nothing against deadlock.
+/// Broken: waits for locks with no deadlock handling.
 pub fn in_any_order() -> Trial<TwoPhaseLocking, Bank> {
     let about = "locks are waited for in any order, and nothing ends a deadlock";
     Trial::exhibit("naive::two_phase_locking", about, shape(), PLAIN)
 }
 
-/// The bank over Paxos Commit, where nodes are lost for good.
+/// The bank over Paxos Commit, with permanent node failures.
 pub fn agreed() -> Trial<PaxosCommit, Bank> {
     let about =
         "transfers over Paxos Commit: money is conserved, also when nodes are lost for good";
@@ -59,12 +59,12 @@ pub fn agreed() -> Trial<PaxosCommit, Bank> {
     Trial::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
 }
 
-/// Where no node may be lost.
+/// Returns the shape without permanent node failures.
 fn shape() -> Shape {
     Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() }
 }
 
-/// What a campaign in which locks are waited for must have reached.
+/// The marks that a wound-wait campaign must reach.
 const WAITING: &[&str] = &[
     "a wounded transaction began again",
     "a younger transaction waited",
@@ -78,7 +78,7 @@ const WAITING: &[&str] = &[
     "retry found its operation applied",
 ];
 
-/// A `read_all` is drawn as one Read, which [`Scenario::fit`] makes one of every account.
+/// Draws an operation. A `read_all` starts as one Read, which [`Scenario::fit`] expands.
 fn op(dice: &mut Dice) -> Op {
     let amount = 1 + dice.below(9) as i64;
     let account = |dice: &mut Dice| (dice.below(4) as u16, Key(dice.below(ACCOUNTS.into()) as u16));
@@ -127,7 +127,7 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
         })
     }
 
-    /// A transfer takes at one participant what it gives at another; a `read_all` leaves none out.
+    /// Balances a transfer across two participants, and expands a `read_all` to every account.
     fn fit(&self, op: &mut Op, nodes: &[Config]) {
         if is_read_all(op) {
             *op = Op::read_all(accounts(nodes).map(|(at, key, _)| (at, key)));
@@ -157,7 +157,7 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
         Cast::of(nodes).role(node)
     }
 
-    /// Money moves, and is neither made nor lost, by every operation.
+    /// Requires every operation to conserve money.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let amount = |item: &Item| match item.action {
             Action::Add(amount) => amount,
@@ -176,7 +176,7 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
     }
 }
 
-/// Every committed `read_all` saw all the money there is.
+/// Checks that every committed `read_all` saw the full total.
 fn sums<N: Commit>(run: &Run<N>) -> Verdict {
     let opening = || accounts(&run.case.nodes).map(|(at, key, sum)| ((at, key), sum));
     let mut ledger = None;

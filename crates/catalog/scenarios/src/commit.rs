@@ -1,13 +1,11 @@
-//! What every atomic commitment owes: the facts of its runs that scenarios hand to the rules of
-//! [`checkers::commit`] and [`checkers::conservation`], and their clusters.
+//! Cluster setup and checks for atomic commitment, built on [`checkers::commit`] and
+//! [`checkers::conservation`].
 //!
-//! While a run goes on, [`Judge`] looks at what becomes durable, at what nodes believe where that
-//! decides something, and at what clients are told: AC1 to AC3, effects, balances. Each is judged
-//! at the step that breaks it, because a later repair can make the end states agree.
+//! During a run, [`Judge`] checks AC1 to AC3, effects and balances against logs, volatile state and
+//! client responses. It checks every step, because a later repair could hide a violation.
 //!
-//! At the end, [`agreed`] is AC1 once more, over what nodes believe; [`settled`] is AC5; and
-//! [`verdicts`] compares what clients were told with what is durable, and every balance with the
-//! operations that are in it; AC4 is asked of calm cases.
+//! At the end, [`agreed`] checks AC1 on volatile state, and [`settled`] checks AC5. [`verdicts`]
+//! compares responses and balances with the logs, and checks AC4 in fault-free cases.
 
 mod judge;
 mod verdicts;
@@ -23,7 +21,7 @@ use std::fmt;
 use std::time::Duration;
 use world::{Case, FaultKind, Faults, Scene};
 
-/// A commit protocol, right or not.
+/// A commit protocol, correct or naive.
 pub trait Commit:
     Node<Op = Op, Ret = Ret, Config = Config> + Observe<Durable = Durable, View = View>
 {
@@ -34,10 +32,10 @@ impl<N> Commit for N where
 {
 }
 
-/// Faults that a commit protocol survives: nobody reads a wall clock, and no node may be lost.
+/// The faults that commit protocols tolerate: all but wall-clock faults and permanent failures.
 pub const FAULTS: Faults = NO_WALL_CLOCKS.without(Faults::of(&[FaultKind::Retire]));
 
-/// What a campaign with a right protocol must have reached.
+/// The marks that a campaign of a correct protocol must reach.
 pub const MARKS: &[&str] = &[
     "coordinator restarted with a commit to finish",
     "in-doubt participant inquired",
@@ -47,7 +45,7 @@ pub const MARKS: &[&str] = &[
     "retry found its operation applied",
 ];
 
-/// Timers that stand in no fixed ratio to each other: bugs hide behind ratios.
+/// Draws each timeout independently, since fixed ratios between them can hide bugs.
 pub fn timing(dice: &mut Dice) -> Config {
     let mut time = || Duration::from_millis(20 + dice.below(381));
     Config {
@@ -61,7 +59,7 @@ pub fn timing(dice: &mut Dice) -> Config {
     }
 }
 
-/// Coordinators first, then participants with these accounts each.
+/// Builds a cluster: the coordinators, then participants that each have these balances.
 pub fn cluster(
     coordinators: u16,
     participants: u16,
@@ -76,7 +74,7 @@ pub fn cluster(
     roles.map(|role| Config { role, ..timing.clone() }).collect()
 }
 
-/// The same with so many acceptors behind.
+/// Appends `count` acceptors to a cluster.
 pub fn with_acceptors(mut nodes: Vec<Config>, count: u16) -> Vec<Config> {
     let first = nodes.len() as u16;
     let Some(timing) = nodes.first().cloned() else { return nodes };
@@ -90,7 +88,7 @@ pub fn with_acceptors(mut nodes: Vec<Config>, count: u16) -> Vec<Config> {
     nodes
 }
 
-/// Transactions that are in doubt: at a node that is down, those without an outcome on record.
+/// Returns the in-doubt transactions, reading the log of any node that is down.
 pub fn in_doubt<N: Commit>(scene: &dyn Scene<N>) -> Vec<Pending> {
     let at = |node| {
         let in_doubt: Vec<TxId> = match scene.state(node) {
@@ -102,25 +100,25 @@ pub fn in_doubt<N: Commit>(scene: &dyn Scene<N>) -> Vec<Pending> {
     scene.ids().flat_map(at).collect()
 }
 
-/// Whoever may be lost for good, all together: everybody, but of 2F+1 acceptors F, those that are
-/// asked first.
+/// Returns the nodes that may all fail permanently: every coordinator and participant, and the
+/// first F of 2F+1 acceptors.
 pub fn losable(nodes: &[Config]) -> Vec<NodeId> {
     let acceptors = Cast::of(nodes).acceptors;
     let kept = acceptors.get(acceptors.len().saturating_sub(1) / 2..).unwrap_or_default();
     (0..nodes.len() as u16).map(NodeId).filter(|node| !kept.contains(node)).collect()
 }
 
-/// Whether a majority of the acceptors lives, where there are any.
+/// Returns whether a majority of the acceptors, if there are any, survives.
 pub fn has_majority(case: &Case<Op, Config>) -> bool {
     let acceptors = Cast::of(&case.nodes).acceptors;
     let lost = acceptors.iter().filter(|acceptor| case.lost().any(|lost| lost == **acceptor));
     acceptors.is_empty() || lost.count() < acceptors.len().div_ceil(2)
 }
 
-/// The rules, over nodes by their index.
+/// The commit checker, with nodes identified by index.
 type Rules = checkers::commit::Commit<TxId, Call, Part>;
 
-/// An operation, as messages name it.
+/// A request id, formatted for violation messages.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Call(pub(crate) RequestId);
 
@@ -130,7 +128,7 @@ impl fmt::Debug for Call {
     }
 }
 
-/// An account of a participant, by that one's number in operations.
+/// An account: a participant's index and a key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Account(u16, Key);
 
@@ -140,7 +138,7 @@ impl fmt::Debug for Account {
     }
 }
 
-/// What a node is called. It becomes text only where something is broken.
+/// A node's role and number, formatted only when a violation is reported.
 #[derive(Clone, Copy)]
 enum Part {
     Coordinator,
@@ -162,19 +160,18 @@ impl fmt::Display for Part {
     }
 }
 
-/// Who plays which part.
+/// The nodes of a cluster, grouped by role.
 #[derive(Clone, Debug, Default)]
 pub struct Cast {
-    /// Those that take requests.
     pub coordinators: Vec<NodeId>,
-    /// Those that vote, in the order in which operations number them.
+    /// In the order in which operations index them.
     pub participants: Vec<NodeId>,
-    /// Those that agree on votes, where the protocol has any.
+    /// Empty except in Paxos Commit.
     pub acceptors: Vec<NodeId>,
 }
 
 impl Cast {
-    /// Reads it from the nodes' configurations.
+    /// Groups nodes by their configured roles.
     pub fn of<'a>(nodes: impl IntoIterator<Item = &'a Config>) -> Self {
         let mut cast = Self::default();
         for (id, config) in (0..).map(NodeId).zip(nodes) {
@@ -187,7 +184,7 @@ impl Cast {
         cast
     }
 
-    /// The name in stories.
+    /// Returns a node's display name.
     pub fn role(&self, node: NodeId) -> String {
         self.part(node).to_string()
     }
@@ -204,12 +201,12 @@ impl Cast {
             .unwrap_or(Part::None(node))
     }
 
-    /// What each of so many nodes plays.
+    /// Returns the role of each node.
     fn parts(&self, nodes: usize) -> Vec<Part> {
         (0..nodes as u16).map(|node| self.part(NodeId(node))).collect()
     }
 
-    /// What every account starts with, from the nodes' configurations.
+    /// Returns every account with its initial balance.
     fn accounts<'a>(
         &self,
         nodes: impl IntoIterator<Item = &'a Config>,
@@ -227,18 +224,18 @@ impl Cast {
         )
     }
 
-    /// The index of the node that operations give this number.
+    /// Returns the node index of participant `at`.
     fn party(&self, at: u16) -> usize {
         self.participants[usize::from(at)].index()
     }
 
-    /// The participant's number in operations.
+    /// Returns a node's index among the participants.
     fn number(&self, node: NodeId) -> Option<u16> {
         self.participants.iter().position(|other| *other == node).map(|place| place as u16)
     }
 }
 
-/// The cluster without one node, as long as this many coordinators and participants are left.
+/// Removes `node`, unless that leaves fewer than `least` coordinators and participants.
 pub fn without_node(nodes: &[Config], node: NodeId, least: (usize, usize)) -> Option<Vec<Config>> {
     let cast = Cast::of(nodes);
     let coordinator = cast.coordinators.contains(&node);
@@ -267,8 +264,8 @@ pub fn without_node(nodes: &[Config], node: NodeId, least: (usize, usize)) -> Op
     Some(nodes)
 }
 
-/// Whether every node plays the part that coordinators know it in, and every call goes to a
-/// coordinator and names participants that exist.
+/// Returns whether the roles match the coordinators' lists, and every call goes to a coordinator
+/// and names existing participants.
 pub fn is_addressed(case: &Case<Op, Config>) -> bool {
     let cast = Cast::of(&case.nodes);
     let known = (0..).map(NodeId).zip(&case.nodes).all(|(node, config)| match &config.role {

@@ -1,12 +1,12 @@
-//! Medical records behind HTTP on trial: several agents read a record, add to it, and put it back,
-//! and nothing that was put is lost.
+//! Medical records over HTTP: several agents read a record, append to it and put it back, and no
+//! update may be lost.
 //!
-//! What is judged:
+//! Checks:
 //!
-//! - **at every step**: what is put has all that was there, and at its end one entry more; no
-//!   operation takes effect twice, and none that failed takes effect;
-//! - **at the end**: each record's history is linearizable, with what the origin is left with as
-//!   the last one to look; what was done is there; nothing that was begun is left undone.
+//! - **At every step**: each write appends exactly one entry. No operation takes effect twice, and
+//!   no failed one takes effect.
+//! - **At the end**: each record's history, with a final read of the origin, is linearizable.
+//!   Acknowledged updates are durable, and every operation has finished.
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
@@ -24,11 +24,11 @@ use world::Scene;
 
 const ORIGIN: NodeId = NodeId(0);
 
-/// Looks and entries through agents, at one origin.
+/// The workload: reads and appends through agents, at one origin server.
 #[derive(Clone, Copy)]
 pub struct Records;
 
-/// If-Match, If-None-Match, 412, 428.
+/// Conditional requests with `If-Match` and `If-None-Match`.
 pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
     let about = "HTTP's conditional requests: If-None-Match to read, If-Match or 412 to write";
     let marks = &[
@@ -43,19 +43,19 @@ pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
     Trial::new("conditional_requests", about, Shape { marks, ..shape() }, Records)
 }
 
-/// The exhibit whose writes have no condition.
+/// Broken: writes have no condition.
 pub fn on_reads() -> Trial<EtagOnReads, Records> {
     let about = "conditions on reads alone: the second of two writers wipes out the first";
     Trial::exhibit("naive::etag_on_reads", about, shape(), Records)
 }
 
-/// The exhibit that makes a refused write again.
+/// Broken: a rejected write is retried.
 pub fn retried() -> Trial<EtagRetried, Records> {
     let about = "412 taken for not done: a write whose answer was lost is done twice";
     Trial::exhibit("naive::etag_retried", about, shape(), Records)
 }
 
-/// An agent may be lost.
+/// Allows one agent to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -68,7 +68,7 @@ where
 
     common_methods!();
 
-    /// Most are about one record, and few forget to say what they have seen.
+    /// Draws operations, mostly on one record. A few are unconditional writes.
     fn op(&self) -> impl Strategy<Value = Op> {
         let patient = prop_oneof![5 => Just(Patient(0)), 1 => Just(Patient(1))];
         let look = patient.clone().prop_map(|patient| Op::Look { patient });
@@ -102,7 +102,7 @@ where
         (1..nodes.len() as u16).map(NodeId).collect()
     }
 
-    /// An agent knows nothing that is not elsewhere.
+    /// Agents have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         self.entries(nodes, 0)
     }
@@ -120,7 +120,7 @@ where
         }
     }
 
-    /// One of several agents may be lost.
+    /// Allows an agent to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         is_drawn(case, &self.entries(&case.nodes, 0), |node, first| {
             let role = if node == ORIGIN { Role::Origin } else { Role::Agent };
@@ -155,8 +155,8 @@ where
     }
 }
 
-/// The history, with what the origin is left with: which of the entries of unknown outcome are
-/// there is known now, and in the end somebody looks at every record.
+/// Returns the history with unknown appends resolved from the origin's log, and a final read of
+/// every record.
 fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
     let mut records = Map::new();
     for written in &durable.written {
@@ -186,7 +186,7 @@ fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> His
     History { events }
 }
 
-/// What was asked and told, and what was written.
+/// The invariant's state: the requests, responses and writes checked so far.
 #[derive(Default)]
 struct Seen {
     updates: Updates<Op, Ret>,
@@ -218,8 +218,7 @@ impl Seen {
     }
 }
 
-/// What each record is: a chain of entries, to whose end every addition adds one. Nobody overwrites
-/// it.
+/// The sequential model: each record is an append-only list.
 struct Chains;
 
 impl Model for Chains {

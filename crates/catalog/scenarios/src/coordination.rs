@@ -1,13 +1,13 @@
-//! A coordination service on trial: workers lock items with ZooKeeper's recipe, and decide
-//! transactions by creating nodes.
+//! A coordination service: workers lock items with ZooKeeper's recipe, and decide transactions by
+//! creating znodes.
 //!
-//! What is judged:
+//! Checks:
 //!
-//! - **at the store, at every step**: fences never go back, and who writes has read what is there;
-//! - **at the service, at every step**: no lock node outlives its session; an item's holder has the
-//!   lowest of its nodes, and each other worker waits for the one before its own, so that a release
-//!   wakes one;
-//! - **at the end**: items and decisions are linearizable; nobody waits, and no lock is left.
+//! - **At the store, at every step**: fences never decrease, and each write is based on the current
+//!   value.
+//! - **At the service, at every step**: no lock znode outlives its session. The holder has the
+//!   lowest znode, and each waiter watches its predecessor, so a release wakes one worker.
+//! - **At the end**: items and decisions are linearizable, nobody waits, and no lock is left.
 
 use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
@@ -23,7 +23,7 @@ use protocols::replicated;
 use std::time::Duration;
 use world::Scene;
 
-/// How many servers there are; a minority of them is one.
+/// The size of the ensemble, which tolerates one failure.
 const SERVERS: u16 = 3;
 const STORE: NodeId = NodeId(SERVERS);
 
@@ -31,7 +31,7 @@ const STORE: NodeId = NodeId(SERVERS);
 const ITEMS: u8 = 2;
 const TRANSACTIONS: u8 = 6;
 
-/// Locks and decisions through workers.
+/// The workload: locks and decisions through workers.
 #[derive(Clone, Copy)]
 pub struct Coordination {
     /// Whether lock nodes are ephemeral.
@@ -58,21 +58,21 @@ pub fn coordination() -> Trial<ZooKeeper, Coordination> {
     Trial::new("coordination", about, Shape { marks, ..shape() }, CORRECT)
 }
 
-/// The exhibit that reads decisions from any server, as it has them.
+/// Broken: reads decisions from any server without a sync.
 pub fn without_sync() -> Trial<ZooKeeper, Coordination> {
     let about = "decisions are read from any server without a sync: some are missed";
     let setup = Coordination { sync: false, ..CORRECT };
     Trial::exhibit("naive::decision_without_sync", about, shape(), setup)
 }
 
-/// The exhibit whose lock nodes are like all others.
+/// Broken: lock znodes are not ephemeral.
 pub fn plain_nodes() -> Trial<ZooKeeper, Coordination> {
     let about = "a lock is a plain node, not an ephemeral one: who dies with it has it for ever";
     let setup = Coordination { ephemeral: false, ..CORRECT };
     Trial::exhibit("naive::lock_plain_node", about, shape(), setup)
 }
 
-/// One server or one worker may be lost.
+/// Allows one server or worker to fail permanently.
 fn shape() -> Shape {
     Shape {
         faults: NO_WALL_CLOCKS,
@@ -83,7 +83,7 @@ fn shape() -> Shape {
     }
 }
 
-/// The servers, the store, then workers: all that differs is what each is there for.
+/// Builds a cluster: the servers, the store, then the workers.
 fn cluster(first: &Config, workers: u16) -> Vec<Config> {
     let servers = (0..SERVERS).map(|_| Role::Server);
     let workers = (0..workers).map(|_| Role::Worker);
@@ -147,12 +147,12 @@ where
         workers(nodes).collect()
     }
 
-    /// The store is one node, and has no second copy.
+    /// The store is not replicated, so it may not fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         (0..nodes.len() as u16).map(NodeId).filter(|node| *node != STORE).collect()
     }
 
-    /// The service is as it is; there may be fewer who use it.
+    /// Removes a worker. The ensemble's size is fixed.
     fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
         let left = workers(nodes).count().checked_sub(1).filter(|left| *left > 0)?;
         workers(nodes).any(|worker| worker == node).then(|| cluster(&nodes[0], left as u16))
@@ -260,7 +260,7 @@ fn violated(what: &'static str, message: String) -> Judged {
     Err(Box::new(Anomaly::new("locks", what, message)))
 }
 
-/// What the store has on record.
+/// The state in the store's log, as checked so far.
 #[derive(Default)]
 struct Items {
     /// The last fence of each item, and what it holds.
@@ -295,7 +295,7 @@ impl Items {
     }
 }
 
-/// What running nodes believe.
+/// Returns the volatile state of every running node.
 fn views<N>(scene: &dyn Scene<N>) -> impl Iterator<Item = (NodeId, View)>
 where
     N: Observe<View = View>,
@@ -303,7 +303,7 @@ where
     scene.ids().filter_map(|node| Some((node, scene.state(node)?.view())))
 }
 
-/// The latest change, the sessions and the lock nodes of the server that knows most.
+/// Returns the zxid, sessions and lock znodes of the most up-to-date server.
 fn newest_tree<N>(scene: &dyn Scene<N>) -> Option<(Zxid, Set<Zxid>, Map<Zxid, LockNode>)>
 where
     N: Observe<View = View>,
@@ -315,7 +315,7 @@ where
     trees.max_by_key(|(zxid, ..)| *zxid)
 }
 
-/// What workers make of the newest tree.
+/// Checks the workers' lock states against the newest tree.
 fn look_at_locks<N>(scene: &dyn Scene<N>, ephemeral: bool) -> Judged
 where
     N: Observe<Durable = Vec<Access>, View = View>,
@@ -328,7 +328,7 @@ where
         return violated("orphan lock", message);
     }
     for (worker, view) in views(scene) {
-        // Whose node has gone with its session does not know it yet.
+        // A worker whose session has expired may not know it yet.
         let View::Worker { seen, node: Some(node), lock, .. } = view else { continue };
         let Some(LockNode { item, .. }) = locks.get(&node).filter(|_| seen <= zxid) else {
             continue;
@@ -351,10 +351,10 @@ where
     Ok(())
 }
 
-/// What each item and each transaction is.
+/// The sequential model of items and transaction decisions.
 struct Cells;
 
-/// The state of either.
+/// The state of an item or a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Cell {
     Holds(u32),

@@ -1,17 +1,15 @@
-//! Data synchronisation on trial: replicas that are written to while they are cut off end up with
-//! the same, nothing that was acknowledged is lost, and stamps order causes before effects.
+//! Data synchronization: replicas written during a partition must converge, lose no acknowledged
+//! write, and timestamp causes before effects.
 //!
-//! Clients read, write and edit a few records at any replica. What is judged:
+//! Clients read, write and edit a few records at any replica. Checks:
 //!
-//! - **at every step**: what a replica has on disk stays there until it is replaced by a write that
-//!   had read it; what is acknowledged is on disk; a replica never forgets what it has seen; what
-//!   is read was written; stamps keep the clock condition, over restarts and whatever wall clocks
-//!   say;
-//! - **at the end**: all replicas have the same, and nothing that was acknowledged is missing.
+//! - **At every step**: a durable value stays until a write that read it replaces it. Acknowledged
+//!   writes are durable, replicas forget nothing, and reads return written values. Timestamps
+//!   satisfy the clock condition across restarts and wall-clock faults.
+//! - **At the end**: all replicas are equal, and no acknowledged write is missing.
 //!
-//! A replica whose stamps are too far ahead is refused, and stays apart for as long as its clock is
-//! wrong, also after heal. Where that went on to the end, replicas need not have the same; whatever
-//! a replica has is safe all the same.
+//! A replica whose timestamps are too far ahead is rejected for as long as its clock is wrong, even
+//! after faults heal. If that lasts to the end, convergence is not required, but safety still is.
 
 use crate::is_drawn;
 use crate::trial::{Trial, common_methods};
@@ -30,10 +28,10 @@ use protocols::naive::{SyncLamport, SyncWallClock};
 use std::time::Duration;
 use world::{FaultKind, Faults, Scene};
 
-/// Within this time, if nobody has refused anybody, all replicas have heard of everything.
+/// The time within which all replicas converge, unless a message is rejected.
 const QUIET: Duration = Duration::from_secs(4);
 
-/// Reads, writes and edits at any of a few replicas.
+/// The workload: reads, writes and edits at any of a few replicas.
 #[derive(Clone, Copy)]
 pub struct DataSync;
 
@@ -54,19 +52,19 @@ pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
     Trial::new("data_sync", about, Shape { marks, ..shape() }, DataSync)
 }
 
-/// The exhibit in which the last writer by the wall clock wins.
+/// Broken: the last writer by wall clock wins.
 pub fn wall_clock() -> Trial<SyncWallClock, DataSync> {
     let about = "the last writer by the wall clock wins: acknowledged writes are lost";
     Trial::exhibit("naive::sync_wall_clock", about, shape(), DataSync)
 }
 
-/// The exhibit in which it is the last writer by a count that two replicas may share.
+/// Broken: the last writer wins by a Lamport counter that can tie.
 pub fn lamport() -> Trial<SyncLamport, DataSync> {
     let about = "the last writer by a count without a node's number wins: replicas stay apart";
     Trial::exhibit("naive::sync_lamport", about, shape(), DataSync)
 }
 
-/// Any clock may be wrong.
+/// Allows every clock fault.
 fn shape() -> Shape {
     Shape {
         // A write is acknowledged by one replica, and lost with it.
@@ -112,7 +110,7 @@ where
         Some(vec![config; replicas])
     }
 
-    /// All nodes are replicas, have been told the same, and stay.
+    /// Requires identically configured replicas, none of which fails permanently.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let replicas = case.nodes.len();
         let all: Vec<NodeId> = (0..replicas as u16).map(NodeId).collect();
@@ -159,8 +157,8 @@ where
         Verdict::from(at_the_end(run).map(drop))
     }
 
-    /// From a write's acknowledgement to its presence at every replica; and how many came so far,
-    /// for each second from the first acknowledgement to the last arrival.
+    /// Measures the time from a write's acknowledgement until every replica has it, and the number
+    /// of writes synchronized per second.
     fn measure(&self, run: &Run<N>) -> Vec<Sample> {
         let durable: Vec<Durable> = run.ids().map(|id| N::durable(run.durable(id))).collect();
         let arrived = |dot: Dot| {
@@ -169,7 +167,7 @@ where
                 false => {
                     let (at, _) = durable.merged.iter().find(|(_, seen)| seen.has(dot))?;
                     let local = u64::try_from(at.as_nanos()).ok()?;
-                    // Nobody knows by which clock it was, if there was another one before.
+                    // After a reboot it is unknown which clock gave the reading.
                     let clock = run.clock(id).filter(|clock| clock.reboots.is_empty());
                     clock.map(|clock| clock.global(local))
                 }
@@ -193,7 +191,7 @@ where
     }
 }
 
-/// Whether a replica has refused a message so late that not all may be told by now.
+/// Returns whether a replica rejected a message too late for convergence to be required.
 fn refused_of_late<N>(run: &Run<N>) -> bool
 where
     N: Node<Config = Config> + Observe<View = View>,
@@ -207,8 +205,7 @@ where
     })
 }
 
-/// What is left of all that happened. Writes are told in an order in which what was read comes
-/// before who read it.
+/// Builds the final facts, feeding writes to the checker in causal order.
 fn at_the_end<N>(run: &Run<N>) -> Result<Facts, Box<Anomaly>>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable>,
@@ -232,7 +229,7 @@ where
     Ok(facts)
 }
 
-/// What is on disks, and what clients were told.
+/// The durable writes and client responses checked so far.
 struct Facts {
     sync: Siblings<NodeId, Key, Dot>,
     values: Map<(Key, Dot), u32>,
@@ -240,11 +237,11 @@ struct Facts {
     done: Set<(NodeId, u32)>,
     /// The calls of writes, by what they wrote.
     calls: Map<(Key, Dot), u32>,
-    /// What each operation of the history is about.
+    /// The key of each operation in the history.
     asked: Map<u32, Key>,
-    /// How many of each replica's writes have been looked at.
+    /// The number of writes already checked, per replica.
     writes: Map<NodeId, usize>,
-    /// How many events have been looked at.
+    /// The number of history events already checked.
     events: usize,
 }
 
@@ -261,7 +258,7 @@ impl Facts {
         }
     }
 
-    /// What a replica has taken since it was last looked at.
+    /// Checks the writes that a replica has accepted since the last call.
     fn write(&mut self, node: NodeId, durable: &Durable) -> Judged {
         let before = self.writes.insert(node, durable.writes.len()).unwrap_or(0);
         durable.writes.iter().skip(before).try_for_each(|write| self.written(node, write))
@@ -279,7 +276,7 @@ impl Facts {
         Err(Box::new(Anomaly::new("idempotency", "double effect", message)))
     }
 
-    /// What stands in a replica's records.
+    /// Checks the values that a replica stores.
     fn store(&mut self, node: NodeId, durable: &Durable) -> Judged {
         for (key, siblings) in &durable.siblings {
             self.sync.stored(node, *key, siblings.iter().map(|sibling| sibling.dot))?;
@@ -296,7 +293,7 @@ impl Facts {
         Err(Box::new(Anomaly::new("convergence", "phantom version", message)))
     }
 
-    /// What clients were told since it was last called.
+    /// Checks the client responses since the last call.
     fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         let new = &events[self.events..];
         self.events = events.len();
@@ -330,11 +327,11 @@ impl Facts {
     }
 }
 
-/// What replicas have shown while they ran.
+/// The timestamps that running replicas have issued, as checked so far.
 #[derive(Default)]
 struct Shown {
     clock: Clock<NodeId, Stamp>,
-    /// How many stamps of which life have been looked at.
+    /// For each replica, its incarnation and the number of timestamps checked.
     stamps: Map<NodeId, (Incarnation, u64)>,
     seen: Map<NodeId, Seen>,
 }
@@ -351,7 +348,7 @@ impl Shown {
             Some((same, before)) if same == life => before,
             _ => 0,
         };
-        // A replica that does much in one step shows the last of it.
+        // A replica exposes only its most recent timestamps.
         let new = recent.len().min((stamps - before) as usize);
         for stamped in &recent[recent.len() - new..] {
             match stamped.cause {

@@ -1,12 +1,12 @@
-//! Payments under idempotency keys on trial: each intent is paid once, and told alike to everybody.
+//! Payments with idempotency keys: each is made once, and every retry gets the same response.
 //!
-//! Calls of different clients share keys, as the retries of an impatient user do; now and then one
-//! comes with another request. What is judged:
+//! Different clients share keys, like the retries of an impatient user, and occasionally reuse one
+//! for a different request. Checks:
 //!
-//! - **at every step**: an intent has at most one credit and one charge, every answer to it is the
-//!   same, and `Mismatch` comes only where two requests share a key;
-//! - **at the end**: what was told to be paid is credited, and charged if it was by card; amounts
-//!   are those that were asked for; nothing that was begun is left undone.
+//! - **At every step**: a key has at most one credit and one charge, all its responses agree, and
+//!   `Mismatch` occurs only if two requests share the key.
+//! - **At the end**: acknowledged payments are credited, and charged if by card, with the requested
+//!   amounts. Every payment has finished.
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
@@ -26,11 +26,11 @@ use world::Scene;
 const STORE: NodeId = NodeId(0);
 const PROVIDER: NodeId = NodeId(1);
 
-/// Payments through workers, over one store and one provider.
+/// The workload: payments through workers, with one store and one provider.
 #[derive(Clone, Copy)]
 pub struct Payments;
 
-/// Idempotency keys.
+/// The correct protocol.
 pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
     let about = "payments under idempotency keys: each intent is paid once, and told alike";
     let marks = &[
@@ -47,19 +47,19 @@ pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
     Trial::new("idempotency", about, Shape { marks, ..shape() }, Payments)
 }
 
-/// The exhibit that looks a key up, pays, and remembers the key.
+/// Broken: looks up the key, pays, then stores the key.
 pub fn check_then_act() -> Trial<IdempotencyCheckThenAct, Payments> {
     let about = "the key is looked up, and remembered after the effect: copies pay twice";
     Trial::exhibit("naive::idempotency_check_then_act", about, shape(), Payments)
 }
 
-/// The exhibit that records the key, and then pays.
+/// Broken: stores the key, then pays.
 pub fn key_first() -> Trial<IdempotencyKeyFirst, Payments> {
     let about = "the key is recorded before the effect: a crash between loses the payment";
     Trial::exhibit("naive::idempotency_key_first", about, shape(), Payments)
 }
 
-/// A worker may be lost.
+/// Allows one worker to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -108,7 +108,7 @@ where
         nodes.first().map(|config| config.workers.clone()).unwrap_or_default()
     }
 
-    /// A worker knows nothing that is not elsewhere.
+    /// Workers have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         self.entries(nodes, 0)
     }
@@ -129,7 +129,7 @@ where
         }
     }
 
-    /// One of several workers may be lost.
+    /// Allows a worker to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let workers: Vec<NodeId> = (2..case.nodes.len() as u16).map(NodeId).collect();
         is_drawn(case, &workers, |node, first| {
@@ -182,14 +182,14 @@ fn role_of(node: NodeId, config: &Config) -> Config {
     Config { role, ..config.clone() }
 }
 
-/// What was asked and told, and what has been paid.
+/// The invariant's state: the requests, responses and payments checked so far.
 #[derive(Default)]
 struct Seen {
     credits: Idempotency<Key, Body, Ret>,
     charges: Idempotency<Key, Body, ()>,
     asked: Map<u32, Op>,
     heard: usize,
-    /// Of credits and of charges, how many of each key have been looked at.
+    /// The number of credits and of charges already checked, per key.
     counted: [Map<Key, usize>; 2],
 }
 
@@ -239,13 +239,13 @@ impl Seen {
     }
 }
 
-/// The numbers of the effects under a key that have come since it was last looked at.
+/// Returns the indices of a key's effects that are new since the last call.
 fn news(counted: &mut Map<Key, usize>, key: Key, now: usize) -> Range<usize> {
     let before = counted.insert(key, now).unwrap_or(0);
     before..now
 }
 
-/// What an answer says of its key. A decline is final too, and has no effect.
+/// Translates a response for the idempotency checker. A decline is final and has no effect.
 fn answer(ret: Ret) -> Answer<Ret> {
     match ret {
         Ret::Paid { .. } => Answer::Done(ret),
@@ -255,7 +255,7 @@ fn answer(ret: Ret) -> Answer<Ret> {
     }
 }
 
-/// Every credit is of an amount that was asked for, and one by card has its charge.
+/// Checks that every credit has a requested amount, and a matching charge if it was by card.
 fn statements<N: Node<Op = Op> + Observe<Durable = Durable>>(run: &Run<N>) -> Verdict {
     let durable = |node| N::durable(run.durable(node));
     let (credits, charges) = (durable(STORE).credits, durable(PROVIDER).charges);

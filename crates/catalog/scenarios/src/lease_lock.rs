@@ -1,19 +1,18 @@
-//! The lease lock on trial: one holder at a time, growing fences, and no update lost.
+//! The lease lock: one holder at a time, increasing fences, and no lost update.
 //!
-//! Four judges, each with its own evidence:
+//! Checks:
 //!
-//! - **The durable logs, at every step** (`Audit`): every write of the store adds one to what it
-//!   found (no lost update), every request is applied at most once, and what a client was told is
-//!   there, with the value it was told. As an answered increment is durable before its client asks
-//!   again, this is linearizability of a counter. A fence is granted once, and neither fences nor
-//!   registered tokens ever go back.
-//! - **The holders' steps, after the run** (`holds`): holds of one object form the history of a
-//!   fenced mutex. A hold is what its holder believes by its own clock (rule 5.7), mapped to global
-//!   time; what a paused holder does after its bound is the fence's business, not the lock's.
-//! - **The line at the lock server, at every step** (`Line`): while one waits, nobody else is
-//!   granted the same lock twice.
-//! - **Progress**: with time enough in a lease to work, nothing is left undone at the end, no lock
-//!   is held or waited for, and who asks well after heal is served in time.
+//! - **Logs, at every step** (`Audit`): every write adds one to the current value, every request is
+//!   applied at most once, and every response matches a durable write. Together these make the
+//!   counter linearizable. A fence is granted once, and fences and registered tokens never
+//!   decrease.
+//! - **Holds, at the end** (`holds`): the holds of each object form the history of a fenced mutex.
+//!   A hold lasts as long as its holder's clock allows, mapped to global time. Later writes by a
+//!   paused holder are left to the fence.
+//! - **Fairness, at every step** (`Line`): while a request waits, no other holder gets the lock
+//!   twice.
+//! - **Progress**: if leases are long enough, all requests finish, all locks end up free, and
+//!   requests made well after faults heal are served in time.
 
 mod holds;
 mod line;
@@ -36,11 +35,11 @@ use world::{Kind, Scene};
 const SERVER: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
 
-/// ρ: what every monotonic clock may be off, in parts per million. Holders and the adversary go by
-/// the same number: with clocks worse than what holders are told, a lease lock promises nothing.
+/// The drift bound ρ of monotonic clocks, in parts per million. Holders and fault injection share
+/// it, since a lease lock guarantees nothing beyond its assumed bound.
 const DRIFT_PPM: u32 = 50_000;
 
-/// Increments through holders that lock, read, work, write and release.
+/// The workload: increments through holders that lock, read, work, write and release.
 #[derive(Clone, Copy)]
 pub struct LeaseLocks;
 
@@ -59,31 +58,31 @@ pub fn lease_lock() -> Trial<LeaseLock, LeaseLocks> {
     Trial::new("lease_lock", about, Shape { marks, ..shape() }, LeaseLocks)
 }
 
-/// The exhibit whose store looks at no fence.
+/// Broken: the store ignores fencing tokens.
 pub fn unfenced() -> Trial<Lock<Unfenced>, LeaseLocks> {
     let about = "whoever has the lock writes, and nobody checks a fence: updates are lost";
     Trial::exhibit("naive::lease_lock_unfenced", about, shape(), LeaseLocks)
 }
 
-/// The exhibit whose lock is a key of Redis that anybody may delete.
+/// Broken: any client can delete the lock's Redis key.
 pub fn redis() -> Trial<Lock<Redis>, LeaseLocks> {
     let about = "a key set if it is not there, and deleted by whoever once had it: two holders";
     Trial::exhibit("naive::lock_redis", about, shape(), LeaseLocks)
 }
 
-/// The exhibit whose lock server grants to the smallest of random ids.
+/// Broken: the lock goes to the smallest random id.
 pub fn smallest_id() -> Trial<Lock<SmallestId>, LeaseLocks> {
     let about = "the smallest of random ids is the holder, also while another one holds";
     Trial::exhibit("naive::lock_smallest_id", about, shape(), LeaseLocks)
 }
 
-/// The exhibit whose table of locks has a line for each node, and none for a key.
+/// Broken: the lock table ignores the key.
 pub fn first_free_node() -> Trial<Lock<FirstFreeNode>, LeaseLocks> {
     let about = "whoever finds a free node has the lock, whichever key it is for";
     Trial::exhibit("naive::lock_first_free_node", about, shape(), LeaseLocks)
 }
 
-/// A holder may be lost, and no clock is worse than holders are told.
+/// Allows one holder to fail permanently, and keeps clock drift within the assumed bound.
 fn shape() -> Shape {
     Shape {
         faults: NO_WALL_CLOCKS,
@@ -141,7 +140,7 @@ where
         holders(nodes).collect()
     }
 
-    /// Without the lock server or the store nothing goes on.
+    /// Only holders may fail permanently: the lock server and the store are not replicated.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         holders(nodes).collect()
     }
@@ -194,9 +193,8 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        // A wait in line uses up the lease that it is for (5.7). Holders that get theirs in turn,
-        // each with too little left of it, could waste every one of them for ever; but not where
-        // all of them together find room in one lease.
+        // Waiting uses up the lease being waited for, so holders can livelock unless all of them
+        // fit into one lease.
         let in_line = holders(&run.case.nodes).count() as u32;
         if need(run.case) * in_line > validity(run.case) {
             return Verdict::Holds;
@@ -225,7 +223,7 @@ where
         linearizable(&Keyed::new(FencedMutex), &history_of(&holds(run)))
     }
 
-    /// Leases whose owner does not have them.
+    /// Returns the leases whose owner no longer holds them.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let hold = |owner| match scene.state(owner)?.view() {
             View::Holder { hold, .. } => hold,
@@ -264,24 +262,22 @@ fn holders(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
     (0..nodes.len() as u16).map(NodeId).filter(|node| *node > STORE)
 }
 
-/// How long a holder may use a lease that is granted at once (5.7).
+/// Returns how long a holder may use a lease that is granted immediately.
 fn validity<Op>(case: &world::Case<Op, Config>) -> Duration {
     let Some(Config { ttl, drift_ppm, .. }) = case.nodes.first() else { return Duration::ZERO };
     *ttl * (1_000_000 - drift_ppm) / (1_000_000 + drift_ppm)
 }
 
-/// How long a holder needs from its Acquire to its Release on calm links, on any clock within the
-/// bound: three round trips, six syncs (its own three, and as many that it may have to wait for),
-/// and the work.
+/// Returns the worst-case time from Acquire to Release without faults: three round trips, six syncs
+/// (three of its own and three to wait for) and the work.
 fn need<Op>(case: &world::Case<Op, Config>) -> Duration {
     let Some(Config { work, drift_ppm, .. }) = case.nodes.first() else { return Duration::ZERO };
     let calm = case.network.slowest * 6 + case.sync * 6 + *work;
     calm * (1_000_000 + drift_ppm) / (1_000_000 - drift_ppm)
 }
 
-/// Who asks a live holder well after heal is served before it gives up, where the time that every
-/// request of the case takes together is less than its patience: whatever was left behind, a lock
-/// is free one TTL later.
+/// Checks that a request to a live holder, made well after faults heal, is served before the client
+/// gives up. Applies only if all of the case's requests fit into that timeout.
 fn in_time<N: Node<Config = Config, Op = Op, Ret = Ret>>(run: &Run<N>) -> Verdict {
     let case = run.case;
     let Some(config) = case.nodes.first() else { return Verdict::Holds };
@@ -311,7 +307,7 @@ fn in_time<N: Node<Config = Config, Op = Op, Ret = Ret>>(run: &Run<N>) -> Verdic
     Verdict::Holds
 }
 
-/// What the durable logs and the clients have shown so far.
+/// The invariant's state: the log records and client responses checked so far.
 #[derive(Default)]
 struct Audit {
     fence: u64,
@@ -321,7 +317,7 @@ struct Audit {
     applied: Map<(RequestId, Object), u64>,
     asked: Map<RequestId, Object>,
     failed: Set<RequestId>,
-    /// Lines of the history that have been read.
+    /// The number of history events already checked.
     read: usize,
 }
 
@@ -333,7 +329,7 @@ struct Cell {
 }
 
 impl Audit {
-    /// A fence belongs to one grant, and to none before a smaller one.
+    /// Checks that fences are granted once each, in increasing order.
     fn server(&mut self, durable: &Durable) -> Verdict {
         if durable.fence < self.fence {
             let message = format!("the last fence was {} and is {}", self.fence, durable.fence);
@@ -397,7 +393,7 @@ impl Audit {
         Verdict::Holds
     }
 
-    /// What a client was told is true, and no power loss can take it back.
+    /// Checks that every response matches a durable write.
     fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Verdict {
         for event in &history.events[self.read..] {
             let Actor::Client(client) = event.actor else { continue };
@@ -437,7 +433,7 @@ mod tests {
 
     const X: Object = Object(0);
 
-    /// Holds of one object: owner, fence, begin, end.
+    /// Checks holds of one object, given as (owner, fence, begin, end).
     fn judged(holds: &[(u16, u64, u64, u64)]) -> Verdict {
         let hold = |&(owner, fence, begin, end): &(u16, u64, u64, u64)| Hold {
             object: X,
@@ -493,7 +489,7 @@ mod tests {
         Durable { objects: Map::from([(X, stored)]), ..Durable::default() }
     }
 
-    /// What the audit says of the last of these logs, and the requests 1 to 3 have been asked.
+    /// Returns the violation that the last log causes, if any. Requests 1 to 3 count as invoked.
     fn audited(logs: &[Durable]) -> Option<String> {
         let mut audit = Audit::default();
         audit.asked.extend((1..=3).map(|call| (request(call), X)));

@@ -1,13 +1,12 @@
-//! Exclusive logins on trial: several devices log in to an account, and the newest one has it.
+//! Exclusive login: several devices log in to an account, and only the newest session may act.
 //!
-//! What is judged:
+//! Checks:
 //!
-//! - **at every step, by the durable logs**: at the resource no act of an epoch comes after the
-//!   first one of a later epoch, none is done twice, none that failed is done, and none is of an
-//!   epoch that was not granted; at the session server epochs only grow, and each goes to one
-//!   session. What a client was told is there.
-//! - **at the end**: no epoch was told to two requests; every request has come to an end; and
-//!   devices believe in no session but the one that the server knows.
+//! - **At every step**: the resource applies actions in epoch order, at most once each, only for
+//!   granted epochs, and never for a failed request. The server's epochs increase, with one session
+//!   each. Every response matches a durable record.
+//! - **At the end**: no two requests got the same epoch, every request has finished, and no device
+//!   believes in a session that the server has ended.
 
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::Verdict;
@@ -24,7 +23,7 @@ use world::{Kind, Scene};
 const SERVER: NodeId = NodeId(0);
 const RESOURCE: NodeId = NodeId(1);
 
-/// Logins, acts and logouts over a few devices.
+/// The workload: logins, actions and logouts on a few devices.
 #[derive(Clone, Copy)]
 pub struct Logins;
 
@@ -44,13 +43,13 @@ pub fn login() -> Trial<Sessions, Logins> {
     Trial::new("login", about, Shape { marks, ..shape() }, Logins)
 }
 
-/// The exhibit whose login is a lock with a TTL.
+/// Broken: a login is a lock with a TTL.
 pub fn lock() -> Trial<LoginLock, Logins> {
     let about = "a login that is a lock with a TTL: a late act comes after the next user's";
     Trial::exhibit("naive::login_lock", about, shape(), Logins)
 }
 
-/// A device may be lost.
+/// Allows one device to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -89,14 +88,14 @@ where
         })
     }
 
-    /// A client has a device, and shares it with others.
+    /// Assigns each client one device, which it may share with others.
     fn entries(&self, nodes: &[Config], client: u16) -> Vec<NodeId> {
         let devices: Vec<NodeId> = devices(nodes).collect();
         let own = usize::from(client) % devices.len().max(1);
         devices.get(own).copied().into_iter().collect()
     }
 
-    /// Without the session server or the resource nothing goes on.
+    /// Only devices may fail permanently: the server and the resource are not replicated.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         devices(nodes).collect()
     }
@@ -188,7 +187,7 @@ fn devices(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
     (0..nodes.len() as u16).map(NodeId).filter(|node| *node > RESOURCE)
 }
 
-/// No epoch is two logins'.
+/// Checks that no two logins got the same epoch.
 fn told_once(history: &History<Op, Ret>) -> Verdict {
     let mut told = Map::new();
     for operation in history.operations() {
@@ -204,25 +203,25 @@ fn told_once(history: &History<Op, Ret>) -> Verdict {
     Verdict::Holds
 }
 
-/// What the durable logs and the clients have shown so far.
+/// The invariant's state: the log records and client responses checked so far.
 #[derive(Default)]
 struct Audit {
     epochs: Map<Account, u64>,
     live: Map<Account, Session>,
     /// The highest epoch that has acted.
     highest: Map<Account, u64>,
-    /// How many acts have been looked at.
+    /// The number of actions already checked.
     count: u64,
     /// In which session each request was done.
     done: Map<RequestId, u64>,
     asked: Map<RequestId, Op>,
     failed: Set<RequestId>,
-    /// Lines of the history that have been read.
+    /// The number of history events already checked.
     read: usize,
 }
 
 impl Audit {
-    /// An epoch belongs to one session, and to none before a smaller one.
+    /// Checks that epochs are granted once each, in increasing order.
     fn server(&mut self, durable: &Durable) -> Verdict {
         for (account, before) in &self.epochs {
             let now = durable.epochs.get(account).copied().unwrap_or(0);
@@ -284,7 +283,7 @@ impl Audit {
         Verdict::Holds
     }
 
-    /// What a client was told is true, and no power loss can take it back.
+    /// Checks that every response matches a durable write.
     fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Verdict {
         for event in &history.events[self.read..] {
             let Actor::Client(client) = event.actor else { continue };

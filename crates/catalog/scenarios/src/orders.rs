@@ -1,13 +1,12 @@
-//! Orders on trial: stock, payment and shipping end alike, whatever becomes of the order.
+//! Orders: stock, payment and shipping must agree on each order's outcome.
 //!
-//! Clients place orders, some of them twice, and call some off. What is judged:
+//! Clients place orders, sometimes twice, and cancel some. Checks:
 //!
-//! - **at every step**: no account is overdrawn; nothing is set aside, paid, sold, shipped or given
-//!   back twice; nothing is paid that is not set aside; no order ends in two ways, and everybody is
-//!   told the same;
-//! - **at the end**: what was paid is shipped or refunded, what was set aside is sold or released;
-//!   an order that is completed is paid, sold and shipped, and of one that is not nothing is left;
-//!   services count what their logs say; every order has ended.
+//! - **At every step**: no account is overdrawn. Nothing is reserved, paid, sold, shipped or
+//!   refunded twice, or paid without a reservation. Each order has one outcome, which all clients
+//!   see.
+//! - **At the end**: every order has finished. A completed one is paid, sold and shipped; any other
+//!   is fully refunded and released. Each service's counts match its log.
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
@@ -29,13 +28,13 @@ use world::{Case, FaultKind, Faults, Kind, Scene};
 const ACCOUNTS: u16 = 3;
 const ROLES: [Role; 4] = [Role::Orchestrator, Role::Stock, Role::Payment, Role::Shipping];
 
-/// The roles where workers share the orders; behind them come the workers.
+/// The roles of the nodes that precede the workers in a cluster with locks.
 const SHARED: [Role; 4] = [Role::LockServer, Role::Stock, Role::Payment, Role::Shipping];
 
-/// ρ: what every monotonic clock may be off where there are leases, in parts per million.
+/// The drift bound ρ of monotonic clocks when leases are used, in parts per million.
 const DRIFT_PPM: u32 = 50_000;
 
-/// Who takes orders.
+/// The kind of node that takes orders.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Entry {
     /// One orchestrator.
@@ -46,7 +45,7 @@ enum Entry {
     Workers,
 }
 
-/// Orders over three services.
+/// The workload: orders over three services.
 #[derive(Clone, Copy)]
 pub struct Orders {
     entry: Entry,
@@ -113,31 +112,31 @@ pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
     Trial::new("orders_tcc", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
-/// The exhibit that keeps in memory what it would have to undo.
+/// Broken: keeps its compensation list in memory.
 pub fn undo_in_memory() -> Trial<SagaUndoInMemory, Orders> {
     let about = "undo without a log: a crash forgets what is to be undone, a lost answer too";
     let entry = Entry::Orchestrator;
     Trial::exhibit("naive::saga_undo_in_memory", about, shape(entry), Orders { entry })
 }
 
-/// The exhibit whose services do what they are told, as often as they are told.
+/// Broken: services do not deduplicate calls.
 pub fn without_rows() -> Trial<TryWithoutRows, Orders> {
     let about = "try, confirm and cancel without a row for the order: late and doubled calls count";
     let entry = Entry::Coordinator;
     Trial::exhibit("naive::try_without_rows", about, shape(entry), Orders { entry })
 }
 
-/// The exhibit that takes a lock for all the protection that an order needs.
+/// Broken: relies on a lock alone.
 pub fn lock_only() -> Trial<OrderLockOnly, Orders> {
     let about = "a lock alone: its lease runs out in the middle of an order, which is done twice";
-    // What is done twice is to be the lease's doing, and not the network's.
+    // No duplicates, so that a repeated step is caused by the lease and not the network.
     let spared = Faults::of(&[FaultKind::Duplicate]);
     let entry = Entry::Workers;
     let shape = Shape { faults: shape(entry).faults.without(spared), ..shape(entry) };
     Trial::exhibit("naive::order_lock_only", about, shape, Orders { entry })
 }
 
-/// Each node has what no other one has, but for workers: one of them may be lost.
+/// Allows only a worker to fail permanently, since every other node has unreplicated state.
 fn shape(entry: Entry) -> Shape {
     let shape = Shape { nodes: ROLES.len() as u16, faults: NO_WALL_CLOCKS, ..Shape::default() };
     match entry {
@@ -157,7 +156,7 @@ where
 
     common_methods!();
 
-    /// The number says what the order is, so that a number stands for one order only.
+    /// Draws operations. An order's contents follow from its number.
     fn op(&self) -> impl Strategy<Value = Op> {
         (0..12u32, 0..4u32).prop_map(|(number, kind)| match kind {
             0 => Op::Cancel { number },
@@ -200,7 +199,7 @@ where
         }
     }
 
-    /// A worker knows nothing that is not elsewhere.
+    /// Workers have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         workers(nodes)
     }
@@ -212,7 +211,7 @@ where
         is_worker.then(|| shared(nodes, left as u16, ttl))
     }
 
-    /// One of several workers may be lost.
+    /// Allows a worker to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let nodes = &case.nodes;
         let Some(first) = nodes.first() else { return false };
@@ -259,7 +258,7 @@ where
         let (mut seen, entry) = (Seen::default(), self.setup.entry);
         move |scene: &dyn Scene<N>| {
             let judged = seen.hear(&scene.history().events).and_then(|()| match scene.changed() {
-                // Where all are asked at once, coins are set aside before items are, or without.
+                // With parallel calls, payment can be reserved before the stock, or without it.
                 Some(node) if entry == Entry::Coordinator => seen.look_at(scene, node),
                 Some(node) => seen.look_at(scene, node).and_then(|()| seen.paid_is_reserved()),
                 None => Ok(()),
@@ -310,8 +309,8 @@ where
     states.find_map(|state| state.view().open.first().copied())
 }
 
-/// Whether workers that get a lease in turn, each after having waited for it (5.7), have the time
-/// for all calls of an order: eight round trips and as many syncs, on any clock within the bound.
+/// Returns whether a lease, after waiting for the other workers, leaves time for a whole order:
+/// eight round trips and eight syncs at the worst clock drift.
 fn leases_suffice(case: &Case<Op, Config>) -> bool {
     let Some(locks) = case.nodes.first().and_then(|config| config.locks.as_ref()) else {
         return true; // there are none
@@ -321,7 +320,7 @@ fn leases_suffice(case: &Case<Op, Config>) -> bool {
     calm * fast / slow < locks.ttl * slow / fast
 }
 
-/// A cluster with so many workers, and for the rest like these nodes.
+/// Builds a cluster with a lock server and `workers` workers, otherwise configured like `nodes`.
 fn shared(nodes: &[Config], workers: u16, ttl: u64) -> Vec<Config> {
     let services = SHARED.len() as u16;
     let locks = Locks {
@@ -346,7 +345,7 @@ fn workers(nodes: &[Config]) -> Vec<NodeId> {
     ids.filter(|(_, config)| config.role == Role::Worker).map(|(id, _)| id).collect()
 }
 
-/// The order of that number: most are for the same item, and no two customers are as greedy.
+/// Returns the order with this number. Most orders are for the same item.
 fn order(number: u32) -> Order {
     let (customer, item) = (number as u16 % ACCOUNTS, number as u16 % 4 / 3);
     Order { number, customer, item, quantity: 1 + number % 5 }
@@ -379,7 +378,7 @@ impl fmt::Debug for Claim {
 struct Book {
     opening: i64,
     left: Ledger<Account>,
-    /// How many of its moves have been looked at.
+    /// The number of moves already checked.
     moves: usize,
 }
 
@@ -391,7 +390,7 @@ impl Book {
     }
 }
 
-/// What was asked and told, and what has been done and undone.
+/// The invariant's state: the requests, responses and steps checked so far.
 #[derive(Default)]
 struct Seen {
     orders: Idempotency<u32, (), Ret>,
@@ -441,7 +440,7 @@ impl Seen {
         }
     }
 
-    /// What is new in a node's log.
+    /// Checks the new records in a node's log.
     fn look(&mut self, config: &Config, durable: &Durable) -> Judged {
         let book = self.books.entry(config.role).or_insert_with(|| Book::new(config));
         let moves = durable.moves.get(book.moves..).unwrap_or_default();
@@ -486,7 +485,8 @@ impl Seen {
         Ok(())
     }
 
-    /// At this moment; who looks at one log after the other cannot ask it.
+    /// Checks that every payment has a reservation. Valid only when all logs have been read up to
+    /// the same moment.
     fn paid_is_reserved(&self) -> Judged {
         let paid = |done: &Set<Step>| done.contains(&Step::Charge);
         let mut unreserved = self.done.iter().filter(|(_, done)| !done.contains(&Step::Reserve));
@@ -499,7 +499,7 @@ impl Seen {
         }
     }
 
-    /// Everything is over.
+    /// Checks the final state.
     fn end(&self) -> Judged {
         self.claims.end()?;
         self.orders.end()?;
@@ -518,7 +518,7 @@ impl Seen {
         Ok(())
     }
 
-    /// What a service counts is what its log says.
+    /// Checks that a service's counts match its log.
     fn counted(&self, role: Role, view: &View) -> Judged {
         let Some(Book { opening, left, .. }) = self.books.get(&role) else { return Ok(()) };
         let mut taken = view.taken.iter();

@@ -1,16 +1,13 @@
-//! Orders over two-phase commit: an order is one transaction over stock, payment and orders.
+//! Orders over two-phase commit: each order is one transaction across stock, payment and orders.
 //!
-//! The transactions, their execution round and most of the judges are the bank's. An order that is
-//! placed moves items from free to sold, coins from the customer to the till, and itself from open
-//! to shipped; one that is called off moves itself alone. What an order is kept as can fall to zero
-//! and no further, so it ends in one way, whoever asks how often.
+//! Placing an order moves items from free to sold, coins from the customer to the till, and the
+//! order from open to shipped. Cancelling moves only the order. An order's open count cannot go
+//! below zero, so it has one outcome however often it is requested. [`forgetful`] runs a naive
+//! commit protocol on this workload.
 //!
-//! The exhibits of two-phase commit are broken over orders as they are over free votes; one of them
-//! is here too, because the article means it for orders ([`forgetful`]).
-//!
-//! What is judged besides the rules of atomic commitment: in every report, and in the books at the
-//! end, nothing is made or lost; what is sold, paid and shipped is the same; and each order is
-//! open, shipped or called off, and not two of these.
+//! Besides atomic commitment, every report and the final state are checked: totals are conserved,
+//! the amounts sold, paid and shipped agree, and each order is exactly one of open, shipped and
+//! cancelled.
 
 use crate::commit::{self, Cast, Commit};
 use crate::trial::{Trial, common_methods};
@@ -37,16 +34,15 @@ const PAYMENT: u16 = 1;
 const BOOK: u16 = 2;
 const PARTICIPANTS: u16 = 3;
 
-/// What follows the accounts that are drawn from: sold of each item, paid by each customer, shipped
-/// of each order.
+/// The key offset of the receiving accounts: sold per item, paid per customer, shipped per order.
 const KEPT: u16 = 100;
-/// Orders that are called off.
+/// The key offset of cancelled orders.
 const CANCELLED: u16 = 200;
 
 /// Balances by participant and key.
 type Books = Map<(u16, Key), i64>;
 
-/// Orders, each as one transaction, through one coordinator or two.
+/// The workload: one transaction per order, through one or two coordinators.
 #[derive(Clone, Copy)]
 pub struct Orders;
 
@@ -56,13 +52,13 @@ pub fn orders_2pc() -> Trial<TwoPhaseCommit, Orders> {
     Trial::new("orders_2pc", about, shape(), Orders)
 }
 
-/// The exhibit that forgets whom it has prepared.
+/// Broken: leaves prepared participants without a decision.
 pub fn forgetful() -> Trial<TwoPhaseCommitD, Orders> {
     let about = "an order is refused, and nobody tells who has set its items aside";
     Trial::exhibit("naive::orders_2pc", about, shape(), Orders)
 }
 
-/// Where no node may be lost.
+/// Returns the shape without permanent node failures.
 fn shape() -> Shape {
     Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() }
 }
@@ -72,7 +68,7 @@ fn moved((at, from, to): (u16, u16, u16), (taken, given): (i64, i64)) -> [Item; 
     [add(from, -taken), add(to, given)]
 }
 
-/// The order of that number: most are for the same item, and no two customers are as greedy.
+/// Returns the transaction that places an order. Most orders are for the same item.
 pub fn place(number: u16) -> Op {
     let (item, customer) = (number % 4 / 3, number % CUSTOMERS);
     let quantity = i64::from(1 + number % 4);
@@ -85,12 +81,12 @@ pub fn place(number: u16) -> Op {
     Op { items: items.concat() }
 }
 
-/// Lets the order of that number never be shipped.
+/// Returns the transaction that cancels an order.
 pub fn cancel(number: u16) -> Op {
     Op { items: moved((BOOK, number, CANCELLED + number), (1, 1)).to_vec() }
 }
 
-/// Everything that is kept, at one moment.
+/// Returns the transaction that reads every account.
 pub fn report() -> Op {
     Op::read_all(opening().into_keys())
 }
@@ -104,7 +100,7 @@ fn op(dice: &mut Dice) -> Op {
     }
 }
 
-/// The operation that this one was before it was made smaller.
+/// Restores the complete operation from one that the shrinker has cut down.
 fn whole(op: &Op) -> Op {
     let book = op.items.iter().find(|item| item.at == BOOK && item.action != Action::Read);
     match book.map(|item| item.key.0 % KEPT % ORDERS) {
@@ -127,7 +123,7 @@ fn opening() -> Books {
         .collect()
 }
 
-/// So many coordinators, then stock, payment and orders.
+/// Builds a cluster: the coordinators, then the stock, payment and order participants.
 pub fn cluster(coordinators: u16, timing: &Config) -> Vec<Config> {
     let mut nodes = commit::cluster(coordinators, PARTICIPANTS, &[], timing);
     for ((at, key), sum) in opening() {
@@ -157,12 +153,12 @@ impl<N: Commit> Scenario for Trial<N, Orders> {
         })
     }
 
-    /// An order is whole, and a report leaves nothing out.
+    /// Restores a shrunk order or report to a complete one.
     fn fit(&self, op: &mut Op, _: &[Config]) {
         *op = whole(op);
     }
 
-    /// Each participant has what no other one has.
+    /// Removes a coordinator. All three participants are needed.
     fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
         commit::without_node(nodes, node, (1, PARTICIPANTS.into()))
     }
@@ -194,7 +190,7 @@ impl<N: Commit> Scenario for Trial<N, Orders> {
     }
 }
 
-/// What every committed report saw.
+/// Checks the balances that every committed report saw.
 fn reports<N: Commit>(run: &Run<N>) -> Verdict {
     let operations = run.history().operations();
     let mut seen = operations.iter().filter_map(|operation| match operation.outcome {
@@ -207,7 +203,7 @@ fn reports<N: Commit>(run: &Run<N>) -> Verdict {
     Verdict::from(seen.try_for_each(|(call, books)| balanced(&format!("call {call}"), &books)))
 }
 
-/// What participants have on record, when nothing is in doubt any more.
+/// Returns the final durable balances.
 fn left<N: Commit>(run: &Run<N>) -> Books {
     let participants = Cast::of(&run.case.nodes).participants;
     let balances = |(at, node): (u16, NodeId)| {
@@ -219,7 +215,8 @@ fn left<N: Commit>(run: &Run<N>) -> Books {
     books
 }
 
-/// Nothing is made or lost; as much is sold as is paid and shipped; and each order is one thing.
+/// Checks that totals are conserved, that sales, payments and shipments agree, and that each order
+/// has one state.
 fn balanced(who: &str, books: &Books) -> Judged {
     let of = |at, key| books.get(&(at, Key(key))).copied().unwrap_or_default();
     let kept = |at, keys: u16| (0..keys).map(|key| of(at, KEPT + key)).sum::<i64>();
@@ -261,7 +258,7 @@ fn broken(class: &'static str, message: String) -> Box<Anomaly> {
 mod tests {
     use super::*;
 
-    /// The opening with these operations in it.
+    /// Returns the balances after applying `ops` to the initial ones.
     fn after(ops: &[Op]) -> Books {
         let mut books = opening();
         for item in ops.iter().flat_map(|op| &op.items) {

@@ -1,6 +1,5 @@
-//! Paxos Commit on trial: free votes, as for two-phase commit, under the same judges; but nodes are
-//! lost for good, and nobody may wait for them. Of 2F+1 acceptors F may be lost, and beside them
-//! the coordinator and any participant.
+//! Paxos Commit, with the workload and checks of two-phase commit, plus permanent failures that
+//! must not block anyone: F of the 2F+1 acceptors, the coordinator and any participant.
 
 use crate::commit;
 use crate::trial::Trial;
@@ -10,7 +9,7 @@ use node::Dice;
 use protocols::paxos_commit::PaxosCommit;
 use world::{FaultKind, Faults};
 
-/// What a campaign must have reached.
+/// The marks that a campaign must reach.
 const MARKS: &[&str] = &[
     "a leader was outbid",
     "a new leader aborts",
@@ -26,13 +25,13 @@ pub fn paxos_commit() -> Trial<PaxosCommit, FreeVotes> {
     Trial::new("paxos_commit", about, shape(), FreeVotes { acceptors, ..FreeVotes::PLAIN })
 }
 
-/// Every fault but wall clocks, and nodes that are lost for good.
+/// Allows permanent failures, and every other fault except wall-clock faults.
 pub fn shape() -> Shape {
     let lost = Faults::of(&[FaultKind::Retire]);
     Shape { faults: commit::FAULTS.and(lost), may_lose: 3, marks: MARKS, ..Shape::default() }
 }
 
-/// 2F+1, mostly with F = 1.
+/// Draws the number of acceptors: 2F+1, mostly with F = 1.
 pub fn acceptors(dice: &mut Dice) -> u16 {
     [3, 3, 3, 5, 5, 1][dice.below(6) as usize]
 }

@@ -1,13 +1,13 @@
-//! A pipeline on trial: workers consume, transform and produce in transactions over a partitioned
-//! log, while clients add inputs and read outputs.
+//! A pipeline: workers consume, transform and produce in transactions over a partitioned log, while
+//! clients add inputs and read outputs.
 //!
-//! What is judged:
+//! Checks:
 //!
-//! - **at every step**: each committed output is that of one input, once, in the order of the
-//!   input's partition; offsets are never ahead of outputs; a transaction ends in all of its
-//!   partitions alike; no old epoch writes behind a newer one; clients read what is committed and
-//!   nothing else, and an input is in the log before its client hears;
-//! - **at the end**: no transaction is open, and every input has its output.
+//! - **At every step**: each input has at most one committed output, in partition order. Offsets
+//!   are never ahead of outputs. A transaction has the same outcome in all partitions, and no old
+//!   epoch writes after a newer one. Clients read only committed records, and an input is durable
+//!   before it is acknowledged.
+//! - **At the end**: no transaction is open, and every input has its output.
 
 use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::delivery::Delivery;
@@ -23,7 +23,7 @@ use protocols::pipeline::{
 use std::time::Duration;
 use world::Scene;
 
-/// Inputs to a pipeline, and reads of what it makes of them.
+/// The workload: adding inputs to a pipeline and reading its outputs.
 #[derive(Clone, Copy)]
 pub struct Pipeline {
     fencing: bool,
@@ -32,7 +32,7 @@ pub struct Pipeline {
 
 const CORRECT: Pipeline = Pipeline { fencing: true, offsets: Offsets::Inside };
 
-/// Transactions as Kafka has them.
+/// Kafka-style transactions.
 pub fn transactional() -> Trial<PartitionedLog, Pipeline> {
     let about = "consume, transform, produce: transactions over a partitioned log, as in Kafka";
     let marks = &[
@@ -51,21 +51,21 @@ pub fn transactional() -> Trial<PartitionedLog, Pipeline> {
     Trial::new("pipeline", about, Shape { marks, ..shape() }, CORRECT)
 }
 
-/// The exhibit in which nobody looks at epochs.
+/// Broken: producer epochs are not checked.
 pub fn unfenced() -> Trial<PartitionedLog, Pipeline> {
     let about = "nobody looks at epochs: a worker that was replaced goes on and writes again";
     let setup = Pipeline { fencing: false, ..CORRECT };
     Trial::exhibit("naive::pipeline_unfenced", about, shape(), setup)
 }
 
-/// The exhibit that commits offsets behind the transaction.
+/// Broken: offsets are committed after the transaction.
 pub fn offsets_apart() -> Trial<PartitionedLog, Pipeline> {
     let about = "offsets are committed behind the transaction: a crash between doubles outputs";
     let setup = Pipeline { offsets: Offsets::Apart, ..CORRECT };
     Trial::exhibit("naive::pipeline_offsets_apart", about, shape(), setup)
 }
 
-/// A worker may be lost, and with it whoever processes a partition.
+/// Allows one worker to fail permanently, which may leave a partition unprocessed.
 fn shape() -> Shape {
     let noise = &["Fetch", "Fetched"];
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, noise, ..Shape::default() }
@@ -151,7 +151,7 @@ where
         (1..=brokers(nodes)).map(NodeId).collect()
     }
 
-    /// A worker knows nothing that is not elsewhere.
+    /// Workers have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         let first = 1 + brokers(nodes);
         (first..first + workers(nodes).len() as u16).map(NodeId).collect()
@@ -166,7 +166,7 @@ where
             }
             _ => return None,
         }
-        // Partitions have their numbers without a gap.
+        // Keep partition numbers contiguous.
         let gone = workers.first().copied().unwrap_or_default();
         Some(cluster(first, brokers, workers.into_iter().map(|partition| partition - gone)))
     }
@@ -227,14 +227,14 @@ where
         Verdict::Holds
     }
 
-    /// Transactions that keep readers from what stands behind them.
+    /// Returns the open transactions, which block readers.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let views = scene.ids().filter_map(|node| scene.state(node)).map(Observe::view);
         let open = views.flat_map(|view| view.open);
         open.map(|id| Pending::new("open_transaction", id)).collect()
     }
 
-    /// What clients hear is judged when they hear it.
+    /// Has nothing to do: the invariant checks responses as they arrive.
     fn check(&self, _: &Run<N>) -> Verdict {
         Verdict::Holds
     }
@@ -250,32 +250,32 @@ fn is_served<N: Node<Config = Config>>(run: &Run<N>, partition: Partition) -> bo
 /// An output: its partition, and its value.
 type Output = (Partition, u32);
 
-/// What brokers have on record, and what clients were told.
+/// The invariant's state: the broker logs and client responses checked so far.
 struct Seen {
-    /// Where each input is.
+    /// The partition and offset of each input.
     inputs: Map<u32, (Partition, u32)>,
-    /// An output is delivered when nothing can hide it any more. A lane leads from one partition of
-    /// the inputs to one of the outputs.
+    /// An output counts as delivered once it is committed and visible. Order is checked per pair of
+    /// input and output partitions.
     outputs: Delivery<Output, (Partition, Partition)>,
     logs: Map<Partition, Log>,
     /// Whether the transaction of an id and an epoch was committed.
     ended: Map<(u8, u32), bool>,
     /// The input of each `Add`.
     added: Map<u32, u32>,
-    /// How much each `Read` has to show at least.
+    /// The minimum number of records that each `Read` must return.
     reads: Map<u32, (Partition, usize)>,
     heard: usize,
     looked: Looked,
 }
 
-/// A partition, as its entries say.
+/// A partition, reconstructed from its log entries.
 #[derive(Default)]
 struct Log {
-    /// Each entry, and whether it counts, once that is known.
+    /// Each entry, and whether it committed, once that is known.
     entries: Vec<(Entry, Option<bool>)>,
-    /// So many of them are certain, and so is all before them.
+    /// The length of the prefix whose outcomes are all known.
     stable: usize,
-    /// What counts of these.
+    /// The committed values in that prefix.
     committed: Vec<u32>,
     /// The earliest epoch of each transactional id that may still write.
     epochs: Map<u8, u32>,
@@ -297,7 +297,7 @@ impl Default for Seen {
 }
 
 impl Seen {
-    /// All that is left after a run. What breaks a rule did so before.
+    /// Reads the final state of a run. The invariant has already reported any violation.
     fn of<N>(run: &Run<N>) -> Self
     where
         N: Node<Op = Op, Ret = Ret> + Observe<Durable = Vec<Appended>>,
@@ -359,7 +359,7 @@ impl Seen {
         self.settle(partition)
     }
 
-    /// What has become certain by the last entry of a partition.
+    /// Checks the values that a partition's last entry has made stable.
     fn settle(&mut self, partition: Partition) -> Judged {
         while let Some(value) = self.logs.get_mut(&partition).and_then(Log::settle) {
             match partition.topic {
@@ -371,8 +371,8 @@ impl Seen {
         Ok(())
     }
 
-    /// Offsets are never ahead of outputs. These may still be open, for their marker comes when it
-    /// comes.
+    /// Checks that an offset is not ahead of its outputs, which may still await their commit
+    /// marker.
     fn processed(&self, index: u8, offset: u32) -> Judged {
         let inputs = Partition { topic: Topic::Input, index };
         let before =
@@ -422,7 +422,7 @@ impl Seen {
         Ok(())
     }
 
-    /// A client has read what was committed then, and all that was when it asked.
+    /// Checks that a read returned only committed values, including all committed before it began.
     fn read(&mut self, op: u32, outputs: &[u32]) -> Judged {
         let Some((partition, least)) = self.reads.remove(&op) else { return Ok(()) };
         let committed = self.committed(partition);
@@ -438,7 +438,7 @@ impl Seen {
 }
 
 impl Log {
-    /// A transaction of this id ends.
+    /// Ends the open transaction of `id`.
     fn end(&mut self, id: u8, commit: bool) {
         for (entry, counts) in &mut self.entries {
             match entry {
@@ -451,7 +451,7 @@ impl Log {
         }
     }
 
-    /// The next value that counts for certain.
+    /// Advances the stable prefix to the next committed value, and returns it.
     fn settle(&mut self) -> Option<u32> {
         while let Some((entry, Some(counts))) = self.entries.get(self.stable) {
             self.stable += 1;
@@ -466,7 +466,7 @@ impl Log {
         None
     }
 
-    /// Whether this value is there, and not aborted.
+    /// Returns whether `wanted` is in the log and not aborted.
     fn may_count(&self, wanted: u32) -> bool {
         self.entries.iter().any(|(entry, counts)| match entry {
             Entry::Plain { value, .. } | Entry::Data { value, .. } => {

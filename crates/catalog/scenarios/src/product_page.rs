@@ -1,14 +1,13 @@
-//! A cache beside a database on trial: what is read may be old, but never wrong, never going back,
-//! and not for ever.
+//! A cache in front of a database: reads may be stale, but never wrong, out of order or stale
+//! forever.
 //!
-//! Clients read and write a few product pages; caches have room for fewer, and are restarted. What
-//! is judged:
+//! Clients read and write more product pages than the caches can hold. Checks:
 //!
-//! - **at every step**: what a cache has was committed, and is not older than what it has said to
-//!   have heard of; a client reads nothing that was not committed, and nothing older than it has
-//!   read or written; no write takes effect twice;
-//! - **at the end**: caches have the newest versions or nothing; what was told to be written is
-//!   there; nothing that was begun is left undone.
+//! - **At every step**: a cached page was committed, and is no older than any invalidation that the
+//!   cache has acknowledged. A client reads only committed versions, none older than it has seen.
+//!   No write takes effect twice.
+//! - **At the end**: caches hold the newest versions or nothing, acknowledged writes are durable,
+//!   and every operation has finished.
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
@@ -27,7 +26,7 @@ use world::Scene;
 
 const DATABASE: NodeId = NodeId(0);
 
-/// Reads and writes through fronts, over caches and one database.
+/// The workload: reads and writes through front ends, with caches and one database.
 #[derive(Clone, Copy)]
 pub struct ProductPages;
 
@@ -51,19 +50,19 @@ pub fn product_page() -> Trial<VersionedCache, ProductPages> {
     Trial::new("product_page", about, Shape { marks, ..shape() }, ProductPages)
 }
 
-/// The exhibit that deletes the entry, and then writes.
+/// Broken: deletes the cache entry, then writes.
 pub fn delete_then_write() -> Trial<CacheDeleteThenWrite, ProductPages> {
     let about = "the entry is deleted, then the page written: who reads between puts it back";
     Trial::exhibit("naive::cache_delete_then_write", about, shape(), ProductPages)
 }
 
-/// The exhibit that deletes it once more a while later.
+/// Broken: also deletes the entry again after a delay.
 pub fn double_delete() -> Trial<CacheDoubleDelete, ProductPages> {
     let about = "the entry is deleted before the write and a while after: a reader may be slower";
     Trial::exhibit("naive::cache_double_delete", about, shape(), ProductPages)
 }
 
-/// Everything but the database may be lost.
+/// Allows any node but the database to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -76,7 +75,7 @@ where
 
     common_methods!();
 
-    /// Most are about one page; the others are there to push it out of the cache.
+    /// Draws operations, mostly on one page. The other pages cause evictions.
     fn op(&self) -> impl Strategy<Value = Op> {
         let page = prop_oneof![4 => Just(Page(0)), 1 => Just(Page(1)), 1 => Just(Page(2))];
         let write = (page.clone(), 1..1_000u32).prop_map(|(page, price)| Op::Write { page, price });
@@ -105,13 +104,13 @@ where
         )
     }
 
-    /// A client keeps to its front, which knows what it has seen.
+    /// Pins each client to one front end, which tracks the versions that it has seen.
     fn entries(&self, nodes: &[Config], client: u16) -> Vec<NodeId> {
         let fronts: Vec<NodeId> = with_role(nodes, Role::Front).collect();
         vec![fronts[usize::from(client) % fronts.len()]]
     }
 
-    /// Caches and fronts know nothing that is not elsewhere.
+    /// Caches and front ends have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         (1..nodes.len() as u16).map(NodeId).collect()
     }
@@ -136,7 +135,7 @@ where
         }
     }
 
-    /// A client keeps to its front, and one of several fronts may be lost.
+    /// Requires each client to use one front end, and one front end to survive.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let mut asked = Map::new();
         let lost: Vec<NodeId> = case.lost().collect();
@@ -199,7 +198,7 @@ fn with_role(nodes: &[Config], role: Role) -> impl Iterator<Item = NodeId> {
     ids.filter(move |(_, config)| config.role == role).map(|(id, _)| id)
 }
 
-/// What running caches have.
+/// Returns the state of every running cache.
 fn caches<N>(scene: &dyn Scene<N>) -> impl Iterator<Item = (NodeId, View)>
 where
     N: Node<Config = Config> + Observe<View = View>,
@@ -209,7 +208,7 @@ where
     scene.ids().filter(is_cache).filter_map(view)
 }
 
-/// No request runs any more, and every cache that is left has heard of every write.
+/// Checks that all requests have finished, and that every surviving cache has been invalidated.
 fn nothing_is_open<N>(run: &Run<N>) -> Verdict
 where
     N: Node<Config = Config> + Observe<View = View>,
@@ -229,20 +228,20 @@ where
     Verdict::Holds
 }
 
-/// What was asked, committed and told.
+/// The invariant's state: the requests, commits and responses checked so far.
 #[derive(Default)]
 struct Seen {
     /// What each client read and wrote.
     pages: Cache<Actor, Page>,
-    /// By call, which is unique in a case.
+    /// Keyed by call number, which is unique in a case.
     operations: Idempotency<u32, Op, Ret>,
-    /// By its number in the history, with when it began.
+    /// Each operation and its start time, by its number in the history.
     asked: Map<u32, (Op, u64)>,
     committed: Map<(Page, Version), u32>,
-    /// What the database knows that its caches have heard of.
+    /// The newest version of each page whose invalidation the cache has acknowledged.
     heard: Map<Page, Version>,
     commits: usize,
-    /// How many events have been looked at for what is asked, and for what is told.
+    /// The number of history events already checked for requests, and for responses.
     events: [usize; 2],
 }
 
@@ -257,7 +256,7 @@ impl Seen {
         self.events[0] = events.len();
     }
 
-    /// What was committed since it was last called, by now.
+    /// Checks the commits since the last call.
     fn look(&mut self, durable: &Durable, now: u64) -> Judged {
         for commit in &durable.commits[self.commits..] {
             let Content { version, price } = commit.content;
@@ -269,7 +268,7 @@ impl Seen {
         Ok(())
     }
 
-    /// What a cache has was committed, and it has said of nothing newer that it has heard of it.
+    /// Checks that a cached page was committed, and is not older than an acknowledged invalidation.
     fn cached(&self, page: Page, content: Content) -> Judged {
         self.was_committed(page, content)?;
         match self.heard.get(&page).filter(|heard| **heard > content.version) {
@@ -283,7 +282,7 @@ impl Seen {
         }
     }
 
-    /// Or it is what was there at the start.
+    /// Checks that `content` was committed or is the initial content.
     fn was_committed(&self, page: Page, content: Content) -> Judged {
         let committed = match content.version {
             0 => Some(0),

@@ -1,13 +1,12 @@
-//! Jobs through a durable queue on trial: what is accepted is done once, in order, or is dead.
+//! Jobs through a durable queue: each accepted job is done once and in order, or dead-lettered.
 //!
-//! Jobs of all clients share a few accounts; some clients wait for the reply, the others only for
-//! the job to be accepted; now and then a job is poison, which no worker can do. What is judged:
+//! Clients share a few accounts. Some wait for the result and others only for acceptance, and some
+//! jobs always fail. Checks:
 //!
-//! - **at every step**: no job is done twice, or done after it was told to be dead, or with another
-//!   amount or on another account than asked; jobs of one account are done in the order in which
-//!   the broker has them; a reply is that to the client's own request;
-//! - **at the end**: what was told to be accepted is done or among the dead letters; queues, outbox
-//!   and tasks are empty, and nobody waits.
+//! - **At every step**: no job is done twice, after being reported dead, or with the wrong amount
+//!   or account. One account's jobs are done in the broker's order. Each reply matches its request.
+//! - **At the end**: every accepted job is done or dead-lettered, the queues and the outbox are
+//!   empty, and nobody waits.
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
@@ -27,7 +26,7 @@ use world::Scene;
 const BROKER: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
 
-/// Jobs through fronts, one broker and workers, done at one store.
+/// The workload: jobs through front ends, one broker, workers and one store.
 #[derive(Clone, Copy)]
 pub struct Jobs;
 
@@ -53,19 +52,19 @@ pub fn queue() -> Trial<DurableQueue, Jobs> {
     Trial::new("queue", about, Shape { marks, ..shape() }, Jobs)
 }
 
-/// The exhibit whose workers pop a job, and then process it.
+/// Broken: workers pop a job, then process it.
 pub fn pop_then_process() -> Trial<QueuePopThenProcess, Jobs> {
     let about = "a job is popped and then processed: a crash between loses it";
     Trial::exhibit("naive::queue_pop_then_process", about, shape(), Jobs)
 }
 
-/// The exhibit whose workers acknowledge a job, and then process it.
+/// Broken: workers acknowledge a job, then process it.
 pub fn acknowledge_first() -> Trial<QueueAcknowledgeFirst, Jobs> {
     let about = "a job is acknowledged and then processed: a crash between loses it";
     Trial::exhibit("naive::queue_acknowledge_first", about, shape(), Jobs)
 }
 
-/// A worker may be lost.
+/// Allows one worker to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -90,8 +89,7 @@ where
         let roles = (1..=2usize, 2..=3usize);
         let tries = prop_oneof![1 => 1..=2u32, 1 => Just(4)];
         let trouble = prop_oneof![1 => Just(0u8), 1 => Just(30)];
-        // No copy comes later than this after the effect: faults end within 2 s, and what is leased
-        // then is leased for 3.2 s at most.
+        // Longer than any duplicate can take: faults end within 2 s, and leases last at most 3.2 s.
         let retention = 8_000..=12_000u64;
         (roles, 10..=100u64, 10..=100u64, 50..=400u64, tries, trouble, retention, 2..=20u32)
             .prop_map(|(roles, lease, resend, poll, tries, trouble, retention, compact_after)| {
@@ -122,7 +120,7 @@ where
         with_role(nodes, Role::Front).collect()
     }
 
-    /// A worker knows nothing that is not elsewhere.
+    /// Workers have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         with_role(nodes, Role::Worker).collect()
     }
@@ -146,7 +144,7 @@ where
         }
     }
 
-    /// One of several workers may be lost.
+    /// Allows a worker to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let fronts: Vec<NodeId> = with_role(&case.nodes, Role::Front).collect();
         is_drawn(case, &fronts, |node, first| {
@@ -214,7 +212,7 @@ fn with_role(nodes: &[Config], role: Role) -> impl Iterator<Item = NodeId> {
     ids.filter(move |(_, config)| config.role == role).map(|(id, _)| id)
 }
 
-/// A job, as the case numbers its call.
+/// A job, identified by its call number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Call(u32);
 
@@ -224,13 +222,13 @@ impl fmt::Debug for Call {
     }
 }
 
-/// What was asked, done and told.
+/// The invariant's state: the requests, effects and responses checked so far.
 struct Seen {
     /// A delivery is a line on a statement.
     jobs: Delivery<Call, ()>,
     asked: Map<Call, Job>,
     lines: Map<u16, Vec<Call>>,
-    /// How many events have been looked at for what is asked, and for what is told.
+    /// The number of history events already checked for requests, and for responses.
     events: [usize; 2],
 }
 
@@ -256,7 +254,7 @@ impl Seen {
         self.events[0] = events.len();
     }
 
-    /// The jobs whose effects have come since it was last called.
+    /// Checks the effects since the last call, and returns their jobs.
     fn look(&mut self, durable: &Durable) -> Result<Vec<Call>, Box<Anomaly>> {
         let mut new = Vec::new();
         for (account, lines) in &durable.done {
@@ -299,7 +297,7 @@ impl Seen {
     }
 }
 
-/// The order of each account's jobs: that in which the broker first had them.
+/// Checks that each account's jobs are done in the order in which the broker received them.
 struct Order {
     jobs: Delivery<Call, u16>,
     queued: Set<Call>,

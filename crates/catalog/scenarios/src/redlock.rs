@@ -1,15 +1,12 @@
-//! Redlock on trial, in the profile in which it holds and outside of it: a verdict on it means
-//! nothing without what is said of clocks, memories and effects.
+//! Redlock, inside and outside the fault model in which it is safe.
 //!
-//! **The restricted profile**: wall clocks stand anywhere and run fast or slow, but do not jump;
-//! all rates are within what holders are told; a server that starts again is silent for a TTL.
-//! There, by the holders' own steps, holds of one object form the history of a mutex, and with time
-//! enough in a key to work nothing is left undone after heal. Of effects only that is asked which
-//! the store owes without any lock: each request is applied once, and what a client was told is
-//! there. Updates may be lost.
+//! **The restricted profile**: wall clocks may be offset and drift within the assumed bound, but do
+//! not jump, and a restarted server stays silent for one TTL. Holds must form the history of a
+//! mutex, and all requests must finish if keys live long enough. The store must apply each request
+//! once and durably, but updates may be lost.
 //!
-//! **Outside** the same node is an exhibit three times: with wall clocks that jump, with a restart
-//! that is not delayed, and with an eye on what is written.
+//! Three scenarios run the same code outside that profile and are expected to fail: with clock
+//! jumps, with immediate restarts, and with a check for lost updates.
 
 use crate::trial::{Trial, common_methods};
 use checkers::models::{Mutex, MutexOp, MutexRet};
@@ -23,19 +20,19 @@ use protocols::redlock::{Applied, Config, Durable, Key, Object, Op, Ret, Role, T
 use std::time::Duration;
 use world::{FaultKind, Faults, Kind, Scene};
 
-/// ρ: what a monotonic clock may be off, in parts per million.
+/// The drift bound ρ of monotonic clocks, in parts per million.
 const RATE_PPM: u32 = 50_000;
 
-/// δ: what a wall clock may be off, in parts per million.
+/// The drift bound δ of wall clocks, in parts per million.
 const WALL_PPM: u64 = 100_000;
 
-/// What holders leave to both: at least 1 − (1 − ρ)/(1 + δ), which is 136,364.
+/// The holders' allowance for both drifts: at least 1 − (1 − ρ)/(1 + δ), or 136,364 ppm.
 const DRIFT_PPM: u32 = 140_000;
 
-/// What is promised, or which part of it is tried where it is not.
+/// The fault model and checks that Redlock runs under.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Profile {
-    /// All of it.
+    /// The assumptions under which Redlock is safe.
     Restricted,
     /// Wall clocks jump.
     Jumps,
@@ -51,7 +48,7 @@ impl Profile {
         let messages = [FaultKind::Loss, FaultKind::Delay, FaultKind::Reorder];
         match self {
             Self::Restricted | Self::Amnesia => all,
-            // Nobody crashes or stops: the clocks do it alone.
+            // No crashes or pauses: clock jumps alone break it.
             Self::Jumps => Faults::of(&messages).and(Faults::of(&[FaultKind::WallJump])),
             // Nobody crashes, and no wall clock is wrong.
             Self::Effects => {
@@ -61,13 +58,13 @@ impl Profile {
     }
 }
 
-/// Increments through holders that have a key on a majority of servers.
+/// The workload: increments through holders that lock a majority of servers.
 #[derive(Clone, Copy)]
 pub struct Redlocks {
     profile: Profile,
 }
 
-/// Redlock where it holds.
+/// Redlock under the assumptions that make it safe.
 pub fn redlock() -> Trial<Redlock, Redlocks> {
     let about = "Redlock where no clock jumps and nothing is forgotten: one holder at a time";
     let marks = &[
@@ -84,28 +81,28 @@ pub fn redlock() -> Trial<Redlock, Redlocks> {
     Trial::new("redlock", about, Shape { marks, ..shape(profile) }, Redlocks { profile })
 }
 
-/// The same where wall clocks jump.
+/// Broken: Redlock with wall-clock jumps.
 pub fn clock_jump() -> Trial<Redlock, Redlocks> {
     let about = "Redlock where a wall clock jumps: keys run out early, two holders";
     let profile = Profile::Jumps;
     Trial::exhibit("naive::redlock_clock_jump", about, shape(profile), Redlocks { profile })
 }
 
-/// The same where a server forgets its keys and answers at once.
+/// Broken: Redlock with servers that forget their keys and answer right after a restart.
 pub fn amnesiac() -> Trial<Redlock, Redlocks> {
     let about = "Redlock whose servers keep keys in memory and start again at once: two holders";
     let profile = Profile::Amnesia;
     Trial::exhibit("naive::redlock_amnesiac", about, shape(profile), Redlocks { profile })
 }
 
-/// The same, by what is written: there is no fence.
+/// Broken: Redlock checked for lost updates, which it cannot prevent without fencing.
 pub fn unfenced() -> Trial<Redlock, Redlocks> {
     let about = "Redlock before a store: it has no fence, and a late write loses an update";
     let profile = Profile::Effects;
     Trial::exhibit("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
 }
 
-/// Where faults are those of a profile, and one node may be lost.
+/// Allows the profile's faults, and one permanent failure.
 fn shape(profile: Profile) -> Shape {
     Shape {
         faults: profile.faults(),
@@ -132,7 +129,7 @@ where
         let servers = prop_oneof![3 => Just(3u16), 1 => Just(5)];
         let work = prop_oneof![2 => 1..=20u64, 1 => 20..=400u64];
         let amnesia = self.setup.profile == Profile::Amnesia;
-        // What is late is to be later than the key's end.
+        // Keep the TTL short enough for a delayed write to outlast it.
         let longest = if self.setup.profile == Profile::Effects { 150 } else { 500u64 };
         (servers, 2..=4u16, 50..=longest, 5..=150u64, 20..=400u64, work).prop_map(
             move |(servers, holders, ttl, patience, back_off, work)| {
@@ -162,7 +159,7 @@ where
         holders(nodes).collect()
     }
 
-    /// One lock server of three or five, or a holder. Without the store nothing goes on.
+    /// Any node but the store may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         let all = (0..nodes.len() as u16).map(NodeId);
         all.filter(|node| Some(*node) != store(nodes)).collect()
@@ -302,9 +299,9 @@ fn holders(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
     (after..nodes.len() as u16).map(NodeId)
 }
 
-/// Whether calm links and disks leave holders the time to come to an end, on any clock within the
-/// bound: a round within their patience; three round trips, the syncs and the work within a key's
-/// validity; and room enough in a back-off for one of them to be alone.
+/// Returns whether the timeouts allow progress without faults, at the worst clock drift: a round
+/// fits the response timeout, a whole increment fits a key's validity, and the backoff is long
+/// enough for one holder to run alone.
 fn has_time<Op>(case: &world::Case<Op, Config>) -> bool {
     let Some(config) = case.nodes.first() else { return false };
     let on_any_clock = |calm: Duration| calm * (1_000_000 + RATE_PPM) / (1_000_000 - RATE_PPM);
@@ -323,11 +320,11 @@ struct Hold {
     asked: u64,
     begin: u64,
     end: u64,
-    /// It was over before its holder gave it back.
+    /// Whether the lock expired before it was released.
     lost: bool,
 }
 
-/// The holds that the holders' steps tell of.
+/// Reconstructs the holds from the holders' steps.
 fn holds<N>(run: &Run<N>) -> Vec<Hold>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret>,
@@ -374,19 +371,18 @@ where
     holds
 }
 
-/// The history of a mutex: each hold as an `Acquire` and a `Release` that take no time, by an
-/// owner of its own.
+/// Returns a mutex history in which each hold is an instantaneous `Acquire` and `Release` by a
+/// distinct owner.
 fn history_of(holds: &[Hold]) -> History<(Object, MutexOp), MutexRet> {
     let mut points = Vec::with_capacity(2 * holds.len());
     for (owner, hold) in (0u64..).zip(holds) {
-        // At one moment, a hold that ends is over before the next one begins, and one that ends as
-        // it begins is over too.
+        // Break ties so that a hold, even an empty one, ends before the next begins.
         let empty = hold.begin == hold.end;
         let (begins, ends) = if empty { (1u8, 1) } else { (2, 0) };
         points.push((hold.begin, begins, owner, hold, MutexOp::Acquire(owner)));
         points.push((hold.end, ends, owner, hold, MutexOp::Release(owner)));
     }
-    // Stable: of one hold it is the acquire that comes first.
+    // The sort is stable, so a hold's acquire stays before its release.
     points.sort_by_key(|(at, rank, owner, ..)| (*at, *rank, *owner));
     let mut events = Vec::with_capacity(2 * points.len());
     for (op, (at, _, _, hold, asked)) in (0u32..).zip(points) {
@@ -398,17 +394,17 @@ fn history_of(holds: &[Hold]) -> History<(Object, MutexOp), MutexRet> {
     History { events }
 }
 
-/// What the store's log and the clients have shown so far.
+/// The invariant's state: the writes and client responses checked so far.
 #[derive(Default)]
 struct Audit {
-    /// A lost update is a violation too.
+    /// Whether a lost update is a violation.
     effects: bool,
-    /// How many writes of each object have been looked at.
+    /// The number of writes already checked, per object.
     seen: Map<Object, usize>,
     /// What each request wrote.
     applied: Map<(RequestId, Object), u64>,
     asked: Map<RequestId, Object>,
-    /// Lines of the history that have been read.
+    /// The number of history events already checked.
     read: usize,
 }
 
@@ -443,7 +439,7 @@ impl Audit {
         Verdict::Holds
     }
 
-    /// What a client was told is true, and no power loss can take it back.
+    /// Checks that every response matches a durable write.
     fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Verdict {
         for event in &history.events[self.read..] {
             let Actor::Client(client) = event.actor else { continue };
@@ -478,7 +474,7 @@ mod tests {
         Token { holder: NodeId(holder), incarnation: 1, seq }
     }
 
-    /// Holds of one object: holder, begin, end.
+    /// Checks holds of one object, given as (holder, begin, end).
     fn judged(holds: &[(u16, u64, u64)]) -> Verdict {
         let hold = |(seq, &(holder, begin, end)): (u32, &(u16, u64, u64))| Hold {
             object: X,
@@ -507,7 +503,7 @@ mod tests {
         assert!(judged(&[(4, 0, 10), (5, 4, 4)]).is_violated(), "a moment is a hold");
     }
 
-    /// What the audit says of these writes: call, from, to.
+    /// Returns the violation caused by these writes, given as (call, from, to).
     fn audited(effects: bool, writes: &[(u32, u64, u64)]) -> Option<String> {
         let request = |call| RequestId { client: NodeId(9), call };
         let applied = |&(call, from, to): &(u32, u64, u64)| Applied {

@@ -1,4 +1,4 @@
-//! The quorum register on trial: linearizable, also with a minority lost for good.
+//! The quorum register, which must stay linearizable when a minority fails permanently.
 
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Model, Verdict, linearizable};
@@ -30,13 +30,13 @@ pub fn register() -> Trial<QuorumRegister, QuorumRegisters> {
     Trial::new("register", about, Shape { marks, ..shape() }, QuorumRegisters)
 }
 
-/// The exhibit whose reads do not write back.
+/// Broken: reads do not write back.
 pub fn without_write_back() -> Trial<RegisterWithoutWriteBack, QuorumRegisters> {
     let about = "reads ask a majority and do not write back: two reads can see new, then old";
     Trial::exhibit("naive::register_without_write_back", about, shape(), QuorumRegisters)
 }
 
-/// A minority may be lost.
+/// Allows a minority to fail permanently.
 fn shape() -> Shape {
     Shape { clients: 5, faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -70,7 +70,7 @@ where
         })
     }
 
-    /// A client always asks the same front end: a write never goes to another one (17.2).
+    /// Pins each client to one front end, since a write must not be retried at another.
     fn entries(&self, nodes: &[Config], client: u16) -> Vec<NodeId> {
         vec![NodeId(client % nodes.len() as u16)]
     }
@@ -106,7 +106,7 @@ where
         }
     }
 
-    /// Operations at live front ends end.
+    /// Checks that operations at live front ends have finished.
     fn progress(&self, run: &Run<N>) -> Verdict {
         crate::none_running(run.ids().filter(|node| !run.is_retired(*node)), |node| {
             run.state(node)?.view().running.first().copied()
@@ -118,8 +118,8 @@ where
     }
 }
 
-/// Equal timestamps mean equal values; neither a replica's cell nor what a front end has recorded
-/// ever goes back; and a client that is told of its write can count on a majority's disks.
+/// The invariant's state. It checks that equal timestamps have equal values, that timestamps never
+/// go back, and that an acknowledged write is durable on a majority.
 #[derive(Default)]
 struct Seen {
     values: Map<(u8, Ts), u32>,
@@ -159,7 +159,7 @@ impl Seen {
         Verdict::Holds
     }
 
-    /// Follows what clients are told.
+    /// Checks the client responses since the last call.
     fn hear(&mut self, events: &[Event<Op, Ret>], nodes: usize) -> Verdict {
         for event in &events[self.heard..] {
             match (&event.what, self.writes.get(&event.op)) {
@@ -198,7 +198,7 @@ impl Seen {
     }
 }
 
-/// What a register is.
+/// The sequential model: a read-write register.
 struct Registers;
 
 impl Model for Registers {

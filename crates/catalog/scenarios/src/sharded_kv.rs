@@ -1,13 +1,12 @@
-//! A sharded key-value store on trial: ranges of keys move from server to server while clients
-//! read and write, and ask by old maps.
+//! A sharded key-value store: ranges move between servers while clients read and write with stale
+//! maps.
 //!
-//! What is judged:
+//! Checks:
 //!
-//! - **at every step**: one server at most has a range, and only it writes there; a server that
-//!   takes a range has all that the one before had; a write is on record before its client hears,
-//!   and once;
-//! - **at the end**: each key's history is linearizable; nothing that was begun is left undone, and
-//!   each range is where the authority wants it.
+//! - **At every step**: a range has at most one owner, and only the owner writes to it. A handover
+//!   loses no data. A write is applied once, and is durable before it is acknowledged.
+//! - **At the end**: each key's history is linearizable, every operation has finished, and each
+//!   range is where the authority assigned it.
 
 use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
@@ -31,7 +30,7 @@ const KEYS: u8 = 4;
 #[derive(Clone, Copy)]
 pub struct KeyValue;
 
-/// Owners with epochs, who hand over what they have.
+/// Ownership with epochs and durable handovers.
 pub fn sharded() -> Trial<Shards, KeyValue> {
     let about = "a sharded key-value store: ranges move while clients write, by maps that are old";
     let marks = &[
@@ -46,13 +45,13 @@ pub fn sharded() -> Trial<Shards, KeyValue> {
     Trial::new("sharded_kv", about, Shape { marks, ..shape() }, KeyValue)
 }
 
-/// The exhibit that counts no moves.
+/// Broken: moves have no epochs.
 pub fn without_epochs() -> Trial<ShardsWithoutEpochs, KeyValue> {
     let about = "ranges move and nobody counts how often: late data makes a second owner";
     Trial::exhibit("naive::shards_without_epochs", about, shape(), KeyValue)
 }
 
-/// A router may be lost.
+/// Allows one router to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -80,7 +79,7 @@ where
 
     common_methods!();
 
-    /// Most are about one key, and its range is the one that moves most.
+    /// Draws operations, mostly on one key, whose range also moves most often.
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = prop_oneof![6 => Just(0u8), 1 => 1..KEYS];
         let written = (key.clone(), 1..=i32::MAX as u32);
@@ -96,7 +95,7 @@ where
         })
     }
 
-    /// A range moves to a server.
+    /// Makes every move target a server.
     fn fit(&self, op: &mut Op, nodes: &[Config]) {
         if let Op::Move { to, .. } = op {
             to.0 = to.0.clamp(1, sizes(nodes).0);
@@ -108,7 +107,7 @@ where
         (1 + servers..1 + servers + routers).map(NodeId).collect()
     }
 
-    /// A router knows nothing that is not elsewhere.
+    /// Routers have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         self.entries(nodes, 0)
     }
@@ -191,12 +190,12 @@ where
     }
 }
 
-/// What servers have on record, and what clients were told.
+/// The invariant's state: the server logs and client responses checked so far.
 #[derive(Default)]
 struct Seen {
-    /// Who has each range; nobody while it is on its way.
+    /// Each range's owner, or `None` while it is in transit.
     owners: Map<Range, Option<NodeId>>,
-    /// What each key holds, whoever has it.
+    /// The current value of each key.
     cells: Map<u8, u32>,
     written: Set<u32>,
     asked: Map<u32, u32>,
@@ -257,7 +256,7 @@ impl Seen {
         }
     }
 
-    /// What is acknowledged is on record.
+    /// Checks that every acknowledged write is durable.
     fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         for event in &events[self.heard..] {
             match (&event.what, self.asked.get(&event.op)) {
@@ -281,7 +280,7 @@ fn violated(what: &'static str, message: String) -> Judged {
     Err(Box::new(Anomaly::new("ownership", what, message)))
 }
 
-/// What each key is: a register. Moves change none.
+/// The sequential model: one register per key. Moves change nothing.
 struct Keys;
 
 impl Model for Keys {

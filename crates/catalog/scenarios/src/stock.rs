@@ -1,12 +1,11 @@
-//! Stock keepers on trial: several workers read a row, compute, and write it back, and the books
-//! are as if each had been alone.
+//! Inventory: several workers run read-modify-write operations on a row, which must appear atomic.
 //!
-//! What is judged:
+//! Checks:
 //!
-//! - **at every step**: no operation takes effect twice, none that failed takes effect, and no more
-//!   is sold than there is;
-//! - **at the end**: each item's history is linearizable, with what the store is left with as the
-//!   last one to look; what was done is there; nothing that was begun is left undone.
+//! - **At every step**: no operation takes effect twice, no failed one takes effect, and nothing is
+//!   oversold.
+//! - **At the end**: each item's history, with a final read of the store, is linearizable.
+//!   Acknowledged updates are durable, and every operation has finished.
 
 use crate::is_drawn;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
@@ -29,7 +28,7 @@ const STORE: NodeId = NodeId(0);
 #[derive(Clone, Copy)]
 pub struct Stock;
 
-/// Versions.
+/// Optimistic locking with row versions.
 pub fn optimistic() -> Trial<Optimistic, Stock> {
     let about = "compare-and-set on a row's version, bounded retry, operation ids: linearizable";
     let marks = &[
@@ -43,7 +42,7 @@ pub fn optimistic() -> Trial<Optimistic, Stock> {
     Trial::new("optimistic", about, Shape { marks, ..shape() }, Stock)
 }
 
-/// WATCH, MULTI, EXEC.
+/// Redis transactions: WATCH, MULTI, EXEC.
 pub fn watch() -> Trial<Watch, Stock> {
     let about =
         "WATCH, read, MULTI, EXEC on a connection of one's own, operation ids: linearizable";
@@ -58,7 +57,7 @@ pub fn watch() -> Trial<Watch, Stock> {
     Trial::new("watch", about, Shape { marks, ..shape() }, Stock)
 }
 
-/// SELECT … FOR UPDATE.
+/// Row locks: SELECT … FOR UPDATE.
 pub fn row_lock() -> Trial<RowLock, Stock> {
     let about = "SELECT FOR UPDATE, UPDATE, COMMIT on a connection of one's own: linearizable";
     let marks = &[
@@ -73,31 +72,31 @@ pub fn row_lock() -> Trial<RowLock, Stock> {
     Trial::new("row_lock", about, Shape { marks, ..shape() }, Stock)
 }
 
-/// The exhibit that sets what it has computed from what it got.
+/// Broken: GET, then an unconditional SET.
 pub fn get_set() -> Trial<OptimisticGetSet, Stock> {
     let about = "GET, then SET, without a version: the second of two writers wipes out the first";
     Trial::exhibit("naive::optimistic_get_set", about, shape(), Stock)
 }
 
-/// The exhibit that compares values.
+/// Broken: compares values instead of versions.
 pub fn by_value() -> Trial<OptimisticByValue, Stock> {
     let about = "compares the value and not a version: what is the same again passes for unchanged";
     Trial::exhibit("naive::optimistic_by_value", about, shape(), Stock)
 }
 
-/// The exhibit that never says EXEC.
+/// Broken: never sends EXEC.
 pub fn without_exec() -> Trial<WatchWithoutExec, Stock> {
     let about = "WATCH, MULTI, SET and no EXEC: what is told to be done is queued, and never done";
     Trial::exhibit("naive::watch_without_exec", about, shape(), Stock)
 }
 
-/// The exhibit whose lock is one connection's and whose effects are another's.
+/// Broken: takes a session lock through a connection pool.
 pub fn pooled() -> Trial<RowLockPooled, Stock> {
     let about = "a session's lock through a pool of connections: whoever shares the session has it";
     Trial::exhibit("naive::row_lock_pooled", about, shape(), Stock)
 }
 
-/// A worker may be lost.
+/// Allows one worker to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -110,7 +109,7 @@ where
 
     common_methods!();
 
-    /// Most are about one item, and what is put back is as often as not what was sold.
+    /// Draws operations, mostly on one item. Restocks often undo sales, to provoke ABA.
     fn op(&self) -> impl Strategy<Value = Op> {
         let item = prop_oneof![5 => Just(Item(0)), 1 => Just(Item(1))];
         let look = item.clone().prop_map(|item| Op::Look { item });
@@ -143,7 +142,7 @@ where
         (1..nodes.len() as u16).map(NodeId).collect()
     }
 
-    /// A worker knows nothing that is not elsewhere.
+    /// Workers have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         self.entries(nodes, 0)
     }
@@ -161,7 +160,7 @@ where
         }
     }
 
-    /// One of several workers may be lost.
+    /// Allows a worker to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         is_drawn(case, &self.entries(&case.nodes, 0), |node, first| {
             let role = if node == STORE { Role::Store } else { Role::Worker };
@@ -207,7 +206,7 @@ where
     }
 }
 
-/// The history, and in the end somebody who looks at what is left of each item.
+/// Returns the history with a final read of every written item appended.
 fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
     let mut rows = Map::new();
     for written in &durable.written {
@@ -223,7 +222,7 @@ fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> His
     History { events }
 }
 
-/// What was asked and told, and what was written.
+/// The invariant's state: the requests, responses and writes checked so far.
 struct Seen {
     updates: Updates<Op, Ret>,
     stock: Ledger<Item>,
@@ -251,7 +250,7 @@ impl Seen {
     }
 }
 
-/// What the books of each item are: every operation finds what the one before has left.
+/// The sequential model: one row per item.
 struct Books;
 
 impl Model for Books {

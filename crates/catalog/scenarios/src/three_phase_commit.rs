@@ -1,24 +1,18 @@
-//! Three-phase commit on trial, in the profile in which it holds and outside of it: a verdict on it
-//! means nothing without its model of time.
+//! Three-phase commit, with and without the synchrony that it needs.
 //!
-//! **The synchronous profile**: a time-out is never a false suspicion. Every message is handled
-//! within Δ of its sending, syncs and whatever waits before it included, and all timers are
-//! multiples of Δ. As data:
+//! In **the synchronous profile** a timeout always means a crash. Every message is handled within
+//! Δ, including syncs and queueing, and all timers are multiples of Δ.
 //!
-//! - Nodes are *lost for good* (`retire`), in the middle of a broadcast or a sync too: a crashed
-//!   node stays down, as the paper has it. Most, but not all of them.
-//! - Messages take what the network needs and no longer, are reordered within that, and may arrive
-//!   *twice*: a copy is late for nobody. Nothing is lost, corrupt, delayed or cut off; nobody
-//!   pauses, no sync and no link is slow, no clock's rate is off: each of these makes a live node
-//!   look crashed.
-//! - Nothing starts again (`crash`, `restart`, `power_loss` and faults of disks): with restarts the
-//!   protocol may wait for ever, once all who knew of a transaction have been down.
-//! - Clients do what they like: retries, copies, crashes.
-//! - [`is_synchronous`] holds a case to Δ, by what the heap engine does: the others have more syncs
-//!   and connections to make, and real machines have no bound at all.
+//! - Most nodes, but not all, may fail permanently (`retire`), even during a broadcast or a sync.
+//! - Messages may be reordered within Δ or duplicated. There is no loss, corruption, delay,
+//!   partition, pause, slow sync or clock drift, since each makes a live node look crashed.
+//! - Nodes do not restart, because the protocol can then block forever.
+//! - Clients may retry, duplicate requests and crash.
+//! - [`is_synchronous`] checks the bound for the heap engine only. Other engines need more syncs
+//!   and connections, and real machines have no bound.
 //!
-//! **Asynchronous**, the same protocol is an exhibit: messages are delayed and cut off and nodes
-//! pause, but nobody crashes. Two false suspicions are enough to split it.
+//! **The asynchronous profile** has delays, partitions and pauses but no crashes, and is expected
+//! to fail: two false suspicions split the outcome.
 
 use crate::commit;
 use crate::trial::Trial;
@@ -34,7 +28,7 @@ use world::{Case, FaultKind, Faults};
 const CLIENTS: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::ClientCrash]);
 
-/// Skeen's protocol where it holds.
+/// Skeen's protocol under synchrony.
 pub fn three_phase_commit() -> Trial<ThreePhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: CLIENTS.and(Faults::of(&[FaultKind::Retire, FaultKind::Duplicate])),
@@ -54,7 +48,7 @@ pub fn three_phase_commit() -> Trial<ThreePhaseCommit, FreeVotes> {
     Trial::new("three_phase_commit", about, shape, setup)
 }
 
-/// The same where it does not.
+/// Broken: the same protocol without synchrony.
 pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: CLIENTS.and(Faults::of(&[
@@ -74,34 +68,33 @@ pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
     Trial::exhibit("naive::three_phase_commit_asynchronous", about, shape, setup)
 }
 
-/// The exhibit that confirms what it has executed.
+/// Broken: confirms only after executing.
 pub fn version_a() -> Trial<ThreePhaseCommitA, FreeVotes> {
     let about = "each participant is asked three times and decides, last after it has executed";
     FreeVotes::exhibit("naive::three_phase_commit_a", about)
 }
 
-/// The exhibit whose third phase undoes the second.
+/// Broken: the third phase rolls back the second.
 pub fn version_b() -> Trial<ThreePhaseCommitB, FreeVotes> {
     let about = "when all are ready, commits and then rolls back";
     FreeVotes::exhibit("naive::three_phase_commit_b", about)
 }
 
-/// The exhibit that calls a commit a failure.
+/// Broken: reports a committed transaction as failed.
 pub fn version_c() -> Trial<ThreePhaseCommitC, FreeVotes> {
     let about = "commits, and has failed if a confirmation of that is missing";
     FreeVotes::exhibit("naive::three_phase_commit_c", about)
 }
 
-/// A bound Δ that every network keeps, and most disks.
+/// Draws a bound Δ that covers every generated network and most disks.
 fn timing(dice: &mut Dice) -> Config {
     let reach = 8 << dice.below(5);
     let bound = Duration::from_millis(30 + dice.below(reach));
     Config { vote_timeout: bound * 2, ..commit::timing(dice) }
 }
 
-/// Whether every message is handled within Δ, however unlucky it is: behind a first sync, and then
-/// two of each transaction (a vote and an abort that is close behind CanCommit). Each copy of a
-/// request may be a transaction.
+/// Returns whether every message is handled within Δ in the worst case: queued behind the initial
+/// sync and two syncs per transaction. Each duplicate request counts as a transaction.
 pub fn is_synchronous(case: &Case<Op, Config>) -> bool {
     let copies = |kind: FaultKind| {
         case.faults.iter().filter(|fault| fault.kind.kind() == kind).count() as u32

@@ -1,17 +1,15 @@
-//! Stores of transactions on trial: clients change several keys at once, through workers that may
-//! die on the way, and see no half of it.
+//! Transactional stores: clients update several keys atomically, through workers that may crash
+//! midway.
 //!
-//! What is judged:
+//! Checks:
 //!
-//! - **at every step**: a transaction takes effect in all of its rows or in none, an operation
-//!   once, and one that failed never;
-//! - **at the end**: lists and registers show nothing that the isolation level forbids, with
-//!   somebody who reads all that is left as the last one; a bank's money is the same in every sum;
-//!   nothing that was begun is left undone.
+//! - **At every step**: a transaction takes effect in all its rows or none, each operation at most
+//!   once, and no failed one.
+//! - **At the end**: the history, with a final read of all keys, satisfies the isolation level.
+//!   Every bank sum is the same, and every operation has finished.
 //!
-//! What is built on transactions has rules of its own, in files below this one.
-//!
-//! Locks may be left: whoever meets one ends its transaction, and so does the judge.
+//! The submodules check the applications built on transactions. Leftover locks are allowed: the
+//! checks resolve them as a reader would.
 
 mod file_system;
 mod moments;
@@ -44,14 +42,14 @@ use world::Scene;
 
 const ORACLE: NodeId = NodeId(0);
 
-/// How many there are.
+/// The number of keys.
 const KEYS: u8 = 4;
 
-/// Snapshot isolation in the order of time.
+/// Snapshot isolation that also respects real-time order.
 const STRONG_SNAPSHOT: Level =
     Level { isolation: Isolation::SnapshotIsolation, order: Order::RealTime };
 
-/// What transactions are about.
+/// The application that the transactions implement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Workload {
     /// Lists that are appended to.
@@ -66,18 +64,18 @@ enum Workload {
     Patients,
     /// Parcels and warehouses.
     Parcels {
-        /// Whether events are held against what is known.
+        /// Whether an event is compared with the parcel's current stage.
         looks: bool,
     },
 }
 
-/// Transactions through workers, over one store on several tablets.
+/// The workload: transactions through workers, on a store with several tablets.
 #[derive(Clone, Copy)]
 pub struct Transactions {
     workload: Workload,
-    /// What workers are told to keep.
+    /// The isolation that workers implement.
     isolation: transactions::Isolation,
-    /// What the history is held against.
+    /// The level that the history is checked against.
     level: Level,
 }
 
@@ -101,26 +99,26 @@ pub fn percolator() -> Trial<Percolator, Transactions> {
     Trial::new("percolator", about, shape(), Transactions::snapshot(Workload::Lists))
 }
 
-/// The same on registers, whose writes wipe out what was there.
+/// Percolator on registers, whose writes overwrite earlier values.
 pub fn registers() -> Trial<Percolator, Transactions> {
     let about = "the same on registers, where a write leaves nothing of the one before";
     Trial::new("percolator_registers", about, shape(), Transactions::snapshot(Workload::Registers))
 }
 
-/// The bank, whose sums are snapshots: nobody waits for a transfer to be over.
+/// The bank over Percolator, with snapshot reads of all accounts.
 pub fn bank() -> Trial<Percolator, Transactions> {
     let about = "the bank over the same: a sum is read from a snapshot, and locks nothing";
     Trial::new("percolator_bank", about, shape(), Transactions::snapshot(Workload::Bank))
 }
 
-/// The option that writes back what is only read.
+/// Percolator made serializable by also writing the keys that it reads.
 pub fn serializable() -> Trial<Percolator, Transactions> {
     let about = "the same with its serializable option: what is read is written back, as it was";
     let setup = Transactions::serializable(Workload::Lists);
     Trial::new("percolator_serializable", about, shape(), setup)
 }
 
-/// The exhibit that takes snapshot isolation for serializable.
+/// Broken: snapshot isolation checked for serializability, which finds write skew.
 pub fn write_skew() -> Trial<Percolator, Transactions> {
     let about = "snapshot isolation taken for serializable: two read what the other one writes";
     let setup = Transactions {
@@ -136,7 +134,7 @@ pub fn file_system() -> Trial<Percolator, Transactions> {
     Trial::new("file_system", about, shape(), Transactions::serializable(Workload::FileSystem))
 }
 
-/// The exhibit that keeps such a tree under snapshot isolation.
+/// Broken: the file system under snapshot isolation.
 pub fn cross_renames() -> Trial<Percolator, Transactions> {
     let about = "a file system under snapshot isolation: two directories are moved into each other";
     let setup = Transactions::snapshot(Workload::FileSystem);
@@ -149,27 +147,27 @@ pub fn patients() -> Trial<Percolator, Transactions> {
     Trial::new("patients", about, shape(), Transactions::serializable(Workload::Patients))
 }
 
-/// The exhibit that has the rule looked after by snapshot isolation.
+/// Broken: the on-call rule under snapshot isolation.
 pub fn both_leave() -> Trial<Percolator, Transactions> {
     let about = "doctors on call under snapshot isolation: each leaves, for another one stays";
     let setup = Transactions::snapshot(Workload::Patients);
     Trial::exhibit("naive::on_call_snapshot", about, shape(), setup)
 }
 
-/// Parcels, of which scanners tell late, twice and out of order.
+/// Parcel tracking with late, duplicated and reordered scans.
 pub fn parcels() -> Trial<Percolator, Transactions> {
     let about = "parcels over transactions: events come late, twice and out of order";
     Trial::new("parcels", about, shape(), Transactions::snapshot(Workload::Parcels { looks: true }))
 }
 
-/// The exhibit that believes whatever was said last.
+/// Broken: the last scan to arrive wins.
 pub fn last_event() -> Trial<Percolator, Transactions> {
     let about = "parcels whose status is what the last event says, however late that comes";
     let setup = Transactions::snapshot(Workload::Parcels { looks: false });
     Trial::exhibit("naive::parcels_last_event", about, shape(), setup)
 }
 
-/// A worker may be lost.
+/// Allows one worker to fail permanently.
 fn shape() -> Shape {
     let marks = &[
         "a commit found its lock gone",
@@ -227,7 +225,7 @@ impl Workload {
         Op { steps: (0..=dice.below(4)).map(|_| step(dice)).collect() }
     }
 
-    /// Whether an operation is one of those that it draws, or a part of one.
+    /// Returns whether the workload can draw `op`, or an operation that shrinks to it.
     fn has(self, op: &Op) -> bool {
         let known = op.steps.iter().all(|step| step.key.0 < KEYS);
         match self {
@@ -242,7 +240,7 @@ impl Workload {
     }
 }
 
-/// Whether it reads, writes in this way, and does nothing else.
+/// Returns whether `op` consists only of reads and `write` actions.
 fn only(op: &Op, write: Action) -> bool {
     op.steps.iter().all(|step| step.action == Action::Read || step.action == write)
 }
@@ -301,7 +299,7 @@ where
         })
     }
 
-    /// What the shrinker has left of a bank's operation is made one again.
+    /// Repairs a bank operation that the shrinker has cut down.
     fn fit(&self, op: &mut Op, _: &[Config]) {
         if self.setup.workload == Workload::Bank && !self.setup.workload.has(op) {
             *op = match op.steps[..] {
@@ -318,7 +316,7 @@ where
         (1 + tablets..1 + tablets + workers).map(NodeId).collect()
     }
 
-    /// A worker knows nothing that is not elsewhere.
+    /// Workers have no durable state, so they may fail permanently.
     fn losable(&self, nodes: &[Config]) -> Vec<NodeId> {
         self.entries(nodes, 0)
     }
@@ -413,8 +411,7 @@ where
     }
 }
 
-/// The verdict on a level. A run in which nobody could have seen another one's write proves nothing
-/// and is no question: others do.
+/// Checks an isolation level. A run too small to prove anything passes rather than being unknown.
 fn judged(analysis: &Analysis<'_, Key, i64>, level: Level) -> Verdict {
     match analysis.check(level) {
         Verdict::Unknown(_) if analysis.coverage().constraining == 0 => Verdict::Holds,
@@ -422,10 +419,10 @@ fn judged(analysis: &Analysis<'_, Key, i64>, level: Level) -> Verdict {
     }
 }
 
-/// What was committed: for each moment and key the operation, and what it has left there.
+/// The committed writes by timestamp and key: the request and the value written.
 type Written = Map<(Ts, Key), (RequestId, Vec<i64>)>;
 
-/// A lock whose primary is committed counts as written: whoever meets it finds that out.
+/// Collects the committed writes, including locks whose primary has committed.
 fn written<N: Observe<Durable = Durable>>(run: &Run<N>) -> Written {
     let durable: Vec<Durable> = run.ids().map(|node| N::durable(run.durable(node))).collect();
     let committed = durable.iter().flat_map(|durable| &durable.committed);
@@ -442,7 +439,7 @@ fn written<N: Observe<Durable = Durable>>(run: &Run<N>) -> Written {
     written
 }
 
-/// What each key has had, in the order of commits.
+/// Returns each key's versions, in commit order.
 fn versions(written: &Written) -> Map<Key, Vec<Vec<i64>>> {
     let mut versions: Map<Key, Vec<Vec<i64>>> = Map::new();
     for ((_, key), (_, list)) in written {
@@ -451,7 +448,7 @@ fn versions(written: &Written) -> Map<Key, Vec<Vec<i64>>> {
     versions
 }
 
-/// The history in a checker's words, and in the end somebody who reads what is left.
+/// Translates the history for the isolation checker, and appends a final read of all keys.
 fn last_look<N, M>(
     run: &Run<N>,
     versions: &Map<Key, Vec<Vec<i64>>>,
@@ -498,7 +495,8 @@ where
     History { events }
 }
 
-/// In every sum that was read, and at the end, there is all the money; and no account was below 0.
+/// Checks that every sum, and the final state, has the full total, and that no balance went
+/// negative.
 fn sums<N>(run: &Run<N>, versions: &Map<Key, Vec<Vec<i64>>>) -> Judged
 where
     N: Node<Op = Op, Ret = Ret>,

@@ -1,5 +1,5 @@
-//! Two-phase commit on trial, with either presumption: free votes over one to four participants,
-//! AC1 to AC5.
+//! Two-phase commit with presumed abort or presumed commit: free votes on up to four participants,
+//! checked for AC1 to AC5.
 
 use crate::commit::{self, Cast, Commit};
 use crate::trial::{Trial, common_methods};
@@ -25,7 +25,7 @@ const OPENING: i64 = 10;
 pub struct FreeVotes {
     /// How many acceptors there are.
     pub(crate) acceptors: fn(&mut Dice) -> u16,
-    /// Timers, and whether a case keeps to what they were made for.
+    /// Draws the timeouts. `keeps` says whether a case meets their assumptions.
     pub(crate) timing: fn(&mut Dice) -> Config,
     pub(crate) keeps: fn(&Case<Op, Config>) -> bool,
 }
@@ -70,37 +70,37 @@ pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
     Trial::new("presumed_commit", about, shape, FreeVotes { timing, ..FreeVotes::PLAIN })
 }
 
-/// The exhibit without a decision.
+/// Broken: there is no decision.
 pub fn version_a() -> Trial<TwoPhaseCommitA, FreeVotes> {
     let about = "no decision: each participant is asked twice and decides";
     FreeVotes::exhibit("naive::two_phase_commit_a", about)
 }
 
-/// The exhibit that executes before it decides.
+/// Broken: executes before deciding.
 pub fn version_b() -> Trial<TwoPhaseCommitB, FreeVotes> {
     let about = "decides by the results, when all have executed";
     FreeVotes::exhibit("naive::two_phase_commit_b", about)
 }
 
-/// The exhibit whose participants pull.
+/// Broken: the coordinator does not know its participants.
 pub fn version_c() -> Trial<TwoPhaseCommitC, FreeVotes> {
     let about = "participants call a coordinator that always says commit";
     FreeVotes::exhibit("naive::two_phase_commit_c", about)
 }
 
-/// The exhibit that forgets whom it has prepared.
+/// Broken: leaves prepared participants without a decision.
 pub fn version_d() -> Trial<TwoPhaseCommitD, FreeVotes> {
     let about = "a No ends it, and nobody tells those that are prepared";
     FreeVotes::exhibit("naive::two_phase_commit_d", about)
 }
 
-/// The exhibit that tells the client alone.
+/// Broken: only the client learns the decision.
 pub fn version_e() -> Trial<TwoPhaseCommitE, FreeVotes> {
     let about = "the first one prepared decides, and nobody is told";
     FreeVotes::exhibit("naive::two_phase_commit_e", about)
 }
 
-/// One to four items; half of them on the participant's first key, so that some meet.
+/// Draws one to four items, some on a hot key so that transactions conflict.
 fn op(dice: &mut Dice) -> Op {
     let count = 1 + dice.below(4);
     let item = |dice: &mut Dice| Item {

@@ -1,5 +1,5 @@
-//! The judge of a run that goes on: it looks only at what has changed, and tells the rules of
-//! [`checkers::commit`] and [`checkers::conservation`] what it finds.
+//! Incremental checks during a run. Feeds each step's changes to [`checkers::commit`] and
+//! [`checkers::conservation`].
 
 use super::{Account, Call, Cast, Commit, Rules};
 use checkers::commit::{Outcome as Stands, Parties};
@@ -10,16 +10,16 @@ use node::{NodeId, RequestId};
 use protocols::commit::{Action, Decided, Item, Op, Outcome, Presume, TxId};
 use world::Scene;
 
-/// Judges one run, step by step.
+/// Checks one run, step by step.
 pub struct Judge {
     cast: Cast,
     rules: Rules,
     ledger: Ledger<Account>,
-    /// For each node, the rewrites and records of its log that have been looked at.
+    /// For each node, the number of log rewrites and records already checked.
     seen: Vec<(u32, usize)>,
-    /// Events of the history that have been looked at.
+    /// The number of history events already checked.
     told: usize,
-    /// Where among them each operation is asked for.
+    /// The history index of each operation's invocation.
     asked: Vec<(Call, usize)>,
 }
 
@@ -37,7 +37,7 @@ impl Default for Judge {
 }
 
 impl Judge {
-    /// To be asked after every step.
+    /// Checks the changes of the last step. Call it after every step.
     pub fn step<N: Commit>(&mut self, scene: &dyn Scene<N>) -> Verdict {
         let quiet = scene.changed().is_none() && scene.history().events.len() == self.told;
         if quiet {
@@ -61,7 +61,7 @@ impl Judge {
         self.seen = vec![(0, 0); scene.nodes()];
     }
 
-    /// What clients ask and are told.
+    /// Checks new client requests and responses.
     fn listen<N: Commit>(&mut self, scene: &dyn Scene<N>) -> Judged {
         let events = &scene.history().events;
         for (event, told) in events.iter().enumerate().skip(self.told) {
@@ -86,7 +86,7 @@ impl Judge {
         Ok(())
     }
 
-    /// A node's durable log has changed: it has grown, or a snapshot has replaced it.
+    /// Checks a node's log after it has grown or been replaced by a snapshot.
     fn look<N: Commit>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged {
         let log = scene.durable(node);
         let (rewrites, records) = self.seen[node.index()];
@@ -126,8 +126,8 @@ impl Judge {
         })
     }
 
-    /// A coordinator has decided. A writer's abort need not be on record to count: its locks are
-    /// free.
+    /// Checks a coordinator's commit decision. A writer's unlogged abort also contradicts it, since
+    /// that writer has released its locks.
     fn decided<N: Commit>(
         &mut self,
         scene: &dyn Scene<N>,
@@ -146,7 +146,7 @@ impl Judge {
         self.rules.decided(tx, call, party)
     }
 
-    /// A participant has committed. A coordinator's abort is nowhere on record.
+    /// Checks a participant's commit, also against the coordinator's unlogged aborts.
     fn committed<N: Commit>(
         &mut self,
         scene: &dyn Scene<N>,
@@ -169,15 +169,15 @@ impl Judge {
         self.rules.committed(tx, call, party)
     }
 
-    /// Where votes are agreed on, or commit is presumed, a decision need not be on record: the
-    /// first commit shows it.
+    /// Returns whether a participant's commit stands in for the decision. Under Paxos Commit and
+    /// presumed commit, the coordinator's log need not have it.
     fn shows_a_decision<N: Commit>(&self, scene: &dyn Scene<N>, party: usize) -> bool {
         let config = scene.config(NodeId(party as u16));
         !self.cast.acceptors.is_empty()
             || config.is_some_and(|config| config.presume == Presume::Commit)
     }
 
-    /// Whether a node believes that a transaction has aborted.
+    /// Tells the checker if a node's volatile state has `tx` as aborted.
     fn ask<N: Commit>(&mut self, scene: &dyn Scene<N>, tx: TxId, party: usize) -> Judged {
         let state = scene.state(NodeId(party as u16));
         let decisions = state.map(|state| state.view().decisions).unwrap_or_default();
@@ -187,7 +187,7 @@ impl Judge {
         Ok(())
     }
 
-    /// A participant's data contains an operation.
+    /// Checks an operation that a participant has applied.
     fn applied<N: Commit>(
         &mut self,
         scene: &dyn Scene<N>,

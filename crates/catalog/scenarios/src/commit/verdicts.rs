@@ -1,4 +1,4 @@
-//! The judge of a run that is over.
+//! The checks at the end of a run.
 
 use super::{Account, Call, Cast, Commit, Rules};
 use checkers::commit::{Outcome as Stands, Told};
@@ -13,7 +13,7 @@ use protocols::commit::{
 use std::time::Duration;
 use world::Case;
 
-/// AC5: after heal everything is decided, nobody is in doubt, no lock is left.
+/// Checks AC5: once faults heal, every transaction is decided and every lock released.
 pub fn settled<N: Commit>(run: &Run<N>) -> Verdict {
     let views: Vec<(NodeId, View)> =
         run.ids().filter_map(|node| Some((node, run.state(node)?.view()))).collect();
@@ -36,7 +36,7 @@ pub fn settled<N: Commit>(run: &Run<N>) -> Verdict {
     Verdict::violated("progress", class, format!("{tx:?} is left at {who} after heal"))
 }
 
-/// AC1 at the end, over what nodes believe. To be asked first: who has split cannot settle.
+/// Checks AC1 on the final volatile state. Call it first, since a split outcome cannot settle.
 pub fn agreed<N: Commit>(run: &Run<N>) -> Verdict {
     let mut rules = Rules::new(Cast::of(&run.case.nodes).parts(run.case.nodes.len()));
     let believed = run.ids().filter_map(|node| Some((node, run.state(node)?.view().decisions)));
@@ -50,8 +50,7 @@ pub fn agreed<N: Commit>(run: &Run<N>) -> Verdict {
     }))
 }
 
-/// Whether clients were told the truth, and every balance is what
-/// the operations in it make of the opening one.
+/// Checks that responses match the logs, and that each balance matches the applied operations.
 pub fn verdicts<N: Commit>(run: &Run<N>) -> Verdict {
     let cast = Cast::of(&run.case.nodes);
     let end = End {
@@ -65,15 +64,15 @@ pub fn verdicts<N: Commit>(run: &Run<N>) -> Verdict {
     Verdict::from(end.judge(run))
 }
 
-/// What is left of a run.
+/// The final state of a run.
 struct End<'a> {
     case: &'a Case<Op, Config>,
     cast: Cast,
     rules: Rules,
     operations: Vec<Operation<'a, Op, Ret>>,
-    /// Of each participant.
+    /// Each participant's durable state.
     durable: Vec<Durable>,
-    /// The same: what it believes, unless it is down for good.
+    /// Each participant's volatile state, unless it has failed permanently.
     views: Vec<Option<View>>,
 }
 
@@ -94,8 +93,8 @@ impl End<'_> {
         applied.binary_search_by_key(&call.0, |(id, _)| *id).is_ok()
     }
 
-    /// Whether it is applied, or will be whatever happens. Where commit is presumed, COMMIT is lazy
-    /// and ABORT is not: what is prepared on record, and no longer in doubt, has committed.
+    /// Returns whether `call` is applied, or certain to be. Under presumed commit COMMIT is lazy,
+    /// so a logged PREPARE that is no longer in doubt counts as committed.
     fn is_certain(&self, at: u16, call: Call) -> bool {
         let node = self.cast.participants[usize::from(at)];
         let presumed = self.case.nodes[node.index()].presume == Presume::Commit;
@@ -110,8 +109,8 @@ impl End<'_> {
             || promised.any(|prepared| prepared.request == call.0 && ended(prepared.tx))
     }
 
-    /// An ok is durable at every writer, a fail at none, and anything else at all of them or none.
-    /// One that is lost for good counts where it has committed: it never will any more.
+    /// Checks that a successful operation is durable at every writer, a failed one at none, and any
+    /// other at all or none. A permanently failed writer counts only if it has committed.
     fn told_the_truth(&self) -> Judged {
         for operation in &self.operations {
             let Some(call) = self.call(operation) else { continue };
@@ -126,10 +125,10 @@ impl End<'_> {
         Ok(())
     }
 
-    /// Every balance is the opening one and the changes of the operations that are in it.
+    /// Checks that each balance is its initial value plus the applied operations.
     fn balanced(&self) -> Judged {
         let mut ledger = Ledger::new(self.cast.accounts(&self.case.nodes));
-        // In which order they were applied does not show here.
+        // The order of application is unknown here, so allow negative intermediate balances.
         ledger.floor = None;
         for operation in &self.operations {
             let Some(call) = self.call(operation) else { continue };
@@ -149,7 +148,7 @@ impl End<'_> {
         Ok(())
     }
 
-    /// AC4, of operations of a calm case that meet no other one and whose timers leave them time.
+    /// Checks AC4 for operations in a fault-free case that overlap no other and have enough time.
     fn no_trivial_abort<N: Commit>(&self, run: &Run<N>) -> Judged {
         let case = self.case;
         if !case.faults.is_empty() || !case.network.fates().is_empty() {
@@ -175,7 +174,7 @@ impl End<'_> {
         Ok(())
     }
 
-    /// Whether everybody votes Yes, whatever other operations have done before.
+    /// Returns whether every participant must vote Yes on `op`, whatever ran before.
     fn is_wanted(&self, op: &Op) -> bool {
         let spent = |item: &Item| match item.action {
             Action::Add(amount) => amount.min(0),
@@ -200,7 +199,7 @@ impl End<'_> {
     }
 }
 
-/// After so long no lock of an earlier operation is left: longer than every timer.
+/// A time longer than every timeout, after which no earlier operation holds a lock.
 const QUIET: Duration = Duration::from_secs(2);
 
 fn told(operation: &Operation<Op, Ret>) -> Told {

@@ -1,4 +1,4 @@
-//! Holders' steps as the history of a fenced mutex: who had which lock when, in global time.
+//! Converts the holders' steps into the history of a fenced mutex, in global time.
 
 use checkers::models::{FencedOp, FencedRet};
 use explorer::Run;
@@ -16,12 +16,12 @@ pub(super) struct Hold {
     pub(super) asked: u64,
     pub(super) begin: u64,
     pub(super) end: u64,
-    /// It was over before its owner gave it back.
+    /// Whether the lease expired before it was released.
     pub(super) lost: bool,
 }
 
-/// The holds that the holders' steps tell. A hold begins when its grant was
-/// handled, and ends when its `Release` was sent or at its own bound, whichever was first.
+/// Reconstructs the holds. Each begins when its grant is handled, and ends when its `Release` is
+/// sent or its lease expires, whichever is first.
 pub(super) fn holds<N: Node<Config = Config, Op = Op, Ret = Ret>>(run: &Run<N>) -> Vec<Hold> {
     let mut holds: Vec<Hold> = Vec::new();
     let history = run.history();
@@ -64,8 +64,8 @@ pub(super) fn history_of(holds: &[Hold]) -> History<(Object, FencedOp), FencedRe
         let owner = u64::from(hold.owner.0);
         let acquire = (FencedOp::Acquire { owner }, FencedRet::Granted(hold.fence));
         let release = (FencedOp::Release { owner, fence: hold.fence }, FencedRet::Released);
-        // At one moment, a hold that ends is over before the next one begins; one that ends as it
-        // begins has begun first, and is over before the next grant.
+        // Break ties so that a hold ends before the next begins, but an empty hold begins before it
+        // ends.
         let empty = u8::from(hold.begin == hold.end);
         points.push((hold.begin, (1, hold.fence, 0), hold, acquire));
         points.push((hold.end, (empty, hold.fence, 1), hold, release));

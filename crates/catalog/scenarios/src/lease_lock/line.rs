@@ -4,11 +4,10 @@ use checkers::Verdict;
 use node::{Map, NodeId};
 use protocols::lease_lock::{Lease, View, Waiter};
 
-/// Who waits at the lock server, and whom they have seen go first since.
+/// The waiting requests, and the owners that have been granted the lock ahead of each.
 ///
-/// An attempt that stands in line lets each other owner pass once at the most: those before it, who
-/// are behind it when they ask again. Looking where the server's log changes is enough: every grant
-/// is a change, as is a start, which no line survives, and who has left a line does not come back.
+/// Each other owner may pass a waiting request at most once, because it rejoins the queue at the
+/// back. Checking on log changes is enough: every grant and restart is one.
 #[derive(Default)]
 pub(super) struct Line {
     passed: Map<Waiter, Vec<NodeId>>,
@@ -16,7 +15,7 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// The lock server, as it is after a step; `None` if it is down.
+    /// Checks the lock server's state after a step. `view` is `None` while it is down.
     pub(super) fn server(&mut self, view: Option<View>) -> Verdict {
         let Some(View::LockServer { leases, line }) = view else {
             self.passed.clear();
@@ -48,8 +47,7 @@ mod tests {
 
     const X: Object = Object(0);
 
-    /// What the last of these steps comes to: who holds under which fence, and who waits, each with
-    /// its first attempt.
+    /// Runs the check over steps given as (holder, fence, waiters), and returns its last result.
     fn seen(steps: &[Option<(u16, u64, &[u16])>]) -> bool {
         let mut line = Line::default();
         let views = steps.iter().map(|step| {

@@ -1,31 +1,31 @@
-//! The properties that the paper proves (its figure 3), over all servers and at every step.
+//! Checks the safety properties of the Raft paper's figure 3, across all servers at every step.
 //!
-//! What is looked at is what is new: facts that a log has gained, and beliefs that have changed. A
-//! belief about what is committed is judged once the believer's own disk reaches as far, and an
-//! only member's, that it leads, once its disk has the term: until then nobody can have been told.
+//! Only changes are checked: new log records and changed volatile state. A commit index is checked
+//! once the server's own disk has caught up with it, and a sole member's leadership once its term
+//! is durable. Nobody can observe them earlier.
 
 use checkers::Verdict;
 use node::{Map, Node, NodeId, Observe};
 use protocols::replicated::{Config, Durable, Fact, Index, Members, Payload, Position, Term, View};
 use world::Scene;
 
-/// What has been seen so far.
+/// The invariant's state: the entries, commits and servers checked so far.
 pub struct Audit<C> {
     servers: Vec<Server>,
-    /// Every entry that was ever on a disk, by index: its term, the term of the entry before it,
-    /// and what it holds.
+    /// Every entry that was ever durable, by index: its term, its predecessor's term and its
+    /// payload.
     entries: Vec<Vec<(Term, Term, Payload<C>)>>,
-    /// What has been committed, by index: the entry's term, and the term in which it was.
+    /// The committed entries by index: each one's term, and the term in which it was committed.
     committed: Vec<(Term, Term)>,
-    /// The last configuration that has been.
+    /// The last committed configuration.
     members: Members,
     leaders: Map<Term, NodeId>,
 }
 
-/// What one server's disk says, and what the server believes.
+/// One server's durable and volatile state.
 #[derive(Clone, Default)]
 struct Server {
-    /// How many of its records have been looked at, and how often the log had been replaced then.
+    /// The number of records already checked, and of log rewrites by then.
     seen: usize,
     rewrites: u32,
     term: Term,
@@ -33,7 +33,7 @@ struct Server {
     base: Position,
     /// The configuration as of the base.
     members: Members,
-    /// The terms of the entries behind the base.
+    /// The terms of the entries after the base.
     terms: Vec<Term>,
     /// How many committed entries it holds.
     held: Index,
@@ -74,7 +74,7 @@ fn broken(class: &'static str, message: String) -> Verdict {
 }
 
 impl<C: Clone + Eq> Audit<C> {
-    /// Looks at what the last step has changed.
+    /// Checks the changes of the last step.
     pub fn step<N>(&mut self, scene: &dyn Scene<N>) -> Verdict
     where
         N: Node<Config = Config> + Observe<Durable = Durable<C>, View = View>,
@@ -112,7 +112,7 @@ impl<C: Clone + Eq> Audit<C> {
         changed.map_or(Verdict::Holds, |id| self.keeps(id))
     }
 
-    /// What a log has gained.
+    /// Checks a server's new log records.
     fn read(&mut self, id: NodeId, facts: Durable<C>) -> Verdict {
         for fact in facts {
             let server = &mut self.servers[id.index()];
@@ -179,7 +179,7 @@ impl<C: Clone + Eq> Audit<C> {
         }
     }
 
-    /// A server believes something else than before.
+    /// Checks a change in a server's volatile state.
     fn hear(&mut self, id: NodeId, view: View) -> Verdict {
         // The only member votes and leads within one step.
         let alone = view.members == Members::default().with(id);
@@ -220,8 +220,8 @@ impl<C: Clone + Eq> Audit<C> {
         }
     }
 
-    /// State machine safety: nobody takes another entry for committed; and what a leader takes for
-    /// committed is on a majority's disks.
+    /// Checks state machine safety, and that a leader's committed entries are durable on a
+    /// majority.
     fn commits(&mut self, id: NodeId, view: View) -> Verdict {
         let mut at = view.commit;
         let known = self.committed.len() as Index;
@@ -231,8 +231,8 @@ impl<C: Clone + Eq> Audit<C> {
             let entry = self.entries.get(at.index as usize - 1);
             let entry = entry.and_then(|same| same.iter().find(|(term, ..)| *term == at.term));
             let Some((_, before, payload)) = entry else {
-                // The only member may force entries of its term and compact them within one step:
-                // then its disk has them in a snapshot, and none was ever to be seen there.
+                // A sole member can force and compact entries in one step, so they only ever appear
+                // in its snapshot.
                 let Server { base, members: as_of_base, .. } = self.servers[id.index()];
                 if at.index <= base.index {
                     members = members.or((at == base).then_some(as_of_base));
@@ -257,7 +257,7 @@ impl<C: Clone + Eq> Audit<C> {
         }
         self.committed.extend(new.into_iter().rev());
         self.members = members.unwrap_or(self.members);
-        // Who commits its own removal leads no more.
+        // A leader that commits its own removal has already stepped down.
         let before = self.servers[id.index()].view;
         let led = view.leads || before.leads && before.term == view.term;
         if led && view.commit.index > before.commit.index {
@@ -267,8 +267,8 @@ impl<C: Clone + Eq> Audit<C> {
         }
     }
 
-    /// The leader has counted by the latest configuration in its log, or by the one before if it
-    /// has begun a change since.
+    /// Checks that the committed entry is durable on a majority of the leader's latest
+    /// configuration, or of the previous one if it has since begun a change.
     fn on_majority(&self, id: NodeId, view: View) -> Verdict {
         let holders = self.holders(view.commit);
         let counted_by = [view.members, self.members];
@@ -281,18 +281,18 @@ impl<C: Clone + Eq> Audit<C> {
         broken("committed without a majority", message)
     }
 
-    /// Who has an entry on its disk.
+    /// Returns the servers that have an entry on disk.
     fn holders(&self, at: Position) -> Members {
         let servers = (0..self.servers.len() as u16).map(NodeId);
         servers.filter(|id| self.servers[id.index()].holds(at)).collect()
     }
 
-    /// A server's disk keeps what was committed in its term or an earlier one (in an earlier term
-    /// than that it may still follow a leader who has not got it), and its snapshot holds nothing
-    /// else.
+    /// Checks that a server keeps the entries committed in its term or earlier, and that its
+    /// snapshot has only committed ones. In an older term it may still follow a leader that lacks
+    /// them.
     fn keeps(&mut self, id: NodeId) -> Verdict {
         let Server { base, members, term: now, .. } = self.servers[id.index()];
-        // Who commits and compacts within one step may not live to say so: a sync fails.
+        // A server can commit and compact in one step, then crash before the commit is visible.
         let unsaid = base.index > self.committed.len() as Index;
         let holders = self.holders(base);
         if unsaid && (self.members.majority(holders) || members.majority(holders)) {

@@ -1,13 +1,13 @@
-//! Raft on trial: replicated registers, locks and decisions, also with a minority lost for good.
+//! Raft: replicated registers, locks and decisions, with permanent failures of a minority.
 //!
-//! Three judges:
+//! Checks:
 //!
-//! - **The logs and beliefs of all servers, at every step** (`Audit`): election safety, log
-//!   matching, leader completeness, state machine safety, and that nothing committed is ever lost.
-//! - **What clients saw, after the run**: linearizable, by the specification of the machine that
-//!   is replicated ([`workload`]). Membership changes are no part of it.
-//! - **Progress**: while every configuration that any server goes by has a majority of live
-//!   members, one of them leads at the end, its members have caught up, and nobody waits.
+//! - **Server state, at every step** (`Audit`): election safety, log matching, leader completeness,
+//!   state machine safety, and that no committed entry is lost.
+//! - **The history, at the end**: commands are linearizable under the state machine's model
+//!   ([`workload`]).
+//! - **Progress**: if every configuration in use has a live majority, then at the end there is a
+//!   leader, its members have caught up, and no request is waiting.
 
 mod audit;
 pub mod workload;
@@ -29,9 +29,9 @@ use std::time::Duration;
 use workload::Workload;
 use world::Scene;
 
-/// Commands and membership changes at a replicated machine.
+/// The workload: commands and membership changes on a replicated state machine.
 pub struct Rafts<M> {
-    /// Membership changes are among the operations.
+    /// Whether to draw membership changes.
     changes: bool,
     machine: PhantomData<fn() -> M>,
 }
@@ -46,7 +46,7 @@ impl<M> Clone for Rafts<M> {
     }
 }
 
-/// What a campaign over Raft must have reached.
+/// The marks that a Raft campaign must reach.
 const MARKS: &[&str] = &[
     "leader changed",
     "vote refused to an older log",
@@ -79,14 +79,14 @@ pub fn raft_decisions() -> Trial<Raft<DecisionLog>, Rafts<DecisionLog>> {
     Trial::new("raft_decisions", about, shape(), Rafts::WITH_CHANGES)
 }
 
-/// The exhibit that has one server, and nothing on its disk.
+/// Broken: a single server with no durable state.
 pub fn single_server() -> Trial<SingleServer<Registers>, Rafts<Registers>> {
     let about = "one server without a log or a second copy: a restart forgets what was answered";
     let setup = Rafts { changes: false, machine: PhantomData };
     Trial::exhibit("naive::single_server", about, shape(), setup)
 }
 
-/// Two servers may be lost, where a majority is left.
+/// Allows up to two servers to fail permanently, if a majority remains.
 fn shape() -> Shape {
     Shape {
         clients: 5,
@@ -215,8 +215,8 @@ fn commands<C: Clone, A: Clone>(history: &History<Op<C>, Ret<A>>) -> History<C, 
     history.project(asked, answered)
 }
 
-/// Whether every configuration that a server goes by, also a lost one, has a majority of live
-/// members: then no majority that any of them may need is out of reach.
+/// Returns whether every configuration that any server uses, failed ones included, has a live
+/// majority.
 fn can_go_on<N, C>(run: &Run<N>) -> bool
 where
     N: Node<Config = Config> + Observe<Durable = Durable<C>, View = View>,
@@ -249,7 +249,7 @@ where
     })
 }
 
-/// Whether a leader has brought all live members as far as itself, and nobody waits.
+/// Checks that there is a leader, all live members have caught up, and no request is waiting.
 fn has_gone_on<N>(run: &Run<N>) -> Verdict
 where
     N: Observe<View = View>,

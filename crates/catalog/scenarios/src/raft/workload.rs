@@ -1,4 +1,4 @@
-//! What is tried with each replicated machine, and the sequential object that it must be like.
+//! The commands and the sequential model for each replicated state machine.
 
 use checkers::Model;
 use node::NodeId;
@@ -10,15 +10,15 @@ use protocols::replicated::{
     Machine, RegisterAnswer, RegisterCommand, Registers,
 };
 
-/// A machine on trial.
+/// A state machine with a workload and a model to check it against.
 pub trait Workload: Machine {
-    /// What it must be like.
+    /// The sequential specification.
     type Model: Model<Op = Self::Command, Ret = Self::Answer>;
 
-    /// What clients ask.
+    /// Returns the strategy that draws commands.
     fn command() -> BoxedStrategy<Self::Command>;
 
-    /// What it must be like.
+    /// Returns the sequential specification.
     fn model() -> Self::Model;
 }
 
@@ -43,7 +43,7 @@ impl Workload for Registers {
     }
 }
 
-/// A register holds what was written last, with what has been added since.
+/// The model of a register that supports writes and additions.
 pub struct RegisterModel;
 
 impl Model for RegisterModel {
@@ -99,7 +99,7 @@ impl Workload for Locks {
     }
 }
 
-/// A lock has one holder at a time, and each grant the next fence.
+/// The model of a lock: one holder at a time, with consecutive fences.
 pub struct LockModel;
 
 impl Model for LockModel {
@@ -173,7 +173,7 @@ impl Workload for DecisionLog {
     }
 }
 
-/// The first decision on a transaction stands.
+/// The model of a decision log: the first decision on a transaction wins.
 pub struct DecisionModel;
 
 impl Model for DecisionModel {

@@ -1,8 +1,7 @@
-//! The metadata of a file system on trial: after every transaction the tree is a tree, with the
-//! change that was asked for and no other, and whoever reads directories sees one such moment.
+//! File system metadata. After every transaction the tree must be well formed and have exactly the
+//! requested change, and every read must see one such state.
 //!
-//! Which rows a call reads, and why, is the protocol's own affair: here each is only the names that
-//! it gives and takes.
+//! The checks know only which names a call adds and removes, not which rows it reads.
 
 use super::moments::{Asked, Moment, Rules};
 use checkers::Judged;
@@ -14,7 +13,7 @@ use protocols::transactions::file_system::{
 };
 use protocols::transactions::{Action, Key, Lists, Op, Step};
 
-/// Moves above all, most of them of what has a name from the beginning.
+/// Draws an operation, mostly renames of initially existing names.
 pub(super) fn op(dice: &mut Dice) -> Op {
     let mut below = |end: u8| dice.below(end.into()) as u8;
     let any = Key(below(ENTRIES));
@@ -36,7 +35,7 @@ pub(super) fn op(dice: &mut Dice) -> Op {
     Op { steps: vec![Step { key, action }] }
 }
 
-/// Whether an operation is one of those, or a part of one.
+/// Returns whether this workload can draw `op`, or an operation that shrinks to it.
 pub(super) fn has(op: &Op) -> bool {
     let inodes = 1..INODES;
     op.steps.iter().all(|step| step.key.0 < ENTRIES)
@@ -63,7 +62,7 @@ fn at(rows: &Rows, row: Key) -> i64 {
     rows[usize::from(row.0)]
 }
 
-/// What must hold of directories and files.
+/// The invariants of the file system.
 pub(super) struct FileSystem;
 
 impl Rules for FileSystem {
@@ -102,8 +101,8 @@ impl Rules for FileSystem {
     }
 }
 
-/// Each directory but the root is in one other, and below the root; a file has as many names as it
-/// says; and all of them are in directories that are there.
+/// Checks that every directory has one parent and is reachable from the root, that link counts are
+/// correct, and that every name is in an existing directory.
 fn is_tree(rows: &Rows, call: u32) -> Judged {
     let mut names = [0; INODES as usize];
     for row in (0..ENTRIES).map(Key) {
@@ -150,7 +149,7 @@ fn is_below_root(rows: &Rows, mut inode: i64) -> bool {
     false
 }
 
-/// Names have changed as the operation says, and no others.
+/// Checks that exactly the requested names have changed.
 fn is_asked(before: &Rows, after: &Rows, asked: &Asked<'_>) -> Judged {
     let mut expected = *before;
     let mut name = |row: Key, inode: i64| expected[usize::from(row.0)] = inode;
@@ -179,7 +178,6 @@ fn is_asked(before: &Rows, after: &Rows, asked: &Asked<'_>) -> Judged {
 mod tests {
     use super::*;
 
-    /// The first tree is one, and what breaks it has a name.
     #[test]
     fn a_tree_is_told_from_what_is_none() {
         let first = numbers(&Lists::new());

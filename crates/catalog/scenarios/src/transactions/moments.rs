@@ -7,26 +7,26 @@ use history::{Operation, Outcome};
 use node::{Map, Node, Set};
 use protocols::transactions::{Lists, Op, Ret};
 
-/// What a client asked, and was told.
+/// A client operation with its outcome.
 pub(super) type Asked<'a> = Operation<'a, Op, Ret>;
 
-/// What a transaction has left.
+/// The state after one transaction.
 pub(super) struct Moment<'a> {
     pub(super) rows: Lists,
-    /// Its operation; nothing in the beginning.
+    /// The operation that produced it, or `None` for the initial state.
     after: Option<&'a Asked<'a>>,
 }
 
-/// What must hold of them.
+/// An application's invariants.
 pub(super) trait Rules {
-    /// Who is said to have found what is broken.
+    /// The checker name in violations.
     const CHECKER: &'static str;
 
-    /// An operation has made the second of the first.
+    /// Checks the change that one operation made.
     fn change(before: &Lists, after: &Lists, asked: &Asked<'_>) -> Judged;
 
-    /// An operation that is more than a read is ok and has changed nothing, whatever it is that was
-    /// there at these.
+    /// Checks an update that succeeded without changing anything, against the states it may have
+    /// seen.
     fn idle(asked: &Asked<'_>, _possible: &[Moment<'_>]) -> Judged {
         if asked.op.written().is_empty() {
             return Ok(());
@@ -34,10 +34,10 @@ pub(super) trait Rules {
         Self::broken("lost", format!("call {} is ok, and has left nothing", asked.call))
     }
 
-    /// What it is called that a read was told what was there at none of these.
+    /// Reports a read whose result matches none of the states it may have seen.
     fn unseen(read: &Asked<'_>, possible: &[Moment<'_>]) -> Judged;
 
-    /// Something is broken.
+    /// Returns a violation of this checker.
     fn broken(class: &'static str, message: String) -> Judged {
         Err(Box::new(Anomaly::new(Self::CHECKER, class, message)))
     }
@@ -75,7 +75,7 @@ pub(super) fn judge<R: Rules, N: Node<Op = Op, Ret = Ret>>(
     Ok(())
 }
 
-/// The moments that an operation may have seen: none before what had ended when it began.
+/// Returns the states that an operation may have seen, given real-time order.
 fn possible<'m, 'a>(asked: &Asked<'_>, moments: &'m [Moment<'a>]) -> &'m [Moment<'a>] {
     let ended = |moment: &Moment<'_>| moment.after.is_none_or(|op| op.completed < asked.invoked);
     let begun = |moment: &Moment<'_>| moment.after.is_none_or(|op| op.invoked < asked.completed);
@@ -84,7 +84,7 @@ fn possible<'m, 'a>(asked: &Asked<'_>, moments: &'m [Moment<'a>]) -> &'m [Moment
     moments.get(from..to).unwrap_or_default()
 }
 
-/// Whether a read was told what was there.
+/// Returns whether a read's result matches a state.
 fn is_told(read: &Asked<'_>, moment: &Moment<'_>) -> bool {
     let Outcome::Ok(ret) = &read.outcome else { return true };
     let rows = read.op.steps.iter().map(|step| moment.rows.get(&step.key));

@@ -1,5 +1,5 @@
-//! Parcels on trial: whatever scanners say late, twice and out of order, a parcel never goes back,
-//! no stage is news twice, and each is in one warehouse until it is shipped.
+//! Parcel tracking. Despite late, duplicated and reordered scans, a parcel's stage never goes back,
+//! each stage is reported as new once, and a parcel is in one warehouse until it ships.
 
 use super::moments::{Asked, Moment, Rules};
 use checkers::Judged;
@@ -8,12 +8,12 @@ use node::Dice;
 use protocols::transactions::parcels::{PARCELS, Parcel, ROWS, Stage, stock};
 use protocols::transactions::{Action, Key, Lists, Op, Step};
 
-/// What a scanner's event is: what stands in the row already is looked at, or not.
+/// Returns the action for a scan, which checks the current stage only if `looks` is set.
 fn event(looks: bool, stage: Stage) -> Action {
     if looks { Action::Scan(stage) } else { Action::Report(stage) }
 }
 
-/// Events about parcels in any order, most of them more than once, and transfers between.
+/// Draws a transfer or a scan. Scans come in any order and often repeat.
 pub(super) fn op(dice: &mut Dice, looks: bool) -> Op {
     let mut below = |end: u8| dice.below(end.into()) as u8;
     let key = Key(below(PARCELS));
@@ -27,7 +27,7 @@ pub(super) fn op(dice: &mut Dice, looks: bool) -> Op {
     Op { steps: vec![Step { key, action }] }
 }
 
-/// Whether an operation is one of those, or a part of one.
+/// Returns whether this workload can draw `op`, or an operation that shrinks to it.
 pub(super) fn has(op: &Op, looks: bool) -> bool {
     match op.steps[..] {
         [Step { key, action: Action::Transfer(to) }] => {
@@ -48,12 +48,12 @@ fn parcel(lists: &Lists, key: Key) -> Parcel {
     Parcel::of(key, row(lists, key))
 }
 
-/// Whether a client was told that its event is news.
+/// Returns whether the response reported the scan as new.
 fn is_news(asked: &Asked<'_>) -> bool {
     matches!(&asked.outcome, Outcome::Ok(ret) if ret.reads == [[1]])
 }
 
-/// What must hold of parcels and warehouses.
+/// The invariants of parcels and warehouses.
 pub(super) struct Parcels;
 
 impl Rules for Parcels {
@@ -94,7 +94,7 @@ impl Rules for Parcels {
         Ok(())
     }
 
-    /// It was late, or came twice.
+    /// Checks that an ignored scan was late or a duplicate.
     fn idle(asked: &Asked<'_>, possible: &[Moment<'_>]) -> Judged {
         let [Step { key, action }] = asked.op.steps[..] else { return Ok(()) };
         let is_done = |moment: &Moment<'_>| match action {

@@ -1,5 +1,4 @@
-//! All rows of a transaction are written, or none, while a run goes on: they are the parties of a
-//! commit.
+//! Checks atomicity during a run, by treating a transaction's rows as participants in a commit.
 
 use crate::commit::Call;
 use crate::trial::Looked;
@@ -12,7 +11,7 @@ use protocols::transactions::{Durable, Op, Ret, Row, Tx};
 use std::fmt;
 use world::Scene;
 
-/// A row among those of a transaction, by its number: the primary, then keys.
+/// A row's index as a participant: the primary first, then the keys.
 struct Place(usize);
 
 impl fmt::Display for Place {
@@ -26,7 +25,7 @@ impl fmt::Display for Place {
 
 const PRIMARY: usize = 0;
 
-/// How many there are at most.
+/// The maximum number of rows in a transaction.
 const PARTIES: usize = 1 + ROWS as usize;
 
 fn place(row: Row) -> usize {
@@ -36,7 +35,7 @@ fn place(row: Row) -> usize {
     }
 }
 
-/// What was asked and told, and what rows have on record: they are the parties of a commit.
+/// The invariant's state: the requests, responses and row records checked so far.
 pub(super) struct Seen {
     rules: Commit<Tx, Call, Place>,
     asked: Map<u32, Call>,

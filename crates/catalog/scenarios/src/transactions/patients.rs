@@ -1,5 +1,5 @@
-//! Patients' records on trial: a record only grows, by what was asked for, whoever reads sees it as
-//! it was at one moment, and a doctor is on call in each of them.
+//! Patient records. A record only grows by the requested entries, every read sees one consistent
+//! state, and some doctor is on call in every state.
 
 use super::moments::{Asked, Moment, Rules};
 use checkers::Judged;
@@ -23,7 +23,7 @@ pub(super) fn op(dice: &mut Dice) -> Op {
     Op { steps: (0..=dice.below(3)).map(|_| step(dice)).collect() }
 }
 
-/// Whether an operation is one of those, or a part of one.
+/// Returns whether this workload can draw `op`, or an operation that shrinks to it.
 pub(super) fn has(op: &Op) -> bool {
     op.steps.iter().all(|step| match step.action {
         Action::Read => step.key.0 < ROWS,
@@ -37,7 +37,7 @@ fn row(lists: &Lists, key: Key) -> &[i64] {
     lists.get(&key).map_or(&[], Vec::as_slice)
 }
 
-/// What must hold of records and doctors.
+/// The invariants of records and doctors.
 pub(super) struct Patients;
 
 impl Rules for Patients {
