@@ -269,9 +269,9 @@ pub struct Durable {
     pub decided: Vec<Decided>,
     /// Participant: PREPARE without an outcome: in doubt.
     pub prepared: Vec<Prepared>,
-    /// Participant: COMMIT on record. Below [`low_water`](Self::low_water) outcomes may be missing.
+    /// Participant: COMMIT logged. Below [`low_water`](Self::low_water) outcomes may be missing.
     pub committed: Vec<TxId>,
-    /// ABORT on record. A transaction in both lists has changed its outcome.
+    /// ABORT logged. A transaction in both lists has changed its outcome.
     pub aborted: Vec<TxId>,
     /// Participant: committed balances.
     pub balances: Vec<(Key, i64)>,

@@ -1,5 +1,4 @@
-//! What clients and judges share with every order service: operations, results, configuration, and
-//! what an invariant may look at.
+//! Order processing: the types shared by its protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{Map, NodeId};
@@ -7,16 +6,13 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// So many of an item, for a customer who pays a coin for each. Its number names it everywhere.
+/// An order for some units of an item, at one coin each.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Order {
-    /// Chosen by its client, for this order and no other.
+    /// The order's unique id, chosen by the client.
     pub number: u32,
-    /// Who pays.
     pub customer: u16,
-    /// What is sold.
     pub item: u16,
-    /// How many.
     pub quantity: u32,
 }
 
@@ -30,37 +26,31 @@ impl fmt::Debug for Order {
 /// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// Let me have this.
-    Place {
-        /// What.
-        order: Order,
-    },
-    /// I do not want it any more, if it is not too late.
+    /// Places an order.
+    Place { order: Order },
+    /// Cancels an order, unless it is too late.
     Cancel {
-        /// Which.
+        /// The order's id.
         number: u32,
     },
 }
 
 impl Op {
-    /// The order that it is about.
+    /// Returns the id of the order.
     pub fn number(self) -> u32 {
         let (Self::Place { order: Order { number, .. } } | Self::Cancel { number }) = self;
         number
     }
 }
 
-/// What clients are told, whether they have placed the order or called it off: how it ended.
+/// The order's outcome, which is the response to both `Place` and `Cancel`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// It is paid and shipped.
+    /// The order is paid and shipped.
     Completed,
-    /// It is as if it had never been.
-    Compensated {
-        /// Why.
-        cause: Cause,
-    },
-    /// Nobody has placed such an order yet. It says nothing of what will be.
+    /// The order was aborted, and all its steps undone.
+    Compensated { cause: Cause },
+    /// No such order has been placed so far.
     Unknown,
 }
 
@@ -71,22 +61,22 @@ pub enum Cause {
     SoldOut,
     /// The customer had not enough to pay it.
     Declined,
-    /// A client called it off.
+    /// A client cancelled it.
     Cancelled,
     /// A service did not answer in time.
     Late,
 }
 
-/// What is done for an order, in this order, each by a service of its own log.
+/// The steps of an order, in sequence. Each runs at a service with its own log.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Step {
-    /// The items are set aside; or there are too few.
+    /// Reserves the items. Refused if there are too few.
     Reserve,
-    /// The customer pays; or cannot.
+    /// Charges the customer. Refused if they cannot pay.
     Charge,
-    /// What was set aside is sold.
+    /// Sells the reserved items.
     Sell,
-    /// It is on its way, and nobody gets it back.
+    /// Ships the order, which cannot be undone.
     Ship,
 }
 
@@ -94,17 +84,17 @@ impl Step {
     /// All of them, in order.
     pub const ALL: [Self; 4] = [Self::Reserve, Self::Charge, Self::Sell, Self::Ship];
 
-    /// What comes after it.
+    /// Returns the next step.
     pub fn next(self) -> Option<Self> {
         Self::ALL.get(self as usize + 1).copied()
     }
 
-    /// What comes before it.
+    /// Returns the previous step.
     pub fn before(self) -> Option<Self> {
         (self as usize).checked_sub(1).map(|before| Self::ALL[before])
     }
 
-    /// The node that does it.
+    /// Returns the node that runs this step.
     pub fn at(self, config: &Config) -> NodeId {
         match self {
             Self::Reserve | Self::Sell => config.stock,
@@ -113,7 +103,8 @@ impl Step {
         }
     }
 
-    /// From which of its service's accounts it takes how much: an item's stock, a customer's coins.
+    /// Returns the account that this step draws from and the amount: an item's stock or a
+    /// customer's coins.
     pub fn takes(self, order: &Order) -> Option<(u16, i64)> {
         let quantity = order.quantity.into();
         match self {
@@ -132,23 +123,23 @@ pub struct Config {
     pub stock: NodeId,
     /// The node with the customers' coins.
     pub payment: NodeId,
-    /// The node with the lorries.
+    /// The shipping service.
     pub shipping: NodeId,
     /// How many there are of each item at first, or how many coins each customer has: by role.
     pub opening: u32,
     /// How long the orchestrator waits for an answer before it asks again.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// How long an order may go without being paid, before it is given up; under a lock, how long
-    /// it may be left alone, before somebody is told to see to it.
+    /// The time to reach payment before an order is aborted. With locks, the idle time before it is
+    /// handed to a worker.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// Where workers share the orders, and lock each that they work on.
+    /// Set if workers process orders under locks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locks: Option<Locks>,
 }
 
-/// Who may work on orders, and how they keep out of each other's way.
+/// The configuration of the workers and their lock server.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Locks {
     /// The node that grants leases.
@@ -165,7 +156,7 @@ pub struct Locks {
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Takes orders, and sees each to its end.
+    /// Takes orders and drives them to completion.
     Orchestrator,
     /// Keeps the items.
     Stock,
@@ -175,18 +166,16 @@ pub enum Role {
     Shipping,
     /// Grants leases on orders.
     LockServer,
-    /// Takes orders, locks each, and sees it to its end.
+    /// Takes orders and drives each to completion under its lock.
     Worker,
 }
 
 /// A step that has taken effect, or been undone.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Move {
-    /// Which.
     pub step: Step,
-    /// It was undone.
+    /// Whether the step was undone.
     pub back: bool,
-    /// For which order.
     pub order: Order,
 }
 
@@ -195,11 +184,11 @@ pub struct Move {
 pub enum End {
     /// Every step is done.
     Completed,
-    /// It is given up.
+    /// The order was aborted.
     Compensated,
 }
 
-/// What a node's log promises, in the order in which it came true.
+/// The state recorded in a node's log, in log order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// At a service: what has been done and undone.

@@ -130,7 +130,7 @@ pub struct Written {
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// At the store: everything that was written, in order.
+    /// Store: everything that was written, in order.
     pub written: Vec<Written>,
 }
 

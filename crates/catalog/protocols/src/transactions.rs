@@ -1,5 +1,4 @@
-//! What clients and judges share with every store of transactions: operations, results,
-//! configuration, and what an invariant may look at.
+//! Transactional stores: the types shared by their protocols, clients and checks.
 
 pub mod file_system;
 pub mod parcels;
@@ -13,23 +12,23 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// What is in an account that nobody has changed.
+/// The initial balance of an account.
 pub const OPENING: i64 = 10;
 
 id! {
-    /// An object. It has a list, which is empty at first; a register is one of a single element.
+    /// The key of a list, which starts empty. A register is a list of one element.
     Key(u8), "k{}"
 }
 
-/// What each key has; nothing where it is not named.
+/// The list under each key. Missing keys are empty.
 pub type Lists = Map<Key, Vec<i64>>;
 
-/// What an account comes to whose key has this list.
+/// Returns the balance of an account whose key holds `list`.
 pub fn balance(list: &[i64]) -> i64 {
     list.last().copied().unwrap_or(OPENING)
 }
 
-/// What a step of this call writes: no other one writes the same.
+/// Returns the unique value that a step of this call writes.
 pub fn element(call: u32, step: usize) -> i64 {
     i64::from(call) * 10 + step as i64
 }
@@ -37,42 +36,39 @@ pub fn element(call: u32, step: usize) -> i64 {
 /// An action on one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Action {
-    /// Say what it has.
+    /// Reads the list.
     Read,
-    /// Put an [`element`] behind what it has.
+    /// Appends an [`element`].
     Append,
-    /// Put an [`element`] in the place of what it has.
+    /// Replaces the list with one [`element`].
     Write,
     /// Change an account by so much; refused if it would fall below 0.
     Add(i64),
-    /// The key is an entry of a [`file_system`]: make a directory or a file under that name, with
-    /// this inode, which nobody has.
+    /// Creates a file or directory with this unused inode, at the [`file_system`] entry that the
+    /// key names.
     Make(u8),
-    /// Give this file that name, too.
+    /// Adds a hard link to this file.
     Link(u8),
-    /// Take the name away from what has it; a directory must be empty.
+    /// Removes the name. A directory must be empty.
     Unlink,
-    /// Give what has the name this one instead, as POSIX says: what has that one loses it.
+    /// Renames the entry to this one, replacing it as POSIX does.
     Rename(Key),
-    /// The key is a doctor of [`patients`]: be on call from now on.
+    /// Puts a doctor on call (see [`patients`]).
     GoOnCall,
-    /// Be on call no more; refused if nobody else is.
+    /// Takes a doctor off call. Refused if nobody else is on call.
     GoOffCall,
-    /// The key is one of [`parcels`]: it has reached this stage. What is read says whether that is
-    /// news.
+    /// Advances a parcel to this stage (see [`parcels`]). The result says whether that was new.
     Scan(Stage),
-    /// The same for who does not look what was said before.
+    /// Sets a parcel's stage without checking the current one.
     Report(Stage),
-    /// Bring it to this warehouse; refused if it has left.
+    /// Moves a parcel to this warehouse. Refused if it has shipped.
     Transfer(Key),
 }
 
 /// One step of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Step {
-    /// Where.
     pub key: Key,
-    /// What.
     pub action: Action,
 }
 
@@ -100,23 +96,22 @@ impl fmt::Debug for Step {
 /// client's request id is its identity.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Op {
-    /// What to do.
     pub steps: Vec<Step>,
 }
 
 impl Op {
-    /// Reads these.
+    /// Returns a transaction that reads `keys`.
     pub fn reads(keys: impl IntoIterator<Item = Key>) -> Self {
         let read = |key| Step { key, action: Action::Read };
         Self { steps: keys.into_iter().map(read).collect() }
     }
 
-    /// Every key that it names. What it finds there may lead it to others.
+    /// Returns the keys that the steps name. Running them may access others.
     pub fn keys(&self) -> Set<Key> {
         self.steps.iter().map(|step| step.key).collect()
     }
 
-    /// Every key that it names and changes, whatever it finds.
+    /// Returns the named keys that the transaction always writes.
     pub fn written(&self) -> Set<Key> {
         let may_leave = |action| {
             use Action::{Read, Rename, Scan, Transfer};
@@ -132,17 +127,17 @@ impl Op {
     }
 }
 
-/// What a client is told of a transaction that took effect.
+/// The response to a committed transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Ret {
     /// For each Read, in order, what the key had.
     pub reads: Vec<Vec<i64>>,
 }
 
-/// How much transactions are kept apart.
+/// An isolation level.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Isolation {
-    /// Each sees one moment, and no two write the same at once. What one reads another may write.
+    /// Snapshot isolation, which allows write skew.
     #[default]
     Snapshot,
     /// As if one ran after the other.
@@ -157,11 +152,11 @@ pub struct Config {
     pub oracle: NodeId,
     /// The nodes that have the rows: at least one.
     pub tablets: Vec<NodeId>,
-    /// What workers promise.
+    /// The isolation level that workers implement.
     pub isolation: Isolation,
     /// How many timestamps the oracle reserves at once; at least 1.
     pub reserve: u64,
-    /// How long the lock of a worker that is not heard of keeps others from ending its transaction.
+    /// How long a lock lasts without renewal before others may roll its transaction back.
     #[serde(with = "humantime_serde")]
     pub lock_ttl: Duration,
     /// How long a worker waits for an answer before it asks again, and twice as long each time.
@@ -179,21 +174,20 @@ pub struct Config {
 pub enum Role {
     /// Gives out timestamps.
     Oracle,
-    /// Has a part of the rows.
+    /// Stores a share of the rows.
     Tablet,
     /// Runs transactions, for clients.
     Worker,
 }
 
-/// A moment, as the oracle counts them: no two are the same, and a later one is higher.
+/// A unique, increasing timestamp from the oracle.
 pub type Ts = u64;
 
 /// One attempt to run an operation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tx {
-    /// The moment that it sees, which no other one has.
+    /// The unique timestamp of its snapshot.
     pub start_ts: Ts,
-    /// The operation.
     pub operation: RequestId,
 }
 
@@ -203,12 +197,12 @@ impl fmt::Debug for Tx {
     }
 }
 
-/// What is locked and written as one.
+/// The id of a row: the unit of locking.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Row {
-    /// What an operation was answered. It is there once the operation is done.
+    /// The row that stores an operation's result once it is done.
     Answer(RequestId),
-    /// What a key has.
+    /// The row of a key.
     Key(Key),
 }
 
@@ -221,13 +215,12 @@ impl fmt::Debug for Row {
     }
 }
 
-/// What a node's log promises, or a part of it.
+/// The state recorded in a node's log, or in a part of it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Rows that were locked, and what they will have if the transaction commits; nothing for an
-    /// answer.
+    /// The locked rows and their staged values, which are empty for a result row.
     pub locked: Vec<(Tx, Row, Vec<i64>)>,
-    /// Rows in which a transaction was committed, and the moment at which it was.
+    /// The committed rows and their commit timestamps.
     pub committed: Vec<(Tx, Row, Ts)>,
     /// Rows in which a transaction was rolled back.
     pub rolled_back: Vec<(Tx, Row)>,
@@ -236,7 +229,7 @@ pub struct Durable {
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Worker: operations that it has begun and not ended.
+    /// Worker: the operations in progress.
     pub running: Set<RequestId>,
     /// Tablet: rows that are locked, and by whom.
     pub locks: Map<Row, Tx>,

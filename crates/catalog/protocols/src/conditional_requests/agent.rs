@@ -1,5 +1,5 @@
-//! A user agent: it reads a record, thinks, and writes it back for its clients. It keeps the copies
-//! that it has read, and asks whether they are still good.
+//! The user agent, which runs read-modify-write for clients. It caches the records it reads and
+//! revalidates them with their tags.
 
 use super::conditions::{NOT_MODIFIED, PRECONDITION_FAILED, PRECONDITION_REQUIRED};
 use super::{Context, Exchange, Method, Msg, Request, Response, Timer};
@@ -7,23 +7,23 @@ use crate::backoff::{doubled, jittered};
 use crate::conditional_requests::{Config, Entry, Op, Patient, Ret, View};
 use node::{Map, RequestId};
 
-/// A record as it was read: what stood there, and under which tag; none if it was not there.
+/// A cached record and its entity tag. The tag is `None` if the record did not exist.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Copy {
     entries: Vec<Entry>,
     tag: Option<String>,
 }
 
-/// What a task waits for.
+/// The state of a task.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Phase {
-    /// For the record.
+    /// Waiting for the record.
     Reading,
-    /// For what is to be written.
+    /// Computing the update.
     Thinking(Copy),
-    /// For the origin's word on the write that leaves so many entries.
+    /// Waiting for the response to a write that leaves this many entries.
     Writing(u32),
-    /// For others to be done.
+    /// Backing off after a conflict.
     Pausing,
 }
 
@@ -32,18 +32,18 @@ struct Task {
     op: Op,
     exchange: Exchange,
     phase: Phase,
-    /// How many writes met another version, and how many requests had no answer.
+    /// The number of conflicts so far. `unanswered` counts timeouts.
     conflicts: u32,
     unanswered: u32,
 }
 
-/// Works for clients.
+/// Reads and updates records for clients.
 #[derive(Debug)]
 pub struct Agent {
     config: Config,
     tasks: Map<RequestId, Task>,
     copies: Map<Patient, Copy>,
-    /// Exchanges of this life.
+    /// The number of HTTP requests sent in this incarnation.
     exchanges: u32,
 }
 
@@ -55,7 +55,7 @@ impl Agent {
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.tasks.contains_key(&request) {
-            return; // a copy: one reply answers both
+            return; // a duplicate: one reply answers both
         }
         let exchange = Exchange { request, life: cx.incarnation(), nth: 0 };
         let task = Task { op, exchange, phase: Phase::Reading, conflicts: 0, unanswered: 0 };
@@ -63,7 +63,7 @@ impl Agent {
         self.begin(request, cx);
     }
 
-    /// The operation from its beginning; also when nobody knows what came of a write.
+    /// Starts or restarts an operation, also after a write whose outcome is unknown.
     fn begin(&mut self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get(&request) else { return };
         match task.op {
@@ -80,7 +80,7 @@ impl Agent {
         }
     }
 
-    /// Sends an HTTP request: its method, If-Match, If-None-Match and what is to be put.
+    /// Sends an HTTP request, given its method, If-Match, If-None-Match and body.
     fn send(
         &mut self,
         request: RequestId,
@@ -119,7 +119,7 @@ impl Agent {
                 self.fail(request, "428 Precondition Required", cx);
             }
             (Phase::Writing(_), _) => self.fail(request, "refused", cx),
-            (Phase::Thinking(_) | Phase::Pausing, _) => {} // told twice
+            (Phase::Thinking(_) | Phase::Pausing, _) => {} // a duplicate
         }
     }
 
@@ -127,7 +127,7 @@ impl Agent {
         let Some(Task { op, conflicts, .. }) = self.tasks.get(&request).cloned() else { return };
         let patient = op.patient();
         let copy = match (response.status, self.copies.get(&patient)) {
-            // 9.1: the copy is good, if it is still the one of that tag.
+            // Use the cached copy only if it still has the validated tag.
             (NOT_MODIFIED, Some(copy)) if copy.tag == response.tag => {
                 cx.mark("a copy was still good");
                 copy.clone()
@@ -140,7 +140,7 @@ impl Agent {
             let doses = copy.entries.iter().map(|entry| entry.dose).collect();
             return self.reply(request, Ret::Entries(doses), cx);
         }
-        // Whatever the answer to a write was: what is there was written.
+        // If the record has this request's entry, an earlier write succeeded.
         if let Some(place) = copy.entries.iter().position(|entry| entry.by == request) {
             cx.mark("a read found its operation done");
             return self.reply(request, Ret::Added { nth: place as u32 + 1 }, cx);
@@ -155,7 +155,7 @@ impl Agent {
         }
     }
 
-    /// 9.2: in place of what was read, or where nothing was.
+    /// Puts the updated record, on the condition that it is unchanged or still absent.
     fn write(&mut self, request: RequestId, copy: Copy, cx: &mut Context) {
         let Some(Task { op: Op::Add { dose, .. }, .. }) = self.tasks.get(&request) else { return };
         let mut entries = copy.entries;
@@ -166,7 +166,8 @@ impl Agent {
         self.send(request, Phase::Writing(nth), put, cx);
     }
 
-    /// Another one has written; or it was this write, and its answer was lost. A look will tell.
+    /// Backs off after a 412. The next read shows whether another writer won or this write had
+    /// already succeeded.
     fn on_conflict(&mut self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         task.conflicts += 1;

@@ -5,32 +5,32 @@ use super::{Method, Request};
 use headers::{ETag, Header, HeaderValue, IfMatch, IfNoneMatch};
 use std::iter;
 
-/// 304 Not Modified: the copy that the request names is still good.
+/// 304 Not Modified: the cached copy is still valid.
 pub const NOT_MODIFIED: u16 = 304;
-/// 400 Bad Request: a condition that cannot be read.
+/// 400 Bad Request: a condition is malformed.
 pub const BAD_REQUEST: u16 = 400;
 /// 412 Precondition Failed: nothing was done.
 pub const PRECONDITION_FAILED: u16 = 412;
-/// 428 Precondition Required (RFC 6585): who writes says what it has seen (9.4).
+/// 428 Precondition Required (RFC 6585): a write has no condition.
 pub const PRECONDITION_REQUIRED: u16 = 428;
 
-/// Whether the request is to be done, given the tag of what is there; if not, what it is answered.
+/// Evaluates a request's preconditions against the `current` entity tag.
 ///
 /// # Errors
-/// The status of a request that is not done.
+/// Returns the status to respond with if the request must not be executed.
 pub fn evaluate(request: &Request, current: Option<&ETag>) -> Result<(), u16> {
     let Request { method, if_match, if_none_match, .. } = request;
     if *method == Method::Put && if_match.is_none() && if_none_match.is_none() {
         return Err(PRECONDITION_REQUIRED);
     }
-    // 9.5: If-Match comes first. 9.2: strong comparison; and `*` is whatever is there.
+    // If-Match comes first and uses strong comparison. `*` matches any existing record.
     if let Some(condition) = if_match {
         let condition: IfMatch = decode(condition)?;
         if !current.is_some_and(|tag| condition.precondition_passes(tag)) {
             return Err(PRECONDITION_FAILED);
         }
     }
-    // 9.1: weak comparison; and `*` is whatever is there.
+    // If-None-Match uses weak comparison. `*` matches any existing record.
     if let Some(condition) = if_none_match {
         let condition: IfNoneMatch = decode(condition)?;
         if !current.is_none_or(|tag| condition.precondition_passes(tag)) {

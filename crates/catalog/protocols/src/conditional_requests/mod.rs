@@ -1,59 +1,52 @@
-//! Conditional requests: a writer names the version that it has read, and the write is refused if
+//! HTTP conditional requests: a writer names the version that it read, and the write is rejected if
 //! that has changed.
 //!
-//! One *origin* server has the records. *Agents* read, think and write for their clients; they know
-//! nothing durable. The rules are those of RFC 9110 (sections 8.8.3 and 13) and of RFC 6585 (428).
-//! Conditions and tags travel as the text of their headers.
+//! One *origin* server stores the records. Stateless *agents* read and update them for clients. The
+//! rules are from RFC 9110 (sections 8.8.3 and 13) and RFC 6585 (428). Conditions and tags are sent
+//! as header text.
 //!
 //! # Origin
 //!
-//! - **9.7** Each version of a record has an entity tag of its own, which no other one ever has.
-//! - **9.1** Upon `GET` with `If-None-Match`: 304 and no body if the tag is that of what is there,
-//!   by weak comparison; else 200, the record and its tag; 404 if there is none.
-//! - **9.2** Upon `PUT` with `If-Match`: only if the tag is that of what is there, by strong
-//!   comparison, or `*` and something is there. With `If-None-Match: *`: only if nothing is there.
-//!   Else 412, and nothing is done. **9.3** Check and write are one step: force the record with its
-//!   next tag, then answer.
-//! - **9.4** Upon `PUT` without a condition: 428, and nothing is done.
-//! - **9.5** If-Match goes before If-None-Match.
-//! - **9.6** A write that is refused with 412, although what it asks for is there, is answered as
-//!   if it had been done now: it is a copy of one that was.
+//! - **9.7** Every version of a record has a unique entity tag.
+//! - **9.1** On `GET` with `If-None-Match`: 304 if the tag matches by weak comparison, otherwise
+//!   200 with the record and its tag, or 404.
+//! - **9.2** On `PUT`: `If-Match` must match by strong comparison, or be `*` with an existing
+//!   record. `If-None-Match: *` requires that there is none. Otherwise 412.
+//! - **9.3** The check and the write are atomic, and the record is forced before the response.
+//! - **9.4** A `PUT` without a condition gets 428.
+//! - **9.5** If-Match is evaluated before If-None-Match.
+//! - **9.6** A write that would get 412 succeeds if the record already has its content: it is a
+//!   duplicate.
 //!
 //! # Agent
 //!
-//! - Upon a request: `GET` the record, with the tag of its own copy, if it has one. 304: take the
-//!   copy of that tag.
-//! - To add an entry: if the record has one of this request, it is done. Else `PUT` the record with
-//!   the entry at its end, `If-Match` the tag that was read, or `If-None-Match: *` if nothing was.
-//! - Upon 412: read again, after a random pause that doubles. **That a write was refused does not
-//!   say that it was not done**: its first copy may have been, and have changed the tag. What is in
-//!   the record says it.
-//! - No answer: the same.
-//! - After so many conflicts, and a read without the entry, fail: the tags that its writes asked
-//!   for are gone for good.
+//! - On a request: `GET` the record, with the tag of any cached copy. On 304, use that copy.
+//! - To add an entry: finish if the record already has this request's entry. Otherwise `PUT` the
+//!   extended record with `If-Match`, or with `If-None-Match: *` if it is new.
+//! - On 412 or a timeout: read again, with exponential backoff. **A rejected write may still have
+//!   been applied** by an earlier copy that changed the tag. Only the record can tell.
+//! - After too many conflicts and a read without the entry, fail. The earlier writes can no longer
+//!   match.
 //!
 //! # Costs
 //!
-//! A look: 2 messages. An entry without conflict: 4 messages, 1 force.
+//! A read takes 2 messages. An append without conflict takes 4 messages and 1 force.
 //!
 //! # Deviations
 //!
-//! - No dates: `If-Modified-Since` and `If-Unmodified-Since` count whole seconds, in which a record
-//!   may change twice. An unconditional PUT is never done, not even where nothing is there.
-//! - An entry bears the id of its request; that is what makes adding it idempotent, and not the
-//!   tag.
-//! - Exchanges are numbered over the agent's life, as connections would tell them apart.
+//! - There are no date conditions, since a record can change twice within a second. An
+//!   unconditional PUT is rejected even for a new record.
+//! - Each entry carries its request id. That, not the tag, makes appends idempotent.
+//! - Exchanges are numbered per incarnation, in place of connections.
 //!
-//! # Promises
+//! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: each record is
-//! linearizable, entries are added at its end and never lost, each at most once, and a failed one
-//! never.
+//! linearizable. Entries are appended at most once and never lost, and a failed one is never
+//! appended.
 //!
-//! **Cannot**: make a request idempotent whose effect bears no name of its own (that is
-//! `idempotency`); protect a record from who sends no condition, other than by 428; keep a rule
-//! that spans two records; end in a given time where many write one record; serve while the origin
-//! is down.
+//! It cannot make an anonymous effect idempotent (see `idempotency`), keep an invariant across
+//! records, bound latency under contention, or serve while the origin is down.
 
 mod agent;
 mod conditions;
@@ -70,53 +63,51 @@ use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use origin::Origin;
 use serde::Serialize;
 
-/// One HTTP request and its response.
+/// Identifies one HTTP request and its response.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Exchange {
-    /// For whom.
+    /// The client request being served.
     pub request: RequestId,
-    /// The agent's life, and which of this life's.
+    /// The agent's incarnation.
     pub life: Incarnation,
-    /// The number.
+    /// The sequence number within that incarnation.
     pub nth: u32,
 }
 
-/// What an HTTP request wants.
+/// An HTTP method.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Method {
-    /// The record.
+    /// Reads the record.
     Get,
-    /// This record in its place.
+    /// Replaces the record.
     Put,
 }
 
 /// An HTTP request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Request {
-    /// Which.
     pub exchange: Exchange,
-    /// What it wants.
     pub method: Method,
-    /// Of whose record: the target.
+    /// The target record.
     pub patient: Patient,
-    /// The header of that name.
+    /// The `If-Match` header.
     pub if_match: Option<String>,
-    /// The header of that name.
+    /// The `If-None-Match` header.
     pub if_none_match: Option<String>,
-    /// The content, of a PUT.
+    /// The body of a PUT.
     pub entries: Option<Vec<Entry>>,
 }
 
 /// An HTTP response.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Response {
-    /// To which.
+    /// The request being answered.
     pub exchange: Exchange,
-    /// What came of it.
+    /// The HTTP status code.
     pub status: u16,
-    /// The ETag header: of what is there now.
+    /// The `ETag` header: the record's current tag.
     pub tag: Option<String>,
-    /// The content.
+    /// The body.
     pub entries: Option<Vec<Entry>>,
 }
 
@@ -129,14 +120,14 @@ pub enum Msg {
     Response(Response),
 }
 
-/// What stands in the origin's log.
+/// A record in the origin's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// The record was put in this version.
     Put { patient: Patient, entries: Vec<Entry>, version: u32 },
 }
 
-/// What agents wait for.
+/// An agent's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// A request's next step.
@@ -146,9 +137,7 @@ pub enum Timer {
 /// One node of a store of records behind HTTP.
 #[derive(Debug)]
 pub enum ConditionalRequests {
-    /// Has the records.
     Origin(Origin),
-    /// Works with them.
     Agent(Agent),
 }
 

@@ -1,4 +1,4 @@
-//! The origin server: the records, and for each a tag that no two of its versions share.
+//! The origin server, which stores the records and gives each version a unique tag.
 
 use super::conditions::{self, PRECONDITION_FAILED};
 use super::{Context, Method, Msg, Record, Request, Response};
@@ -12,7 +12,7 @@ const CREATED: u16 = 201;
 /// 404 Not Found.
 const NOT_FOUND: u16 = 404;
 
-/// Records with the numbers of their versions.
+/// Stores the records and their version numbers.
 #[derive(Debug, Default)]
 pub struct Origin {
     records: Map<Patient, (Vec<Entry>, u32)>,
@@ -29,7 +29,7 @@ impl Origin {
         let there = self.records.get(&patient);
         let current = there.and_then(|(_, version)| tag(*version).parse().ok());
         let answer = |status| Response { exchange, status, tag: None, entries: None };
-        // 9.3: nothing comes between the check and the write.
+        // The check and the write happen in one atomic step.
         let response = match (conditions::evaluate(&request, current.as_ref()), method) {
             (Err(status), _) => self.refuse(&request, status, cx),
             (Ok(()), Method::Get) => match there {
@@ -56,7 +56,7 @@ impl Origin {
         if status != PRECONDITION_FAILED {
             return refused;
         }
-        // 9.6: what it asks for is there already.
+        // The record already has this content, so the write is a duplicate.
         if there.is_some_and(|(entries, _)| Some(entries) == request.entries.as_ref()) {
             cx.mark("a write that was there already was acknowledged again");
             return Response { status: OK, ..refused };
@@ -75,7 +75,7 @@ impl Origin {
     }
 }
 
-/// 9.7: a strong tag, the number of the version.
+/// Returns the strong entity tag of a version.
 fn tag(version: u32) -> String {
     format!("\"{version}\"")
 }

@@ -1,5 +1,4 @@
-//! What clients and judges share with every store of records behind HTTP: operations, results,
-//! configuration, and what an invariant may look at.
+//! Records over HTTP: the types shared by their protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{NodeId, RequestId};
@@ -8,16 +7,15 @@ use std::fmt;
 use std::time::Duration;
 
 id! {
-    /// A patient's record.
+    /// The id of a patient's record.
     Patient(u8), "patient {}"
 }
 
-/// An entry of a record: by which request, and what it says.
+/// An entry in a patient's record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Entry {
-    /// Whose.
+    /// The request that added it.
     pub by: RequestId,
-    /// What.
     pub dose: u32,
 }
 
@@ -30,29 +28,16 @@ impl fmt::Debug for Entry {
 /// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// What stands in the record?
-    Look {
-        /// Whose.
-        patient: Patient,
-    },
-    /// Add this at its end.
-    Add {
-        /// Whose.
-        patient: Patient,
-        /// What.
-        dose: u32,
-    },
-    /// Put this in place of all that is there, whatever that is.
-    Overwrite {
-        /// Whose.
-        patient: Patient,
-        /// What.
-        dose: u32,
-    },
+    /// Reads a record.
+    Look { patient: Patient },
+    /// Appends an entry.
+    Add { patient: Patient, dose: u32 },
+    /// Replaces the record unconditionally.
+    Overwrite { patient: Patient, dose: u32 },
 }
 
 impl Op {
-    /// The record that it is about.
+    /// Returns the record that the operation accesses.
     pub fn patient(self) -> Patient {
         match self {
             Self::Look { patient }
@@ -62,14 +47,14 @@ impl Op {
     }
 }
 
-/// What clients are told.
+/// The response to a client.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// This stands there.
+    /// The doses in the record.
     Entries(Vec<u32>),
-    /// It is the entry of this number, counted from 1.
+    /// The entry was appended.
     Added {
-        /// Which.
+        /// Its position in the record, from 1.
         nth: u32,
     },
 }
@@ -80,47 +65,45 @@ pub struct Config {
     pub role: Role,
     /// The node with the records.
     pub origin: NodeId,
-    /// How long an agent takes from a read to the write that comes of it.
+    /// The time between an agent's read and its write.
     #[serde(with = "humantime_serde")]
     pub think: Duration,
-    /// How long an agent waits for an answer, at first.
+    /// An agent's initial response timeout.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// How long it pauses after a conflict, at first.
+    /// An agent's initial backoff after a conflict.
     #[serde(with = "humantime_serde")]
     pub backoff: Duration,
-    /// After so many conflicts it gives up.
+    /// The number of conflicts after which an operation fails.
     pub attempts: u32,
 }
 
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Has the records: HTTP's origin server.
+    /// The origin server, which stores the records.
     Origin,
-    /// Works with them for clients: HTTP's user agent.
+    /// A user agent, which reads and updates records for clients.
     Agent,
 }
 
-/// A record, as the origin has written it: the whole of it, by whom.
+/// A logged write of a whole record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Written {
-    /// Whose.
     pub patient: Patient,
-    /// What.
     pub entries: Vec<Entry>,
 }
 
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// At the origin: what was written, in order.
+    /// Origin: what was written, in order.
     pub written: Vec<Written>,
 }
 
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// At an agent: what it has begun and not ended.
+    /// Agent: the operations in progress.
     pub running: Vec<RequestId>,
 }

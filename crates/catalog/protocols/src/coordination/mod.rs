@@ -1,61 +1,56 @@
-//! A coordination service after ZooKeeper (Hunt, Konar, Junqueira and Reed, 2010), and workers who
-//! lock items and decide transactions with it.
+//! A coordination service modelled on ZooKeeper (Hunt, Konar, Junqueira and Reed, 2010), with
+//! workers that use it to lock items and decide transactions.
 //!
-//! *Servers* have the same tree of nodes, for each change goes through one log: that of [`Raft`].
-//! *Workers* are their clients, and do what clients of their own ask. The *store* keeps the items
-//! that are locked.
+//! *Servers* replicate a tree of znodes with [`Raft`]. *Workers* are their clients, and serve
+//! client requests in turn. The *store* holds the items being locked.
 //!
 //! # Server
 //!
-//! - Changes are numbered: a zxid. A client asks the leader for them; whoever else is asked names
-//!   the leader.
-//! - Any server shows the tree as it has it, which may be old, but never older than what the client
-//!   has seen: until then it waits.
-//! - A watch is set in one step with the look at its node, and fires once, when the node has gone.
-//! - A session that nobody has heard of for its time-out is ended by the leader **through the
-//!   log**, and its ephemeral nodes go with it in the same change. It creates no more nodes.
+//! - Each change has a number, its zxid. Changes go to the leader; other servers redirect.
+//! - Any server answers reads from its own tree, which may be stale. It waits until that is at
+//!   least as new as what the client has seen.
+//! - A watch is set atomically with the read, and fires once, when the znode is deleted.
+//! - The leader expires a silent session **through the log**, deleting its ephemeral znodes in the
+//!   same change. An expired session cannot create more.
 //!
 //! # Worker
 //!
-//! - **5.10** To lock an item: create an ephemeral sequential node.
-//! - **5.11** List the item's nodes. The lowest is the holder's. Every other worker watches the
-//!   node before its own, and lists again when that has gone: a release wakes one worker.
-//! - **5.13** A node that is not in the list went with its session: begin with a new one.
-//! - **5.15** Delete the node after use, again until that is confirmed.
-//! - **5.16** The fence is the node's zxid. The store refuses what comes under an older one than it
-//!   has seen (5.8), and a read registers its fence, too (5.9).
-//! - To decide a transaction: create its node. The first one stands, and who comes later reads it.
-//! - To read a decision: `sync`, which asks the leader for its latest zxid, then look at any
-//!   server. Without it the look may miss a decision that others have acted upon.
-//! - The service forgets watches when a server restarts: a worker learns it from the answer to its
-//!   next ping, and looks again.
+//! - **5.10** To lock an item, create an ephemeral sequential znode.
+//! - **5.11** List the item's znodes. The lowest holds the lock. Every other worker watches its
+//!   predecessor and lists again when that is deleted, so a release wakes one worker.
+//! - **5.13** If its own znode is missing, the session has expired: start over.
+//! - **5.15** Delete the znode after use, retrying until confirmed.
+//! - **5.16** The znode's zxid is the fencing token. The store rejects older tokens, and reads
+//!   register theirs too.
+//! - To decide a transaction, create its znode. The first wins, and later ones read it.
+//! - To read a decision, `sync` to get the leader's latest zxid, then read from any server. Without
+//!   it, the read may miss a decision that others have acted on.
+//! - A server restart loses its watches. The worker notices at its next ping, and reads again.
 //!
 //! # Costs
 //!
-//! Beside what the log costs, of which each change takes one entry: a lock that nobody else wants
-//! takes 10 messages and 2 forces at the store, from the node's creation to its end; waiting takes
-//! 5 messages more. A decision takes 2 messages. To read one takes 4, and a round of messages among
-//! the servers.
+//! Besides one log entry per change: an uncontended lock takes 10 messages and 2 forces at the
+//! store, and waiting adds 5 messages. A decision takes 2 messages. Reading one takes 4, plus a
+//! round among the servers.
 //!
 //! # Deviations
 //!
-//! - The tree has the paths of locks and decisions and no others, and a client has one watch.
-//! - A lock node's number is its zxid, and not a counter of its parent's.
-//! - Clients send changes to the leader themselves, and their pings to all servers. In ZooKeeper
-//!   their server hands both on.
-//! - **5.12** The log knows each client's last command: what is asked again is not done again, so a
-//!   node needs no name to be found by.
-//! - **5.14** A worker does not give up its lock when it hears nothing: the fence sees to that.
+//! - The tree holds only locks and decisions, and each client has one watch.
+//! - A lock znode is numbered by its zxid, not by a counter in its parent.
+//! - Clients send changes directly to the leader, and pings to all servers. In ZooKeeper their
+//!   server forwards both.
+//! - **5.12** The log deduplicates each client's last command, so a znode needs no unique name.
+//! - **5.14** A disconnected worker keeps its lock, and relies on fencing.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss: at the store one lock
-//! holder comes after the other; no node outlives its session; a transaction has one outcome, and
-//! who asks after it was told hears it. When faults have ended nobody waits for ever, if a majority
-//! of the servers is there.
+//! Under any loss, duplication, reordering, pause, crash and power loss: lock holders access the
+//! store one after another, and no ephemeral znode outlives its session. A transaction has one
+//! outcome, which every later read returns. Once faults heal, nobody waits forever while a majority
+//! is up.
 //!
-//! **Cannot**: tell a holder at once that its session has ended; undo what a dead holder has left
-//! half done; show the latest state without asking the leader.
+//! It cannot tell a holder at once that its session has expired, undo a dead holder's partial work,
+//! or return the latest state without asking the leader.
 
 mod server;
 pub mod shared;
@@ -81,18 +76,18 @@ type RaftMsg = <Raft<Tree> as Node>::Msg;
 type RaftRecord = <Raft<Tree> as Node>::Record;
 type RaftTimer = <Raft<Tree> as Node>::Timer;
 
-/// What a client wants to know of the tree.
+/// A read of the tree.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Look {
     /// Which lock nodes does the item have?
     Children { item: u8 },
-    /// Is this one there? If so, tell me when it has gone.
+    /// Checks that a lock znode exists, and if so watches for its deletion.
     Watch { item: u8, node: Zxid },
     /// What has been decided?
     Decision { transaction: u8 },
 }
 
-/// What it is shown.
+/// The result of a read of the tree.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Seen {
     Children(Vec<Zxid>),
@@ -100,26 +95,26 @@ pub enum Seen {
     Decision(Option<Outcome>),
 }
 
-/// What nodes say to each other. A worker numbers its questions, and answers have the number.
+/// A message between nodes. A worker numbers its requests, and responses repeat the number.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Between servers.
     Ensemble(RaftMsg),
-    /// Worker to leader: let this be done.
+    /// Worker to leader: execute this command.
     Command { nth: u32, command: Command },
     /// Leader to worker.
     Answered { nth: u32, answer: Answer },
     /// Server to worker: somebody else leads.
     Elsewhere { nth: u32, leader: Option<NodeId> },
-    /// Worker to server: show me, but nothing older than this.
+    /// Worker to server: a read, of a state no older than `seen`.
     Look { nth: u32, seen: Zxid, look: Look },
-    /// Server to worker: so it is here.
+    /// Server to worker: the result of the read, as of `zxid`.
     Seen { nth: u32, zxid: Zxid, seen: Seen },
-    /// Server to worker: what you watch has gone.
+    /// Server to worker: the watched znode was deleted.
     Gone { nth: u32 },
     /// Worker to servers: my session is alive.
     Ping { session: Zxid },
-    /// Server to worker: I am, too, and this was your last question.
+    /// Server to worker: the reply to a ping, with the last request that the server knows of.
     Pong { nth: u32 },
     /// Worker to store: read or write an item.
     Access { request: RequestId, access: Access },
@@ -127,53 +122,50 @@ pub enum Msg {
     Holds { fence: Zxid, value: u32 },
     /// Store to worker: the request is done, and this is its answer, if anybody waits for it.
     Written { fence: Zxid, before: Option<u32> },
-    /// Store to worker: the item was locked again after that.
+    /// Store to worker: rejected, because a higher fence has been seen.
     Stale { fence: Zxid },
 }
 
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Server: of the replicated log.
+    /// Server: a Raft record.
     Ensemble(RaftRecord),
     /// Store: an item was read or written.
     Accessed(Access),
 }
 
-/// A resend timer.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Server: of the replicated log.
+    /// Server: a Raft timer.
     Ensemble(RaftTimer),
     /// Server: has any session run out?
     Audit,
-    /// Worker: an answer.
+    /// Worker: a request is unanswered.
     Answer,
-    /// Worker: it has done its work, which has this number.
+    /// Worker: the work with this number is done.
     Done(u32),
-    /// Worker: its session must be heard of again.
+    /// Worker: the next session heartbeat.
     Ping,
 }
 
 /// A node of the service, or one that uses it.
 pub enum ZooKeeper {
-    /// Has the tree.
     Server(Box<Server>),
-    /// Has the items.
     Store(Store),
-    /// Locks and decides for clients.
     Worker(Worker),
 }
 
 type Context = Cx<ZooKeeper>;
 
-/// The number of a node's nth question in this life: greater than those of earlier lives, of which
-/// none has asked a million.
+/// Returns the id of the `nth` request of an incarnation. Ids increase across restarts, assuming
+/// fewer than a million requests in each.
 fn number(life: Incarnation, nth: u32) -> u32 {
     (life << 20).wrapping_add(nth)
 }
 
-/// The replicated log as it is, in this cluster's words. Its clients are the workers.
+/// Runs a handler of the embedded Raft server, and translates its effects.
 fn embedded(cx: &mut Context, run: impl FnOnce(&mut Cx<Raft<Tree>>)) {
     let mut inner = Cx::new(cx.context.clone());
     run(&mut inner);
@@ -190,7 +182,7 @@ fn embedded(cx: &mut Context, run: impl FnOnce(&mut Cx<Raft<Tree>>)) {
         }
         Effect::CancelTimer(one) => Some(Effect::CancelTimer(Timer::Ensemble(one))),
         Effect::Mark(label) => Some(Effect::Mark(label)),
-        // Nobody waits for what a server has asked itself.
+        // A server's own commands need no reply.
         Effect::Reply(RequestId { client, call: nth }, answer) if client != me => match answer {
             node::Answer::Ok(replicated::Ret::Answer(answer)) => {
                 Some(Effect::Send(client, Msg::Answered { nth, answer }))

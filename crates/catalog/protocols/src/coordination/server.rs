@@ -1,4 +1,4 @@
-//! A server: one copy of the tree, and the clients that are connected to it.
+//! The server: one replica of the tree, and its client connections.
 
 use super::tree::{Command, Path, Tree, Znode};
 use super::{Config, Context, LockNode, Look, Msg, Seen, Timer, View, Zxid, embedded, number};
@@ -6,38 +6,38 @@ use crate::{Raft, replicated};
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use std::time::Duration;
 
-/// One of the ensemble.
+/// A member of the ensemble.
 pub struct Server {
     me: NodeId,
     /// How long a session may be silent.
     patience: Duration,
     raft: Raft<Tree>,
-    /// When each session was heard last, on the own clock: every client tells all servers, so that
-    /// the next leader knows too.
+    /// When each session was last heard from, by the local clock. Clients ping all servers, so that
+    /// a new leader knows too.
     heard: Map<Zxid, Duration>,
-    /// Volatile: who was connected asks again.
+    /// Volatile: after a restart, clients must repeat their requests.
     connections: Map<NodeId, Connection>,
-    /// How many sessions it has wanted to end in this life.
+    /// The number of session expiries proposed in this incarnation.
     ends: u32,
 }
 
-/// What a client wants of this server.
+/// A client's latest read or watch.
 #[derive(Debug)]
 struct Connection {
-    /// Its last question.
+    /// The number of the client's last request.
     nth: u32,
     state: State,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
-    /// It has seen a later state than this server, and waits for the answer.
+    /// The read waits until this server has caught up to `seen`.
     Asked { look: Look, seen: Zxid },
-    /// It watches a node.
+    /// The client watches a znode.
     Watches(Path),
-    /// That node has gone.
+    /// The watched znode was deleted.
     Fired,
-    /// It has its answer.
+    /// The read has been answered.
     Told,
 }
 
@@ -53,7 +53,7 @@ impl Server {
         }
     }
 
-    /// Lets the replicated log do something, and then the clients see what has changed.
+    /// Runs a Raft handler, then serves the reads and watches that it has unblocked.
     pub(super) fn step(
         &mut self,
         cx: &mut Context,
@@ -67,7 +67,7 @@ impl Server {
         }
     }
 
-    /// A client wants something changed, or to know the latest change.
+    /// Passes a client's change or sync to Raft.
     pub(super) fn on_command(
         &mut self,
         client: NodeId,
@@ -79,8 +79,8 @@ impl Server {
         self.step(cx, |raft, cx| raft.on_request(request, replicated::Op::Command(command), cx));
     }
 
-    /// A client wants to know something, as of `seen` or later. It has one question at a time, and
-    /// a copy of an older one means nothing.
+    /// Handles a read as of `seen` or later. Each client has one open read, so older ones are
+    /// ignored.
     pub(super) fn on_look(
         &mut self,
         client: NodeId,
@@ -100,7 +100,7 @@ impl Server {
         self.serve(client, cx);
     }
 
-    /// Tells a client what it waits for, once it is true here.
+    /// Answers a client's pending read, or fires its watch, if it can.
     fn serve(&mut self, client: NodeId, cx: &mut Context) {
         let Some(Connection { nth, state }) = self.connections.get_mut(&client) else { return };
         let (tree, nth) = (self.raft.machine(), *nth);
@@ -113,7 +113,7 @@ impl Server {
                         let node = tree.nodes.get(&Path::Decision(transaction));
                         Seen::Decision(node.and_then(|node| node.data))
                     }
-                    // In one step with the look: nothing can happen between the two.
+                    // Set the watch atomically with the read, so that no deletion is missed.
                     Look::Watch { item, node } => {
                         *state = State::Watches(Path::Lock(item, node));
                         if !tree.nodes.contains_key(&Path::Lock(item, node)) {
@@ -132,8 +132,8 @@ impl Server {
         }
     }
 
-    /// A session is alive. Its client hears what this server knows of it, and once more what it may
-    /// have missed.
+    /// Records a session's heartbeat, replies, and repeats any notification that may have been
+    /// lost.
     pub(super) fn on_ping(&mut self, client: NodeId, session: Zxid, cx: &mut Context) {
         self.heard.insert(session, cx.now());
         let connection = self.connections.get(&client);
@@ -144,7 +144,7 @@ impl Server {
         }
     }
 
-    /// The leader ends sessions that nobody hears of: by the log, so that all servers do.
+    /// Expires silent sessions through the log, if this server leads.
     pub(super) fn on_audit(&mut self, cx: &mut Context) {
         cx.set_background_timer(self.patience / 4, Timer::Audit);
         let now = cx.now();
@@ -155,7 +155,7 @@ impl Server {
         }
         let mut silent = Vec::new();
         for session in sessions.iter() {
-            // Who leads since now may never have heard of it.
+            // A new leader may never have heard from this session.
             let heard = self.heard.entry(*session).or_insert(now);
             if now.saturating_sub(*heard) > self.patience {
                 *heard = now;

@@ -1,5 +1,4 @@
-//! What clients and judges share with a coordination service and those who use it: operations,
-//! results, configuration, and what an invariant may look at.
+//! Coordination: the types shared by its protocol, clients and checks.
 
 use crate::commit::Outcome;
 use crate::replicated;
@@ -11,51 +10,43 @@ use std::time::Duration;
 /// What an item holds before anyone writes. Workloads write unique values above it.
 pub const INITIAL: u32 = 0;
 
-/// The number of a change of the service's state; each is greater than those before it. It names
-/// a session by its begin and a lock node by its creation, and so is the node's fence.
+/// The increasing number of a change. Sessions and lock znodes are identified by the zxid that
+/// created them, which is also a lock's fencing token.
 pub type Zxid = u64;
 
-/// What a client asks a worker.
+/// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// Under the item's lock, read it at the store and let it hold this.
-    Swap {
-        /// The item.
-        item: u8,
-        value: u32,
-    },
-    /// Let this be the transaction's outcome, if it has none yet.
+    /// Under the item's lock, reads it from the store and writes a new value.
+    Swap { item: u8, value: u32 },
+    /// Proposes a transaction's outcome. The first proposal wins.
     Decide {
-        /// The transaction.
         transaction: u8,
-        /// What its coordinator proposes.
+        /// The proposed outcome.
         outcome: Outcome,
     },
-    /// What has been decided?
-    Inquire {
-        /// The transaction.
-        transaction: u8,
-    },
+    /// Reads a transaction's outcome.
+    Inquire { transaction: u8 },
 }
 
 /// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// It is done, and the item held this before.
+    /// The swap is done.
     Swapped {
-        /// What.
+        /// The item's previous value.
         before: u32,
     },
-    /// This is the outcome, for ever.
+    /// The transaction's final outcome.
     Decided(Outcome),
-    /// There is none yet.
+    /// The transaction has no outcome yet.
     Undecided,
 }
 
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// One of the coordination service.
+    /// A server of the coordination service.
     Server,
     /// Keeps the items, and refuses old fences.
     Store,
@@ -67,9 +58,9 @@ pub enum Role {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// Who keeps the items.
+    /// The node that stores the items.
     pub store: NodeId,
-    /// How long the service may hear nothing of a session before it ends it.
+    /// The session timeout.
     #[serde(with = "humantime_serde")]
     pub session: Duration,
     /// How long a worker waits for an answer before it asks again.
@@ -82,27 +73,26 @@ pub struct Config {
     pub ephemeral: bool,
     /// Whether a worker has its server catch up with the leader before it reads a decision.
     pub sync: bool,
-    /// How the servers, its members, replicate their state.
+    /// The Raft configuration of the servers.
     pub ensemble: replicated::Config,
 }
 
-/// A read or a write at the store, which has both on record.
+/// A read or write at the store. Both are logged.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Access {
-    /// The item.
     pub item: u8,
     /// Under which fence it was read or written.
     pub fence: Zxid,
-    /// What was written.
+    /// The write, or `None` for a read.
     pub write: Option<Write>,
 }
 
 /// A write of an item.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Write {
-    /// For whom.
+    /// The client request being served.
     pub request: RequestId,
-    /// What its worker has read before.
+    /// The value that the worker read.
     pub before: u32,
     /// What the item holds now.
     pub value: u32,
@@ -124,33 +114,32 @@ pub enum View {
     Store,
     /// A worker.
     Worker {
-        /// How many requests it has not seen to the end.
+        /// The number of unfinished requests.
         open: usize,
         /// The latest change that it knows of.
         seen: Zxid,
         /// Its lock node, if it has one.
         node: Option<Zxid>,
-        /// What it does about that.
+        /// The state of its lock.
         lock: Lock,
     },
 }
 
-/// A place in the line for an item.
+/// A lock znode: one place in the queue for an item.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct LockNode {
-    /// The item.
     pub item: u8,
-    /// Whose place it is.
+    /// The session that created it.
     pub session: Zxid,
 }
 
-/// How far a worker is with a lock.
+/// A worker's progress in acquiring a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Lock {
-    /// It looks into it, or wants none.
+    /// The worker wants no lock, or does not know its position yet.
     Open,
-    /// It waits until this node is gone.
+    /// The worker waits for this znode to be deleted.
     Behind(Zxid),
-    /// It holds it.
+    /// The worker holds the lock.
     Held,
 }

@@ -1,4 +1,4 @@
-//! The store: what the locks are for.
+//! The store: the resource that the locks protect.
 
 use super::{Access, Context, INITIAL, Msg, Record, Write, Zxid};
 use node::{Map, NodeId, RequestId};
@@ -7,7 +7,7 @@ use node::{Map, NodeId, RequestId};
 #[derive(Debug, Default)]
 pub struct Store {
     items: Map<u8, Item>,
-    /// The last write of each client: its call, and what it was told.
+    /// Each client's last write: its call number and response.
     last: Map<NodeId, (u32, u32)>,
 }
 
@@ -37,7 +37,7 @@ impl Store {
         }
     }
 
-    /// 5.8, 5.9: what is read or written registers its fence, and an older one is refused.
+    /// Handles a read or write. Both register their fence, and an older fence is rejected.
     pub(super) fn on_access(
         &mut self,
         worker: NodeId,
@@ -50,7 +50,7 @@ impl Store {
         if fence < known.fence {
             return cx.send(worker, Msg::Stale { fence });
         }
-        // A client's last write is not done again, and nobody waits for those before it.
+        // Do not repeat a client's last write. Nobody waits for earlier ones.
         if let Some((call, before)) = self.last.get(&request.client).copied()
             && call >= request.call
         {

@@ -1,4 +1,4 @@
-//! The tree of znodes: the machine that all servers have alike.
+//! The tree of znodes: the replicated state machine.
 
 use super::{Outcome, Zxid};
 use crate::replicated::Machine;
@@ -22,7 +22,7 @@ pub struct Znode {
     pub(super) session: Zxid,
     /// Whether it goes with that session.
     ephemeral: bool,
-    /// What it holds: a decision.
+    /// The decision stored in it, if any.
     pub(super) data: Option<Outcome>,
 }
 
@@ -35,44 +35,44 @@ pub struct Tree {
     pub(super) nodes: Map<Path, Znode>,
 }
 
-/// What is asked of all servers.
+/// A command to the replicated tree.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A session, please.
+    /// Opens a session.
     Open,
-    /// This session has ended.
+    /// Ends a session.
     Close { session: Zxid },
-    /// A node of this kind.
+    /// Creates a znode.
     Create { session: Zxid, kind: Kind },
-    /// This lock node is no longer needed.
+    /// Deletes a lock znode.
     Delete { item: u8, node: Zxid },
-    /// What is the latest change?
+    /// Returns the latest zxid.
     Sync,
 }
 
-/// What kind of node.
+/// The kind of a znode.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Kind {
-    /// A sequential one for a lock: its number is that of its creation.
+    /// A sequential lock znode, numbered by the zxid that created it.
     Lock { item: u8, ephemeral: bool },
-    /// A persistent one with a decision.
+    /// A persistent znode that holds a decision.
     Decision { transaction: u8, outcome: Outcome },
 }
 
 /// The answer to a command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Answer {
-    /// The latest change as of then.
+    /// The latest zxid after the command.
     pub(super) zxid: Zxid,
     pub(super) result: Result,
 }
 
-/// What came of a command.
+/// The result of a command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Result {
-    /// As asked; what is new has the number of this change.
+    /// Success. A new session or znode is identified by this change's zxid.
     Done,
-    /// There is such a node.
+    /// The znode already exists.
     NodeExists,
     /// The session has ended.
     SessionExpired,

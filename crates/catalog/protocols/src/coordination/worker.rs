@@ -1,4 +1,4 @@
-//! A worker: a client of the service and of the store, for clients of its own.
+//! The worker, which serves clients using the coordination service and the store.
 
 use super::tree::{self, Answer, Command, Kind};
 use super::{
@@ -7,41 +7,41 @@ use super::{
 use node::{NodeId, RequestId};
 use std::collections::VecDeque;
 
-/// One request at a time.
+/// Serves client requests one at a time.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
-    /// What has no answer yet; the first is being worked on.
+    /// The pending requests; the first is in progress.
     queue: VecDeque<(RequestId, Op)>,
     phase: Phase,
-    /// The number of what it asks now: answers to anything else are old.
+    /// The number of its current request. Responses to other numbers are stale.
     nth: u32,
     session: Option<Zxid>,
     /// Its lock node, which is its fence.
     node: Zxid,
     /// The latest change that it knows of: no server shows it an older state.
     seen: Zxid,
-    /// Who leads, it believes.
+    /// The server that it believes to be the leader.
     leader: usize,
-    /// Who shows it the tree.
+    /// The server that it reads from.
     server: usize,
-    /// Pings that this one has not answered.
+    /// The number of pings that this server has not answered.
     silent: u32,
 }
 
-/// What it waits for.
+/// The step that a worker is waiting on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     Idle,
     Opening,
     Creating,
     Listing,
-    /// Whether the node before its own is still there.
+    /// Checking whether the preceding znode still exists.
     Checking(Zxid),
-    /// For the end of that one.
+    /// Waiting for the preceding znode to be deleted.
     Waiting(Zxid),
     Reading,
-    /// It has the item, and is busy with it.
+    /// Holding the lock and computing the write.
     Working {
         before: u32,
     },
@@ -69,7 +69,7 @@ impl Worker {
         }
     }
 
-    /// Workers begin with different servers.
+    /// Starts the worker. Each initially picks a different server.
     pub(super) fn on_start(&mut self, cx: &mut Context) {
         self.nth = number(cx.incarnation(), 0);
         self.server = cx.me().index() % self.config.ensemble.members.len().max(1);
@@ -107,7 +107,7 @@ impl Worker {
         self.ask(cx);
     }
 
-    /// Asks for what it waits for, and again until there is an answer.
+    /// Sends the current phase's request, and sets the resend timer.
     fn ask(&self, cx: &mut Context) {
         let Some((request, op)) = self.queue.front().copied() else {
             return cx.cancel_timer(Timer::Answer);
@@ -138,7 +138,7 @@ impl Worker {
             (Phase::Looking, Op::Decide { transaction, .. } | Op::Inquire { transaction }) => {
                 self.look(Look::Decision { transaction }, cx);
             }
-            // The service tells it, or a timer.
+            // Nothing to resend: a watch or a timer ends this phase.
             (_, _) => return cx.cancel_timer(Timer::Answer),
         }
         cx.set_timer(self.config.resend, Timer::Answer);
@@ -157,7 +157,7 @@ impl Worker {
         cx.send(self.config.store, Msg::Access { request, access });
     }
 
-    /// There is no answer: somebody else may have one.
+    /// Retries at another server after a timeout.
     pub(super) fn on_silence(&mut self, cx: &mut Context) {
         match self.phase {
             Phase::Listing | Phase::Checking(_) | Phase::Looking => self.server += 1,
@@ -181,12 +181,13 @@ impl Worker {
         }
     }
 
-    /// Whether it is at the store, with this lock.
+    /// Returns whether it is accessing the store under `fence`.
     fn holds(&self, fence: Zxid) -> bool {
         fence == self.node && self.lock() == Some(Lock::Held)
     }
 
-    /// Somebody else leads. Whoever is asked now is not asked again: copies would make more copies.
+    /// Follows a redirect to the leader. It does not resend to the current target, since duplicates
+    /// would multiply.
     fn on_elsewhere(&mut self, leader: Option<NodeId>, cx: &mut Context) {
         let members = &self.config.ensemble.members;
         let leader = leader.and_then(|leader| members.iter().position(|member| *member == leader));
@@ -255,7 +256,7 @@ impl Worker {
         }
     }
 
-    /// The node before its own has gone: by a release, or with its session.
+    /// Handles the deletion of the preceding znode.
     fn on_gone(&mut self, cx: &mut Context) {
         match self.phase {
             Phase::Checking(_) => cx.mark("a node had gone before it was watched"),
@@ -265,7 +266,7 @@ impl Worker {
         self.go(Phase::Listing, cx);
     }
 
-    /// The store has the item, under this fence.
+    /// Handles the store's response to the read.
     fn on_holds(&mut self, before: u32, cx: &mut Context) {
         if self.phase == Phase::Reading {
             self.go(Phase::Working { before }, cx);
@@ -273,7 +274,7 @@ impl Worker {
         }
     }
 
-    /// Meanwhile its session may have ended: the store will tell.
+    /// Writes the item once the work is done. If the session has expired, the store may reject it.
     pub(super) fn on_done(&mut self, nth: u32, cx: &mut Context) {
         if let Phase::Working { before } = self.phase
             && nth == self.nth
@@ -282,7 +283,7 @@ impl Worker {
         }
     }
 
-    /// It is written; or an earlier copy of the request was, or nobody waits for this one.
+    /// Handles the store's confirmation of the write, or of an earlier copy of the request.
     fn on_written(&mut self, before: Option<u32>, cx: &mut Context) {
         if let Some(before) = before {
             self.finish(Ret::Swapped { before }, cx);
@@ -290,7 +291,8 @@ impl Worker {
         self.go(Phase::Deleting, cx);
     }
 
-    /// Somebody else has held the lock since, so the own session has ended.
+    /// Starts over after the store has seen a newer fence, which means that the session has
+    /// expired.
     fn on_stale(&mut self, cx: &mut Context) {
         cx.mark("the store refused who had held a lock");
         self.begin(cx);
@@ -307,8 +309,7 @@ impl Worker {
         self.begin(cx);
     }
 
-    /// Tells all servers that its session is alive, and looks for another one to show it the tree
-    /// if its own is silent.
+    /// Pings all servers, and switches servers if its own is silent.
     pub(super) fn on_ping_time(&mut self, cx: &mut Context) {
         let Some(session) = self.session else { return };
         for member in &self.config.ensemble.members {
@@ -322,7 +323,7 @@ impl Worker {
         }
     }
 
-    /// A server is there, and this was the last question that it knows of.
+    /// Handles a ping reply, which carries the last request that the server knows of.
     fn on_pong(&mut self, server: NodeId, nth: u32, cx: &mut Context) {
         if server == self.member(self.server) {
             self.silent = 0;
@@ -332,7 +333,7 @@ impl Worker {
         }
     }
 
-    /// Watches are volatile, and go with the connection.
+    /// Sets the watch again, since a lost connection drops it.
     fn watch_again(&mut self, cx: &mut Context) {
         self.silent = 0;
         if let Phase::Waiting(_) = self.phase {
@@ -341,7 +342,7 @@ impl Worker {
         }
     }
 
-    /// What it does about its lock node; nothing if it has none.
+    /// Returns the state of its lock, or `None` if it has no znode.
     fn lock(&self) -> Option<Lock> {
         match self.phase {
             Phase::Listing | Phase::Checking(_) | Phase::Deleting => Some(Lock::Open),

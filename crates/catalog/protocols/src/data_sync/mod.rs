@@ -1,67 +1,62 @@
-//! Anti-entropy: replicas that each take reads and writes alone, also while they are cut off, and
-//! tell each other what they have missed.
+//! Anti-entropy: every replica accepts reads and writes on its own, even when partitioned, and
+//! replicas exchange what they have missed.
 //!
-//! Sources: A. Demers and others, *Epidemic algorithms for replicated database maintenance*, 1987
-//! (anti-entropy); G. DeCandia and others, *Dynamo*, 2007 (siblings); N. Preguiça, C. Baquero,
-//! P. Almeida, V. Fonte, R. Gonçalves, *Efficient causality tracking in distributed storage systems
-//! with dotted version vectors*, 2012; the same and others, *Concise server-wide causality
-//! management for eventually consistent data stores*, 2015 (one vector for a whole replica).
+//! Sources: A. Demers et al., *Epidemic algorithms for replicated database maintenance*, 1987
+//! (anti-entropy); G. DeCandia et al., *Dynamo*, 2007 (siblings); N. Preguiça, C. Baquero, P.
+//! Almeida, V. Fonte and R. Gonçalves, *Efficient causality tracking in distributed storage systems
+//! with dotted version vectors*, 2012; the same et al., *Concise server-wide causality management
+//! for eventually consistent data stores*, 2015 (one vector per replica).
 //!
-//! # What is known
+//! # State
 //!
-//! - A write has a *dot*, its name: the replica that took it and a number, without gaps. It bears
-//!   its *context*, a version vector of what its writer had seen: the version takes the place of
-//!   these, and of nothing else. Of versions that have not seen each other all stay, as *siblings*.
-//! - A replica has *seen* a set of writes: of each replica all up to some number, and with a write
-//!   all that is in its context. Of each record it keeps the versions that no other one replaces.
+//! - A write is identified by a *dot*: its replica and a gapless counter. Its *context* is a
+//!   version vector of the writes that it replaces. Concurrent versions are all kept, as
+//!   *siblings*.
+//! - The writes that a replica has *seen* are a version vector, closed under contexts. For each
+//!   record it keeps the versions that no other replaces.
 //!
-//! # The rules
+//! # Rules
 //!
-//! - Upon a read: answer with the siblings, in the order of their stamps, which no two versions
-//!   share. All replicas that have the same siblings show them in the same order.
-//! - Upon a write: the next dot, and an empty context; **force** it, and say so. Upon an edit: keep
-//!   in mind what stands there and what has been seen; after a while write with that as context.
-//! - From time to time, to one of the others after another: `Digest`, what has been seen here.
-//! - Upon `Digest`: if the other one lacks something, `Delta`: all versions that its vector does
-//!   not have, and what has been seen here. If not, but something is missing here: `Digest` back.
-//! - Upon `Delta`: take what is not known, and add the vectors; **force** it before anything else
-//!   leaves. Versions that were sent for a digest fit only those who have seen what it says: they
-//!   leave out the rest. So nothing may be lost that a digest has told of. If the other one lacks
-//!   something: `Delta` back.
+//! - On a read: return the siblings in timestamp order, which is the same on all replicas.
+//! - On a write: take the next dot with an empty context, **force** it and reply. On an edit:
+//!   remember what has been seen, and later write with that as the context.
+//! - Periodically send `Digest`, the local version vector, to each other replica in turn.
+//! - On `Digest`: if the sender lacks something, send `Delta` with the missing versions and the
+//!   local vector. Otherwise, if this replica lacks something, send `Digest` back.
+//! - On `Delta`: merge it, and **force** it before sending anything. A delta omits what the digest
+//!   covered, so nothing that a digest reported may ever be lost. If the sender lacks something,
+//!   send `Delta` back.
 //!
-//! # Stamps
+//! # Timestamps
 //!
-//! Every write, every message sent and every message taken has a stamp of a hybrid logical clock
-//! (crate `clocks`): what causes another thing has the smaller stamp, whatever wall clocks say. The
-//! bound below which a life's stamps stay is **forced** before a stamp goes out. A message whose
-//! stamp is more than 500 units ahead of the wall clock here is refused as if it had been lost.
+//! Every write, send and receive is stamped by a hybrid logical clock, so causes precede effects
+//! whatever the wall clocks say. An upper bound on the stamps is **forced** before any is sent. A
+//! message stamped more than 500 units ahead of the local wall clock is dropped.
 //!
 //! # Costs
 //!
-//! A read: nothing. A write: 1 force. A round that finds nothing new: 1 message. A write's way to
-//! another replica: 2 messages and 1 force if that one turns to its writer, 3 if the writer turns
-//! to it, whatever else is taken along. And 1 force for 100 units of stamps.
+//! A read is free, a write takes 1 force, and an idle round 1 message. Propagating writes takes 1
+//! force, and 2 messages if the receiver starts the round or 3 if the writer does. Reserving stamps
+//! takes 1 force per 100 units.
 //!
 //! # Deviations
 //!
-//! - In Dynamo the client carries the context. Here it stays at the replica while the client
-//!   thinks: what clients ask is fixed in advance in a case.
-//! - Dynamo writes to several replicas before it says so. Here it is one: see *Cannot*.
-//! - Vectors and requests' ids are kept for ever, and the log is not cut.
+//! - In Dynamo the client carries the context. Here the replica keeps it, because a case fixes its
+//!   requests in advance.
+//! - Dynamo acknowledges a write after several replicas have it; here one is enough.
+//! - Vectors and request ids are kept forever, and the log is never compacted.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss, and with wall clocks that
-//! are off, drift and jump: no acknowledged write is lost, each stands there until it is replaced
-//! by a write that had seen it; a replica never forgets what it has seen; what is read was written;
-//! stamps keep the clock condition. After heal all replicas have the same siblings, unless
-//! somebody's stamps are more than 500 units ahead of another one's wall clock: because wall clocks
-//! are that far apart, or because a replica has started several times in a few units, and each life
-//! begins above what the one before had reserved.
+//! Under any loss, duplication, reordering, pause, crash, power loss and wall-clock fault: an
+//! acknowledged write stays until a write that saw it replaces it. Replicas forget nothing, reads
+//! return written values, and stamps satisfy the clock condition. Once faults heal, replicas
+//! converge, unless one's stamps are over 500 units ahead of another's wall clock. That can follow
+//! from clock skew or from rapid restarts, since each incarnation starts above the last one's
+//! reservation.
 //!
-//! **Cannot**: save a write whose replica is lost for good before anybody has come for it; keep two
-//! writers from not knowing of each other; say which sibling is right; write once only what a
-//! client sends to two replicas; sync with a replica whose clock is too far ahead.
+//! It cannot save a write whose replica is lost before it syncs, prevent concurrent writes, choose
+//! between siblings, or deduplicate a request sent to two replicas.
 
 pub mod shared;
 mod store;
@@ -77,51 +72,48 @@ use serde::Serialize;
 use std::time::Duration;
 use store::Store;
 
-/// A write, as it travels and stays.
+/// One version of a record, as stored and sent.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Version {
-    /// Where.
     pub key: Key,
-    /// Its name.
+    /// The write's unique id.
     pub dot: Dot,
-    /// What its writer had seen.
+    /// The writes that it replaces.
     pub context: Seen,
-    /// When.
     pub stamp: Stamp,
-    /// What.
     pub value: u32,
 }
 
-/// What replicas say to each other.
+/// A message between replicas.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// This much have I seen.
+    /// The sender's version vector.
     Digest { stamp: Stamp, seen: Seen },
-    /// And this is what you have not.
+    /// The sender's version vector, and the versions that the receiver lacks.
     Delta { stamp: Stamp, seen: Seen, versions: Vec<Version> },
 }
 
-/// What stands in a replica's log.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Stamps stay below this time.
     Reserved(u64),
     /// A client's write, and the siblings that it had read.
     Written { operation: RequestId, read: Vec<Dot>, version: Version },
-    /// What came from another replica, and when by the clock here.
+    /// Versions merged from another replica, at this local time.
     Merged { at: Duration, seen: Seen, versions: Vec<Version> },
 }
 
-/// What a replica waits for.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// It is another one's turn to be told.
+    /// The next anti-entropy round.
     Round,
-    /// An editor has thought.
+    /// An edit is ready to be saved.
     Save(RequestId),
 }
 
-/// What an editor has seen, and wants to write.
+/// An edit in progress: what it read, and the value to write.
 #[derive(Debug)]
 struct Draft {
     op: Op,
@@ -135,22 +127,22 @@ pub struct AntiEntropy {
     me: NodeId,
     config: Config,
     clock: Hybrid,
-    /// The bound that is on disk.
+    /// The durable upper bound on timestamps.
     reserved: u64,
     store: Store,
     drafts: Map<RequestId, Draft>,
     rounds: u16,
-    /// What was on disk at the start.
+    /// The version vector recovered at startup.
     found: Seen,
-    /// The stamps of what happens now.
+    /// The timestamps issued by the current handler.
     stamped: Vec<Stamped>,
-    /// What it shows of itself: what was before what happens now, so that it is on disk.
+    /// The state exposed to the checks. It lags one handler behind, so all of it is durable.
     view: View,
 }
 
 type Context = Cx<AntiEntropy>;
 
-/// How many of its stamps a replica shows.
+/// The number of recent timestamps that a replica exposes.
 const RECENT: usize = 16;
 
 impl Node for AntiEntropy {
@@ -253,7 +245,7 @@ impl Node for AntiEntropy {
 }
 
 impl AntiEntropy {
-    /// Something else happens: all that was to be done before has been done.
+    /// Updates the view at the start of a handler, when all earlier effects are complete.
     fn begin(&mut self) {
         self.view.seen = self.store.seen.clone();
         self.view.stamps += self.stamped.len() as u64;
@@ -292,7 +284,7 @@ impl AntiEntropy {
         cx.send(to, Msg::Digest { stamp, seen: self.store.seen.clone() });
     }
 
-    /// All that one who has seen this much has not.
+    /// Sends the versions that `known` does not cover.
     fn send_delta(&mut self, to: NodeId, known: &Seen, cx: &mut Context) {
         let stamp = self.tick(cx);
         let (seen, versions) = (self.store.seen.clone(), self.store.missing(known));
@@ -314,7 +306,7 @@ impl AntiEntropy {
         cx.force(Record::Merged { at, seen: seen.clone(), versions });
     }
 
-    /// The stamp of something that happens here, or of a message that leaves.
+    /// Returns the timestamp for a local event or an outgoing message.
     fn tick(&mut self, cx: &mut Context) -> Stamp {
         let wall = self.config.units(cx.wall());
         let stamp = self.clock.tick(wall);
@@ -325,7 +317,7 @@ impl AntiEntropy {
         stamp
     }
 
-    /// A message with this stamp comes in. False if it is to be refused.
+    /// Advances the clock for an incoming message. Returns `false` if it must be dropped.
     fn receive(&mut self, cause: Stamp, cx: &mut Context) -> bool {
         let wall = self.config.units(cx.wall());
         let Some(stamp) = self.clock.receive(wall, cause) else {
@@ -337,7 +329,7 @@ impl AntiEntropy {
         true
     }
 
-    /// Before a stamp goes out, the bound that it stays below is on disk.
+    /// Records a timestamp, first forcing a new upper bound if needed.
     fn stamped(&mut self, stamped: Stamped, cx: &mut Context) {
         if self.clock.reserved() > self.reserved {
             self.reserved = self.clock.reserved();

@@ -1,5 +1,4 @@
-//! What clients and judges share with every way to synchronise replicas: operations, results,
-//! configuration, and what an invariant may look at.
+//! Data synchronization: the types shared by its protocols, clients and checks.
 
 use clocks::{Clock, Hybrid};
 use macros::Deserialize;
@@ -12,16 +11,16 @@ use std::time::Duration;
 pub type Stamp = <Hybrid as Clock>::Stamp;
 
 id! {
-    /// A record that every replica has.
+    /// The key of a replicated record.
     Key(u8), "record {}"
 }
 
-/// The name of a write: the replica that took it, and which of that replica's writes it is, from 1.
+/// The id of a write: a replica and its write counter.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dot {
-    /// Who took it.
+    /// The replica that accepted the write.
     pub node: NodeId,
-    /// Which.
+    /// The counter, from 1.
     pub nth: u64,
 }
 
@@ -31,28 +30,28 @@ impl fmt::Debug for Dot {
     }
 }
 
-/// A version vector: of each replica's writes, all up to this one.
+/// A version vector: the highest write counter seen from each replica.
 #[derive(Clone, PartialEq, Eq, Hash, Default, Serialize, serde::Deserialize)]
 #[serde(transparent)]
 pub struct Seen(pub Map<NodeId, u64>);
 
 impl Seen {
-    /// Up to which of this replica's writes.
+    /// Returns the highest counter seen from `node`.
     pub fn of(&self, node: NodeId) -> u64 {
         self.0.get(&node).copied().unwrap_or(0)
     }
 
-    /// Whether it has this write.
+    /// Returns whether the vector includes `dot`.
     pub fn has(&self, dot: Dot) -> bool {
         dot.nth <= self.of(dot.node)
     }
 
-    /// Whether it has everything that the other one has.
+    /// Returns whether the vector includes all of `other`.
     pub fn covers(&self, other: &Self) -> bool {
         other.0.iter().all(|(node, nth)| *nth <= self.of(*node))
     }
 
-    /// Adds what the other one has.
+    /// Merges `other` into this vector.
     pub fn join(&mut self, other: &Self) {
         for (&node, &nth) in &other.0 {
             self.add(Dot { node, nth });
@@ -73,41 +72,27 @@ impl fmt::Debug for Seen {
     }
 }
 
-/// One of the values that stand in a record side by side: of writes that did not know each other.
+/// One of a record's concurrently written values.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Sibling {
-    /// By which write.
+    /// The write that produced it.
     pub dot: Dot,
-    /// What.
     pub value: u32,
 }
 
 /// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// What stands in this record?
-    Read {
-        /// Which.
-        key: Key,
-    },
-    /// Let this stand there, beside what does: the writer has not looked.
-    Write {
-        /// Where.
-        key: Key,
-        /// What.
-        value: u32,
-    },
-    /// Look at the record, think for a while, and let this stand in the place of what was there.
-    Edit {
-        /// Where.
-        key: Key,
-        /// What.
-        value: u32,
-    },
+    /// Reads a record's siblings.
+    Read { key: Key },
+    /// A blind write, which adds a sibling.
+    Write { key: Key, value: u32 },
+    /// Reads a record, and after a delay replaces what was read.
+    Edit { key: Key, value: u32 },
 }
 
 impl Op {
-    /// The record that it is about.
+    /// Returns the record that the operation accesses.
     pub fn key(self) -> Key {
         match self {
             Self::Read { key } | Self::Write { key, .. } | Self::Edit { key, .. } => key,
@@ -115,86 +100,81 @@ impl Op {
     }
 }
 
-/// What clients are told.
+/// The response to a client.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// This stands there, the oldest first.
+    /// The record's siblings, oldest first.
     Siblings(Vec<Sibling>),
-    /// It was written, by this name.
+    /// The id of the write.
     Written(Dot),
 }
 
-/// What an operator writes down, the same at every replica.
+/// A replica's configuration, which is the same on all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// How many there are: all nodes of the cluster.
+    /// The number of replicas.
     pub replicas: u16,
     /// The unit of stamps. 500 of them is how far another clock may be ahead, and 100 are reserved
     /// at once.
     #[serde(with = "humantime_serde")]
     pub unit: Duration,
-    /// How often a replica turns to one of the others.
+    /// The interval between anti-entropy rounds.
     #[serde(with = "humantime_serde")]
     pub interval: Duration,
-    /// How long an editor thinks.
+    /// The time between an edit's read and its write.
     #[serde(with = "humantime_serde")]
     pub thought: Duration,
 }
 
 impl Config {
-    /// A wall clock in the unit of stamps.
+    /// Converts a wall-clock reading to timestamp units.
     pub fn units(&self, wall: Duration) -> u64 {
         u64::try_from(wall.as_nanos() / self.unit.as_nanos().max(1)).unwrap_or(u64::MAX)
     }
 }
 
-/// A write, as the replica that took it has it on disk.
+/// A write in the log of the replica that accepted it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Written {
-    /// Whose.
+    /// The request that caused it.
     pub operation: RequestId,
-    /// Where.
     pub key: Key,
-    /// Its name, and what it wrote.
+    /// The write's id and value.
     pub sibling: Sibling,
-    /// What stood there when the writer looked: what it may replace.
+    /// The siblings that the writer read, and may replace.
     pub read: Vec<Dot>,
 }
 
-/// What a replica's log promises.
+/// The state recorded in a replica's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// What clients wrote here, in order.
     pub writes: Vec<Written>,
-    /// What stands in each record.
+    /// The siblings of each record.
     pub siblings: Map<Key, Vec<Sibling>>,
-    /// When writes of others came here, by the clock here that never goes back.
+    /// When other replicas' writes were merged, by the local monotonic clock.
     pub merged: Vec<(Duration, Seen)>,
 }
 
-/// Something that happened at a replica and has a stamp.
+/// A timestamped event at a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Stamped {
-    /// Its own.
     pub stamp: Stamp,
-    /// The stamp of the message that came in, if that is what happened.
+    /// For a receive event, the message's timestamp.
     pub cause: Option<Stamp>,
 }
 
-/// What a running replica believed before the last thing happened: all of it is on disk, and others
-/// may have been told.
+/// A replica's state before its latest handler. All of it is durable, and may be known to others.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Its life.
     pub life: Incarnation,
     /// Every write that it knew of.
     pub seen: Seen,
-    /// How many stamps it has given in this life.
+    /// The number of timestamps issued in this incarnation.
     pub stamps: u64,
-    /// The last of them.
+    /// The most recent timestamps.
     pub recent: Vec<Stamped>,
-    /// When it last refused a message whose stamp was too far ahead, by the clock here that never
-    /// goes back.
+    /// When it last dropped a message stamped too far ahead, by the local monotonic clock.
     pub refused: Option<Duration>,
     /// Edits that are not saved yet.
     pub editing: Vec<RequestId>,

@@ -1,12 +1,10 @@
-//! What a replica knows: of every record the versions that no other one replaces, and which writes
-//! it has seen.
+//! A replica's data: each record's current versions, and the writes seen.
 
 use super::{Context, Record, Version};
 use crate::data_sync::{Dot, Durable, Key, Seen, Sibling, Written};
 use node::{Map, NodeId, RequestId};
 
-/// The maximal versions of a set of writes that is closed: with a write it has all that the write
-/// has seen.
+/// The latest versions among a causally closed set of writes.
 #[derive(Debug, Default)]
 pub(super) struct Store {
     versions: Map<Key, Vec<Version>>,
@@ -17,7 +15,7 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// Out of a log.
+    /// Rebuilds the store from a log.
     pub(super) fn load(&mut self, me: NodeId, log: &[Record]) {
         for record in log {
             match record {
@@ -32,18 +30,18 @@ impl Store {
         self.taken = self.seen.of(me);
     }
 
-    /// The name of the next write here.
+    /// Returns the dot of the next local write.
     pub(super) fn next(&mut self, me: NodeId) -> Dot {
         self.taken += 1;
         Dot { node: me, nth: self.taken }
     }
 
-    /// What stands in a record: the oldest first.
+    /// Returns a record's versions, oldest first.
     pub(super) fn at(&self, key: Key) -> &[Version] {
         self.versions.get(&key).map_or(&[], Vec::as_slice)
     }
 
-    /// A version takes the place of those that its writer has seen, and of no other one.
+    /// Adds a version, and removes exactly those that its context covers.
     pub(super) fn add(&mut self, version: Version) {
         self.seen.add(version.dot);
         let versions = self.versions.entry(version.key).or_default();
@@ -52,7 +50,7 @@ impl Store {
         versions.sort_by_key(|version| version.stamp);
     }
 
-    /// What another replica has seen, and those of its versions that are not known here.
+    /// Merges another replica's version vector and versions.
     pub(super) fn merge(&mut self, seen: &Seen, versions: &[Version]) {
         let new: Vec<_> = versions.iter().filter(|one| !self.seen.has(one.dot)).cloned().collect();
         for version in new {
@@ -61,13 +59,13 @@ impl Store {
         self.seen.join(seen);
     }
 
-    /// The versions that one who has seen this much has not got.
+    /// Returns the versions that `seen` does not cover.
     pub(super) fn missing(&self, seen: &Seen) -> Vec<Version> {
         let all = self.versions.values().flatten();
         all.filter(|version| !seen.has(version.dot)).cloned().collect()
     }
 
-    /// Says what is about to happen to a record by a write with this context.
+    /// Emits the coverage marks for a write with this context.
     pub(super) fn mark(&self, key: Key, context: &Seen, cx: &mut Context) {
         let replaced = self.at(key).iter().filter(|old| context.has(old.dot)).count();
         if replaced > 1 {
@@ -79,7 +77,7 @@ impl Store {
     }
 }
 
-/// What a log promises, replayed apart from the running store.
+/// Computes the durable state from a log, independently of the running store.
 pub(super) fn durable(log: &[Record]) -> Durable {
     let mut durable = Durable::default();
     let mut store = Store::default();

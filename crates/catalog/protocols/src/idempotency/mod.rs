@@ -108,9 +108,9 @@ pub enum Msg {
 pub enum Record {
     /// Store: a row has started, or been taken over.
     Started { op: Op, fence: u32 },
-    /// Store: the effect, the key and the reply, in one record (8.4).
+    /// Store: the effect, the key and the reply, in one record.
     Done { op: Op, ret: Ret },
-    /// Store: keys of a tenant up to this one are thrown away (8.7).
+    /// Store: keys of a tenant up to this one are deleted.
     Expired { through: Key },
     /// Store, in a snapshot: a line of an account's statement.
     Credited { key: Key, amount: u32 },

@@ -51,7 +51,7 @@ pub enum Ret {
         /// The payment's sequence number in the account; the same in every response for this key.
         receipt: u32,
     },
-    /// 402: the provider declines, for good.
+    /// 402: the provider declines, permanently.
     Declined,
     /// 422: the key was used for a different request. Nothing was done.
     Mismatch,
@@ -101,9 +101,9 @@ pub enum Role {
 /// The state recorded in a node's log. Amounts are listed individually to reveal duplicates.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// At the store: what was credited for each key.
+    /// Store: what was credited for each key.
     pub credits: Map<Key, Vec<u32>>,
-    /// At the provider: what was charged for each key.
+    /// Provider: what was charged for each key.
     pub charges: Map<Key, Vec<u32>>,
 }
 

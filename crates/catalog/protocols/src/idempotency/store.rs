@@ -28,7 +28,7 @@ pub struct Store {
     rows: Map<Key, Row>,
     /// Each account's statement, in the order of its lines; a receipt is a line's number.
     statements: Map<u16, Vec<(Key, u32)>>,
-    /// For each tenant, the keys up to this number are thrown away.
+    /// For each tenant, the keys up to this number are deleted.
     expired: Map<u16, u32>,
 }
 

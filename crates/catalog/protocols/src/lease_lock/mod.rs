@@ -1,74 +1,62 @@
-//! A lease lock with fencing, the resource it guards, and the workflow of those who use it.
+//! A lease lock with fencing tokens, the resource that it guards, and the holders that use it.
 //!
 //! # Lock server
 //!
-//! - **5.1** Upon receiving `Acquire{name, req_id, ttl}` from an owner: answer `Granted{fence}`.
-//!   The name is the object; the owner is the sender. While the lock is held the request waits in
-//!   line.
-//! - **5.2** `fence` is a durable counter; the whole grant `{name, owner, req_id, fence, ttl}` is
-//!   forced before `Granted` leaves.
-//! - **5.3** Upon receiving a copy of an `Acquire`: the same grant while that lasts, else nothing.
-//!   Each owner's highest `req_id` is remembered; `(incarnation, seq)` makes it unique and
-//!   increasing over the owner's restarts.
-//! - **5.4** Upon receiving `Release{owner, fence}`: compare both, then delete, lazily.
+//! - **5.1** On `Acquire`: answer `Granted{fence}`, or queue the request while the lock is held.
+//! - **5.2** `fence` is a durable counter, and the whole grant is forced before `Granted` is sent.
+//! - **5.3** A duplicate `Acquire` gets the same grant while that lasts, and otherwise no answer.
+//!   Request ids are `(incarnation, seq)`, and the server remembers each owner's highest.
+//! - **5.4** On `Release`: compare the owner and the fence, then delete lazily.
 //! - **5.5** Leases expire on the server's monotonic clock.
-//! - **5.6** After a restart every lease lasts a full TTL more.
+//! - **5.6** After a restart, every lease gets a full TTL.
 //!
 //! # Holder
 //!
-//! Upon receiving `Increment(object)` from a client: acquire, read, work, write, release, reply.
+//! On `Increment(object)` from a client: acquire, read, work, write, release, reply.
 //!
-//! - **5.7** A lease is good until `ttl · (1 − ρ)/(1 + ρ)` after the holder first sent this
-//!   `req_id`, on its own monotonic clock. A copy of the request does not move the bound, a grant
-//!   that arrives after it is not used, and at the bound the holder stops working: it gives the
-//!   lock back and starts over with a new `req_id`.
+//! - **5.7** A lease is valid for `ttl · (1 − ρ)/(1 + ρ)` after the holder first sent the request,
+//!   on its own monotonic clock. Resending does not move this bound, and a later grant is not used.
+//!   At the bound the holder stops, releases, and starts over with a new request id.
 //!
-//! # Store (the resource)
+//! # Store
 //!
-//! - **5.8** It keeps `maxtoken` per object, durable in the same record as the data. A smaller
-//!   token is refused; writes under one token are numbered, and a copy of an older one is not
-//!   applied again.
-//! - **5.9** A read for update registers its token too, forced before its answer.
+//! - **5.8** It keeps each object's highest token in the same record as the data, and rejects lower
+//!   ones. Writes under one token are numbered, so a duplicate is not applied again.
+//! - **5.9** A read for update also registers its token, forced before the response.
 //!
-//! Each message to the server or the store is sent again until it is answered, `Release` excepted:
-//! that is sent once and not acknowledged, for a lease that nobody gives back runs out.
+//! Messages are resent until answered, except `Release`: an unreleased lease simply expires.
 //!
-//! # A client's retries
+//! # Client retries
 //!
-//! A request is applied at most once, wherever and however often it arrives, also after restarts of
-//! holders: the write carries the client's `RequestId`, and the store keeps, in the data's own
-//! record, each client's last request for the object and the value that it wrote. Whoever works on
-//! a request reads that first, under its fence (5.9): between this read and its write nobody else
-//! can write. A retry of an applied request is answered with the value it wrote, unless its client
-//! has had a later request applied to the object: then it is dropped without an answer.
+//! A request is applied at most once, at any holder and across restarts. The store keeps each
+//! client's last request id and written value with the data, and a holder reads them under its
+//! fence before writing. A retry of an applied request gets the same value, or no response if the
+//! client has since had a later one applied.
 //!
-//! The reply is sent after the store has acknowledged the write. A holder never answers `Fail`: a
-//! request that was refused, or whose lease ran out, is tried again under a new lease until the
-//! store says what became of it.
+//! The holder replies after the store has acknowledged the write. It never fails a request: after a
+//! rejection or an expiry it retries under a new lease.
 //!
 //! # Costs
 //!
-//! Acquire: 2 messages and 1 force. Read and write: 2 messages and 1 force each. Release: 1 message
-//! and a lazy record.
+//! Acquire, read and write each take 2 messages and 1 force. Release takes 1 message and a lazy
+//! record.
 //!
 //! # Deviations
 //!
-//! - No renewals (5.5 allows them): work that takes longer than a lease never ends. And as a wait
-//!   in line uses up the lease that it is for (5.7), holders that get theirs in turn, each with too
-//!   little left of it, can waste them all for ever: `work` and six message delays, times the
-//!   number of holders, must fit into the bound of 5.7.
-//! - A holder serves up to `batch` requests for one object under one grant; that is what the
-//!   numbers of 5.8 are for.
-//! - A holder gives back a grant of its own incarnation that it does not want any more. One of an
-//!   earlier incarnation is left to run out, for its hold may not have reached its bound.
-//! - A request in line that has not been heard of for its TTL is dropped: its owner is gone.
+//! - There are no renewals, so work that takes longer than a lease never finishes. Waiting also
+//!   uses up the lease, so holders can livelock unless `work` plus six message delays, times the
+//!   number of holders, fits into it.
+//! - A holder serves up to `batch` requests for one object under one grant.
+//! - A holder releases an unwanted grant from its own incarnation. One from an earlier incarnation
+//!   is left to expire, since its hold may not have ended.
+//! - A queued request that is not repeated within its TTL is dropped.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Holds of one object are disjoint (clock rates within 1 ± ρ), fences increase, no update is lost
-//! and none is made twice, under any loss, duplication, reordering, pause, crash and power loss.
+//! With clock rates within 1 ± ρ, holds of one object are disjoint. Fences increase, and no update
+//! is lost or repeated, under any loss, duplication, reordering, pause, crash and power loss.
 //!
-//! **Cannot**: keep a paused holder from sending a late write (the store refuses it); serve while
+//! It cannot stop a paused holder from sending a late write (the store rejects it), or serve while
 //! the lock server or the store is down.
 
 mod holder;

@@ -88,7 +88,7 @@ impl LockServer {
     ) {
         self.compact(cx);
         match self.leases.get(&object) {
-            // 5.3: a copy, while its grant lasts.
+            // A copy, while its grant lasts.
             Some(grant) if grant.owner == owner && grant.req == req => {
                 cx.mark("a retried Acquire got the same grant");
                 cx.send(owner, Msg::Granted { object, req, fence: grant.fence });
@@ -99,7 +99,6 @@ impl LockServer {
                 let waits = self.line.iter_mut().filter(|w| w.owner == owner && w.req == req);
                 waits.for_each(|waiting| waiting.heard = now);
             }
-            // 5.1
             _ => {
                 self.seen.insert(owner, req);
                 let entry = Waiting { object, owner, req, ttl, heard: cx.now() };
@@ -133,10 +132,8 @@ impl LockServer {
             let Waiting { owner, req, ttl, .. } = self.line.remove(place);
             let fence = self.fence + 1;
             let grant = Grant { object, owner, req, fence, ttl };
-            // 5.2
             cx.force(Record::Grant(grant));
             cx.send(owner, Msg::Granted { object, req, fence });
-            // 5.5
             cx.set_timer(ttl, Timer::Expire { object, fence });
             self.logged += 1;
             self.note(grant);
@@ -150,7 +147,6 @@ impl LockServer {
         fence: u64,
         cx: &mut Context,
     ) {
-        // 5.4
         if self.leases.get(&object).is_some_and(|l| l.owner == owner && l.fence == fence) {
             self.compact(cx);
             cx.cancel_timer(Timer::Expire { object, fence });
@@ -159,7 +155,6 @@ impl LockServer {
     }
 
     pub(super) fn on_expire(&mut self, object: Object, fence: u64, cx: &mut Context) {
-        // 5.5
         if self.leases.get(&object).is_some_and(|grant| grant.fence == fence) {
             self.compact(cx);
             cx.mark("a lease ran out at the lock server");

@@ -1,5 +1,4 @@
-//! What clients and judges of a lease lock share: operations, steps, results, configuration, and
-//! what an invariant may look at.
+//! The lease lock: the types shared by its protocols, clients and checks.
 //!
 //! A cluster has one lock server, one store, and a few holders. A client asks a holder to
 //! [`Op::Increment`] an object; the holder does it the way a user of a lock service would: acquire
@@ -34,7 +33,7 @@
 //!   not know the fence, never releases it, and asks for a lease of its own.
 //! - **A crash inside the release** is harmless: the invocation comes before the message leaves.
 //! - `from` is what the handler saw, not when the line was recorded, so a pause between the two
-//!   does not move it. `from < until` always holds for a holder that follows rule 5.7; a step with
+//!   does not move it. `from < until` always holds for a correct holder; a step with
 //!   `from >= until` is a lease taken after it had run out, and counts as the moment `from`.
 //!
 //! Holds of one object are disjoint, and their fences increase in the order of their beginnings. A
@@ -204,11 +203,11 @@ pub struct Stored {
 /// The state recorded in a node's log. Each role fills in its own fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Of the lock server: grants that have not been ended, by object.
+    /// Lock server: grants that have not been ended, by object.
     pub leases: Vec<Lease>,
-    /// Of the lock server: the highest fence ever granted.
+    /// Lock server: the highest fence ever granted.
     pub fence: u64,
-    /// Of the store: the objects that were ever touched.
+    /// Store: the objects that were ever touched.
     pub objects: Map<Object, Stored>,
 }
 

@@ -6,7 +6,7 @@ use super::*;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Cell {
     value: u64,
-    /// The highest token seen (5.8, 5.9).
+    /// The highest token seen.
     maxtoken: u64,
     /// The number of the last write under `maxtoken`; 0 if there is none.
     written: u32,
@@ -123,7 +123,6 @@ impl Store {
     ) {
         self.compact(cx);
         let cell = self.cells.entry(object).or_default();
-        // 5.8
         if token < cell.maxtoken {
             cx.mark("a smaller token was refused");
             cx.send(from, cell.answer(request, token, nth, Msg::Refused { token, nth }));
@@ -131,7 +130,6 @@ impl Store {
         }
         let value = Msg::Value { token, nth, value: cell.value };
         let answer = cell.answer(request, token, nth, value);
-        // 5.9
         if token > cell.maxtoken {
             let record = Record::Token { object, token };
             self.apply(&record);
@@ -144,7 +142,7 @@ impl Store {
         let Record::Write { object, token, nth, request, value } = record else { return };
         self.compact(cx);
         let cell = self.cells.entry(object).or_default();
-        // 5.8: a smaller token is rejected, ...
+        // A smaller token is rejected, ...
         if token < cell.maxtoken {
             cx.mark("a smaller token was refused");
             cx.send(from, cell.verdict(request, token, nth));

@@ -1,8 +1,8 @@
-//! A device: rules L5 and L6.
+//! The device, which keeps its sessions in memory.
 
 use super::*;
 
-/// Has sessions: L5, L6.
+/// Logs in, acts and logs out for its clients.
 #[derive(Debug)]
 pub struct Device {
     config: Config,
@@ -43,7 +43,6 @@ impl Device {
                 Task::Logout { account, epoch }
             }
             (Op::Act(_), None) => {
-                // L6
                 cx.mark("nobody was logged in here");
                 cx.fail(request, "not logged in");
                 return;
@@ -57,7 +56,7 @@ impl Device {
         self.ask(request, cx);
     }
 
-    /// Sends what has not been answered, now and again until it is.
+    /// Sends an unanswered request, and sets the resend timer.
     pub(super) fn ask(&self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get(&request) else { return };
         let Config { server, resource, resend, .. } = self.config;
@@ -92,7 +91,6 @@ impl Device {
         if self.end(request, cx).is_none() {
             return; // a copy
         }
-        // L5
         let ended = self.ended.get(&account).copied().unwrap_or(0);
         let known = self.sessions.get(&account).copied().unwrap_or(0);
         if epoch <= ended {
@@ -110,7 +108,7 @@ impl Device {
         cx.send(from, Msg::Known { account, epoch });
     }
 
-    /// L5: this session and all before it have ended. Whether one of them was there.
+    /// Ends session `epoch` and all earlier ones. Returns whether one of them was active.
     fn leave(&mut self, account: Account, epoch: u64) -> bool {
         let ended = self.ended.entry(account).or_default();
         *ended = epoch.max(*ended);
@@ -121,8 +119,8 @@ impl Device {
         is_there
     }
 
-    /// Whether a request is an act or a logout in this session: a copy of it may have been one in
-    /// an earlier session.
+    /// Returns whether `request` is an action or logout in `session`. A duplicate may belong to an
+    /// earlier session.
     fn is_in(&self, request: RequestId, session: u64) -> bool {
         match self.tasks.get(&request) {
             Some(Task::Act { epoch, .. } | Task::Logout { epoch, .. }) => *epoch == session,

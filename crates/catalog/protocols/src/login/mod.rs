@@ -1,55 +1,48 @@
-//! Exclusive logins: one session for each account, whose number is a fencing token.
+//! Exclusive login: each account has one session, whose epoch is a fencing token.
 //!
-//! Leases and locks cannot keep a device that was replaced from acting late (a message may be on
-//! its way when the session ends); the resource can, by the one number that it keeps beside its
-//! data. So the newest login wins, at once and without a time-out, and whoever was logged in before
-//! is out as soon as the new one acts.
+//! A lock cannot stop a replaced device from acting late, because its message may already be in
+//! flight. The resource can, by storing the highest epoch with its data. So the newest login wins
+//! at once, and the previous session is fenced off as soon as the new one acts.
 //!
 //! # Session server
 //!
-//! - **L1** Upon receiving `Login{account}` from a device: a new epoch, one above the highest ever
-//!   granted for the account. It is forced, with whose it is, before `Granted` leaves; the session
-//!   that was there ends with it.
-//! - **L2** A copy of a `Login` (same request, same life of the device) gets the same epoch. Over
-//!   another device, or from a later life, it is a login of its own: two devices never share one.
-//! - **L3** Upon receiving `Logout{account, epoch}`: compare, then end the session, forced. A
-//!   logout of an earlier session ends nothing, and is answered all the same.
-//! - **L4** Whose session has ended by another login is told `Out{epoch}`, again and again until it
-//!   says that it knows, also after restarts.
+//! - **L1** On `Login`: force a new epoch and its device, then send `Granted`. This ends the
+//!   previous session.
+//! - **L2** A duplicate `Login` from the same device incarnation gets the same epoch. From another
+//!   device or incarnation it is a new login.
+//! - **L3** On `Logout`: if the epoch is current, force the end of the session. Reply either way.
+//! - **L4** Resend `Out` to a replaced device until it confirms, also after restarts.
 //!
 //! # Device
 //!
-//! - **L5** A session begins with its `Granted`. It ends with an `Out`, a refused act, or its own
-//!   logout, and so does each earlier one; the device remembers that, for a `Granted` may come
-//!   late: behind the `Out` that overtook it, or to a copy of the request behind the logout. A
-//!   later life has forgotten it, and so it listens to no `Granted` to an earlier one.
-//! - **L6** An act carries the epoch of the session that the device has when it is asked; without
-//!   one it fails.
+//! - **L5** A session begins with `Granted`. It ends, with all earlier ones, on `Out`, a refused
+//!   action or a logout. The device remembers this, because `Granted` may arrive late. After a
+//!   restart it ignores grants to earlier incarnations.
+//! - **L6** An action carries the epoch of the current session, and fails without one.
 //!
 //! # Resource
 //!
-//! - **L7** Upon receiving `Act{account, epoch}`: refuse it if a higher epoch has acted; else do it
-//!   and keep the epoch, in **one** forced record, and say `Done`.
-//! - **L8** Each client's last act is remembered: a copy of it is answered and not done again,
-//!   under whichever epoch it comes; one of an older act is not even answered.
+//! - **L7** On `Act`: refuse it if a higher epoch has acted. Otherwise force the action and its
+//!   epoch in **one** record, and answer `Done`.
+//! - **L8** Remember each client's last action. A duplicate is answered without being repeated,
+//!   whatever its epoch, and older ones get no response.
 //!
-//! Each message is sent again until it is answered.
+//! Every message is resent until it is answered.
 //!
 //! # Costs
 //!
-//! Login: 2 messages and 1 force; over another session 2 more and a lazy record. Act: 2 messages
-//! and 1 force; refused, 2 messages. Logout: 2 messages and 1 force.
+//! A login, an action and a logout each take 2 messages and 1 force. Replacing a session adds 2
+//! messages and a lazy record. A refused action takes no force.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! At the resource no act of an epoch comes after the first one of a later epoch; no epoch is
-//! granted twice; each act is done once, and one that failed never; at rest, devices believe in no
-//! session but the account's newest. Under any loss, duplication, reordering, pause, crash, power
-//! loss and clock.
+//! Under any loss, duplication, reordering, pause, crash, power loss and clock fault: the resource
+//! applies actions in epoch order, once each, and never a failed one. No epoch is granted twice.
+//! Eventually devices believe only in the newest session.
 //!
-//! **Cannot**: stop an act of the earlier session that arrives before the new one has acted, or a
-//! late one after a logout: neither raises the resource's number. Keep a device from believing in
-//! its session until the news reaches it. Serve while the server or the resource is down.
+//! It cannot stop an old session's action before the new one has acted, or a late one after a
+//! logout. A device believes in its session until it is notified. Nothing is served while the
+//! server or the resource is down.
 
 mod device;
 mod resource;
@@ -80,7 +73,7 @@ pub enum Msg {
     Ended { request: RequestId, epoch: u64 },
     /// Session server to device: this session and all before it have ended.
     Out { account: Account, epoch: u64 },
-    /// Device to session server: it knows.
+    /// Device to session server: acknowledges `Out`.
     Known { account: Account, epoch: u64 },
     /// Device to resource.
     Act { account: Account, request: RequestId, epoch: u64 },
@@ -92,20 +85,20 @@ pub enum Msg {
     Stale { request: RequestId },
 }
 
-/// What stands in the logs of session server and resource.
+/// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// Session server: a session begins.
     Login { account: Account, request: RequestId, life: Incarnation, session: Session },
     /// Session server: a session was logged out.
     Logout { account: Account },
-    /// Session server: the device knows that its session has ended.
+    /// Session server: the device has acknowledged `Out`.
     Told { account: Account, session: Session },
-    /// Session server, in a snapshot: all it knows.
+    /// Session server, in a snapshot: its complete state.
     Book(Book),
     /// Resource: an act, and its epoch.
     Act(Acted),
-    /// Resource, in a snapshot: all it knows.
+    /// Resource, in a snapshot: its complete state.
     Acts(Acts),
 }
 
@@ -114,18 +107,15 @@ pub enum Record {
 pub enum Timer {
     /// Device: no answer yet.
     Resend(RequestId),
-    /// Session server: the device has not said that it knows.
+    /// Session server: `Out` is unacknowledged.
     Tell(Account, NodeId),
 }
 
 /// One node of a cluster with sessions.
 #[derive(Debug)]
 pub enum Sessions {
-    /// Grants sessions.
     Server(Server),
-    /// Does what is asked in them.
     Resource(Resource),
-    /// Has them.
     Device(Device),
 }
 
@@ -177,7 +167,6 @@ impl Node for Sessions {
                 resource.on_act(from, Acted { account, epoch, request }, cx);
             }
             (Self::Device(device), Msg::Granted { account, request, life, epoch }) => {
-                // L5
                 if life == cx.incarnation() {
                     device.on_granted(account, request, epoch, cx);
                 }

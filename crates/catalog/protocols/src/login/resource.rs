@@ -1,8 +1,8 @@
-//! The resource: rules L7 and L8.
+//! The resource, which rejects actions from superseded sessions.
 
 use super::*;
 
-/// All that a resource knows.
+/// The resource's durable state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Acts {
     /// The highest epoch that has acted.
@@ -10,11 +10,11 @@ pub struct Acts {
     /// Each client's last act: which call, in which session.
     done: Map<NodeId, (u32, u64)>,
     count: u64,
-    /// The last ones, which a snapshot carries on for those who audit the log.
+    /// The most recent actions, which snapshots keep for the checks.
     recent: Vec<Acted>,
 }
 
-/// How many acts a snapshot carries on. Whoever audits the log may look at it only now and then.
+/// The number of actions that a snapshot keeps, since the checks may see the log only occasionally.
 const CARRIED: usize = 32;
 
 impl Acts {
@@ -32,7 +32,7 @@ impl Acts {
     }
 }
 
-/// Does what is asked: L7, L8.
+/// Applies each action once, in epoch order.
 #[derive(Debug)]
 pub struct Resource {
     compact: u32,
@@ -46,7 +46,7 @@ impl Resource {
         Self { compact: config.compact, logged: 0, acts: Acts::default() }
     }
 
-    /// How much a log has of acts, and the last ones.
+    /// Returns the number of actions in a log, and the most recent ones.
     pub(super) fn durable(log: &[Record]) -> (u64, Vec<Acted>) {
         let mut acts = Acts::default();
         log.iter().for_each(|record| acts.apply(record));
@@ -61,7 +61,6 @@ impl Resource {
     pub(super) fn on_act(&mut self, from: NodeId, act: Acted, cx: &mut Context) {
         let Acted { account, epoch, request } = act;
         self.compact(cx);
-        // L8
         match self.acts.done.get(&request.client) {
             Some(&(call, epoch)) if call == request.call => {
                 cx.mark("a copy of an act was answered again");
@@ -74,7 +73,6 @@ impl Resource {
             }
             _ => {}
         }
-        // L7
         if self.acts.highest.get(&account).is_some_and(|highest| epoch < *highest) {
             cx.mark("an act of an earlier session was refused");
             cx.send(from, Msg::Refused { request, epoch });

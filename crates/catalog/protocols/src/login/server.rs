@@ -1,8 +1,8 @@
-//! The session server: rules L1 to L4.
+//! The session server.
 
 use super::*;
 
-/// All that a session server knows.
+/// The session server's durable state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Book {
     /// The highest epoch ever granted.
@@ -45,7 +45,7 @@ impl Book {
     }
 }
 
-/// Grants sessions: L1–L4.
+/// Grants sessions with increasing epochs.
 #[derive(Debug)]
 pub struct Server {
     config: Config,
@@ -69,7 +69,6 @@ impl Server {
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         self.logged = u32::try_from(log.len()).unwrap_or(u32::MAX);
         log.iter().for_each(|record| self.book.apply(record));
-        // L4
         let untold: Vec<(Account, NodeId)> = self.book.out.keys().copied().collect();
         untold.into_iter().for_each(|(account, device)| self.tell(account, device, cx));
     }
@@ -83,7 +82,6 @@ impl Server {
         cx: &mut Context,
     ) {
         self.compact(cx);
-        // L2
         match self.book.last.get(&(device, request.client)) {
             Some(last) if (last.life, last.call) == (life, request.call) => {
                 cx.mark("a copy of a login got the same epoch");
@@ -96,7 +94,6 @@ impl Server {
             }
             _ => {}
         }
-        // L1
         let epoch = self.book.epochs.get(&account).copied().unwrap_or(0) + 1;
         let before = self.book.live.get(&account).copied();
         let session = Session { epoch, device };
@@ -105,13 +102,12 @@ impl Server {
         self.logged += 1;
         cx.force(record);
         cx.send(device, Msg::Granted { account, request, life, epoch });
-        // L4
         if let Some(before) = before {
             self.tell(account, before.device, cx);
         }
     }
 
-    /// L4: now and again until it knows.
+    /// Sends `Out` to a replaced device, and sets the resend timer.
     pub(super) fn tell(&mut self, account: Account, device: NodeId, cx: &mut Context) {
         if let Some(&epoch) = self.book.out.get(&(account, device)) {
             cx.send(device, Msg::Out { account, epoch });
@@ -139,7 +135,6 @@ impl Server {
         cx: &mut Context,
     ) {
         self.compact(cx);
-        // L3
         match self.book.live.get(&account) {
             Some(live) if live.epoch == epoch => {
                 let record = Record::Logout { account };

@@ -15,19 +15,19 @@ id! {
     Account(u8), "u{}"
 }
 
-/// What clients ask their device.
+/// A client's request to its device.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// A session for this device.
+    /// Starts a session on this device.
     Login(Account),
-    /// Do something, once, in the session that this device has.
+    /// Performs one action in this device's session.
     Act(Account),
-    /// End it.
+    /// Ends the session.
     Logout(Account),
 }
 
 impl Op {
-    /// The account that it is about.
+    /// Returns the account that the operation accesses.
     pub fn account(self) -> Account {
         match self {
             Self::Login(account) | Self::Act(account) | Self::Logout(account) => account,
@@ -35,15 +35,15 @@ impl Op {
     }
 }
 
-/// What clients are told.
+/// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
     /// The session is the account's newest.
     LoggedIn {
-        /// Its number.
+        /// The session's epoch.
         epoch: u64,
     },
-    /// It was done.
+    /// The action was applied.
     Acted {
         /// In which session.
         epoch: u64,
@@ -57,9 +57,9 @@ pub enum Ret {
 pub enum Role {
     /// Grants sessions.
     Server,
-    /// Does what is asked in them.
+    /// Applies actions.
     Resource,
-    /// Has them.
+    /// Holds sessions for clients.
     Device,
 }
 
@@ -71,7 +71,7 @@ pub struct Config {
     pub server: NodeId,
     /// The resource.
     pub resource: NodeId,
-    /// How long a session lasts that ends by itself, as those of the exhibit do.
+    /// The lifetime of a session. Only the naive protocol uses it.
     #[serde(with = "humantime_serde")]
     pub ttl: Duration,
     /// After how long an unanswered message is sent again.
@@ -97,16 +97,14 @@ impl Default for Config {
 /// A session.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Session {
-    /// Its number: higher than that of every earlier session of the account.
+    /// The epoch, which is higher than that of every earlier session of the account.
     pub epoch: u64,
-    /// Whose.
     pub device: NodeId,
 }
 
-/// What the resource did.
+/// An action that the resource has applied.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Acted {
-    /// On which account.
     pub account: Account,
     /// In which session.
     pub epoch: u64,
@@ -114,17 +112,16 @@ pub struct Acted {
     pub request: RequestId,
 }
 
-/// What a log promises. Server and resource fill their own part; a device's log is empty.
+/// The state recorded in a node's log. Each role fills in its own fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Of the session server: the highest epoch ever granted.
+    /// Session server: the highest epoch ever granted.
     pub epochs: Map<Account, u64>,
-    /// Of the session server: who is logged in.
+    /// Session server: who is logged in.
     pub live: Map<Account, Session>,
-    /// Of the resource: how much it did.
+    /// Resource: the number of actions applied.
     pub count: u64,
-    /// The last `acts.len()` of it, in order: at least the last 32, so that whoever looks at the
-    /// log now and then sees each act.
+    /// The most recent actions, in order. At least 32 are kept, so that the checks miss none.
     pub acts: Vec<Acted>,
 }
 

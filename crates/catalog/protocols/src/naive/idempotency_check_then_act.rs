@@ -85,7 +85,7 @@ impl Node for IdempotencyCheckThenAct {
                     cx.send(from, Msg::Known { request, ret: Ret::Mismatch });
                 }
                 Some((_, ret)) => cx.send(from, Msg::Known { request, ret: *ret }),
-                None => cx.send(from, Msg::Unknown { request, op }), // and so it may be told twice
+                None => cx.send(from, Msg::Unknown { request, op }), // a duplicate also gets this
             },
             Msg::Known { request, ret } => cx.reply(request, ret),
             Msg::Unknown { request, op } if op.body.by_card => {

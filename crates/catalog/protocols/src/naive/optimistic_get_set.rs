@@ -77,7 +77,7 @@ impl Node for OptimisticGetSet {
                 cx.set_timer(self.config.think, Timer::Computed { request, op, row });
             }
             Msg::Set { request, item, row, ret } => {
-                self.rows.insert(item, row); // over whatever is there
+                self.rows.insert(item, row); // unconditionally
                 cx.force(Record::Set { request, item, row });
                 cx.send(from, Msg::Ok { request, ret });
             }

@@ -53,7 +53,7 @@ pub struct QueueAcknowledgeFirst {
     config: Config,
     /// Broker: the undelivered messages.
     stored: VecDeque<Letter>,
-    /// At the broker: workers that wait.
+    /// Broker: workers that wait.
     idle: VecDeque<NodeId>,
     /// At a front: clients that wait.
     waiting: Set<RequestId>,

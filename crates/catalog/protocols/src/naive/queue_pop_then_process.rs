@@ -44,7 +44,7 @@ pub struct QueuePopThenProcess {
     config: Config,
     requests: VecDeque<(RequestId, Job)>,
     results: VecDeque<Ret>,
-    /// At the broker: workers, and fronts, that wait for the head.
+    /// Broker: workers, and fronts, that wait for the head.
     idle: [VecDeque<NodeId>; 2],
     /// Front end: the waiting clients, oldest first.
     waiting: VecDeque<RequestId>,

@@ -49,7 +49,7 @@ impl Version for Rules {
                     cx.send(from, Msg::Rollback { tx });
                 }
             },
-            // Decided, on record, and told to the client alone.
+            // Decided, logged, and told to the client alone.
             Msg::Commit { tx, values } => {
                 site.desk.answer(tx, from, Some(values));
                 if let Some(running) = site.desk.close(tx, Some(Outcome::Commit)) {

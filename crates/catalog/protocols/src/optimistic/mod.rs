@@ -1,46 +1,40 @@
-//! Optimistic locking: nobody waits. A worker that has read an old version cannot write, and reads
-//! again.
+//! Optimistic locking: a write succeeds only if the row still has the version that was read.
 //!
-//! One *store* keeps the rows. Clients ask *workers*, which read a row, compute, and write it back;
-//! they know nothing durable.
+//! One *store* holds the rows. Stateless *workers* run read-modify-write for clients.
 //!
 //! # Worker
 //!
-//! - Upon a request: `Read` the row, and with it whether this operation is done already.
-//! - Upon the `Row`: compute what it becomes and what is answered; then
-//! - **6.1** `Update … WHERE item = ? AND version = ?`, and require that one row was changed.
-//! - Upon `Conflict` (none was): **6.2** repeat the *whole* read, compute and write, with a fresh
-//!   read, after a random pause that doubles; after so many conflicts, fail.
-//! - No answer: nobody knows whether the write was done. **6.3** Read again, by operation id,
-//!   before anything is written; and wait twice as long, or a slow network ends every attempt.
-//! - Upon `Done`: reply what it says.
+//! - On a request: `Read` the row, which also reports whether this operation is already done.
+//! - **6.1** On `Row`: compute the result, then `Update … WHERE item = ? AND version = ?`.
+//! - **6.2** On `Conflict`: back off exponentially and repeat the *whole* read, compute and write.
+//!   Fail after too many conflicts.
+//! - **6.3** On a timeout the outcome is unknown: read again by operation id before writing, and
+//!   double the timeout so that a slow network cannot fail every attempt.
+//! - On `Done`: reply with its result.
 //!
 //! # Store
 //!
-//! - Upon `Read`: the row with its version, or `Done` if the operation is.
-//! - Upon `Update`: if the version is the row's (**6.5**: the version, not the value), force the
-//!   row, the next version, the operation's id and its answer in one record, and say `Done`. If the
-//!   operation is done already, `Done` with the same answer. Else `Conflict`.
+//! - On `Read`: return the row and its version, or `Done` if the operation is.
+//! - **6.5** On `Update`: if the version (not the value) matches, force the row, the next version,
+//!   the operation's id and its result in one record, and answer `Done`. A finished operation gets
+//!   the same `Done`; any other gets `Conflict`.
 //!
 //! # Costs
 //!
-//! Without conflict: 4 messages, 1 force. A look: 2 messages.
+//! An update without conflict takes 4 messages and 1 force. A read takes 2 messages.
 //!
 //! # Deviations
 //!
-//! - Attempts are numbered over the worker's life, and an answer to another one does not count: a
-//!   late `Conflict` would end an attempt whose write is still on its way.
-//! - The store keeps every operation's id for ever. `idempotency` shows how they are thrown
-//!   away.
+//! - Attempts are numbered, and responses to other attempts are ignored. A late `Conflict` would
+//!   otherwise end an attempt whose write is in flight.
+//! - The store keeps operation ids forever. `idempotency` shows how to expire them.
 //!
-//! # Promises
+//! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
-//! every operation takes effect at most once, and a failed one never does: its writes carry
-//! versions that are gone.
+//! every operation takes effect at most once, and a failed one never does.
 //!
-//! **Cannot**: end in a given time where many write one row, for each conflict makes another one
-//! try again; keep a rule that spans two rows, for each has a version of its own; serve while the
+//! It cannot bound latency under contention, keep an invariant across rows, or serve while the
 //! store is down.
 
 #[cfg(test)]
@@ -55,27 +49,26 @@ use serde::Serialize;
 /// Counts a row's writes.
 pub type Version = u64;
 
-/// One run through read, compute and write.
+/// Identifies one attempt at read, compute and write.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Whose.
+    /// The request that caused it.
     pub operation: RequestId,
-    /// The worker's life, and which of this life's.
+    /// The worker's incarnation, within which `nth` counts attempts.
     pub life: Incarnation,
-    /// The number.
+    /// The sequence number within that incarnation.
     pub nth: u32,
 }
 
-/// A row as it is to be written.
+/// A conditional write of a row.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Update {
-    /// Which.
     pub item: Item,
     /// The version that it was computed from.
     pub expected: Version,
-    /// What it becomes.
+    /// The new row.
     pub row: Row,
-    /// What the operation is answered.
+    /// The response to the client.
     pub ret: Ret,
 }
 
@@ -94,32 +87,30 @@ pub enum Msg {
     Conflict { attempt: Attempt },
 }
 
-/// What stands in the store's log.
+/// A record in the store's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// A row was written by this operation, and took the next version.
     Updated { operation: RequestId, update: Update },
 }
 
-/// What workers wait for.
+/// A worker's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// An operation's next step.
     Next(RequestId),
 }
 
-/// One node of a stock keeper.
+/// A node of an inventory service.
 #[derive(Debug)]
 pub enum Optimistic {
-    /// Keeps the rows.
     Store(Store),
-    /// Reads, computes and writes.
     Worker(Worker),
 }
 
 type Context = Cx<Optimistic>;
 
-/// Rows with their versions, and what is done.
+/// Stores versioned rows and the results of finished operations.
 #[derive(Debug, Default)]
 pub struct Store {
     rows: Map<Item, (Row, Version)>,
@@ -140,7 +131,7 @@ impl Store {
     fn on_read(&self, from: NodeId, attempt: Attempt, item: Item, cx: &mut Context) {
         if let Some(&ret) = self.done.get(&attempt.operation) {
             cx.mark("a read found its operation done");
-            return cx.send(from, Msg::Done { attempt, ret }); // 6.3
+            return cx.send(from, Msg::Done { attempt, ret });
         }
         let (row, version) = self.row(item);
         cx.send(from, Msg::Row { attempt, row, version });
@@ -152,7 +143,6 @@ impl Store {
             cx.mark("a write found its operation done");
             return cx.send(from, Msg::Done { attempt, ret });
         }
-        // 6.1, 6.5
         let (_, version) = self.row(update.item);
         if version != update.expected {
             cx.mark("a write met another version");
@@ -165,43 +155,43 @@ impl Store {
     }
 }
 
-/// What an operation waits for.
+/// The state of an operation.
 #[derive(Clone, Copy, Debug)]
 enum Phase {
-    /// For the row.
+    /// Waiting for the row.
     Reading,
-    /// For its result.
+    /// Computing the new row.
     Computing { row: Row, version: Version },
-    /// For the store's word on its write.
+    /// Waiting for the response to the write.
     Writing,
-    /// For others to be done.
+    /// Backing off after a conflict.
     Pausing,
 }
 
-/// An operation that it sees to.
+/// An operation in progress.
 #[derive(Clone, Copy, Debug)]
 struct Task {
     op: Op,
     attempt: Attempt,
     phase: Phase,
-    /// How many attempts have ended with a conflict, and how many without an answer.
+    /// The number of conflicts so far. `unanswered` counts timeouts.
     conflicts: u32,
     unanswered: u32,
 }
 
-/// Between clients and the store.
+/// Runs client operations against the store.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
     tasks: Map<RequestId, Task>,
-    /// Attempts of this life.
+    /// The number of attempts made in this incarnation.
     attempts: u32,
 }
 
 impl Worker {
     fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.tasks.contains_key(&request) {
-            return; // a copy: one reply answers both
+            return; // a duplicate: one reply answers both
         }
         let attempt = Attempt { operation: request, life: cx.incarnation(), nth: 0 };
         let task = Task { op, attempt, phase: Phase::Reading, conflicts: 0, unanswered: 0 };
@@ -209,7 +199,7 @@ impl Worker {
         self.read(request, cx);
     }
 
-    /// The next attempt, from the beginning.
+    /// Starts the next attempt with a fresh read.
     fn read(&mut self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         self.attempts += 1;
@@ -232,7 +222,7 @@ impl Worker {
         }
     }
 
-    /// Writes what the operation makes of the row, if nobody has written it since (6.1).
+    /// Writes the updated row, on the condition that its version is unchanged.
     fn write(&mut self, request: RequestId, row: Row, expected: Version, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         let item = task.op.item();
@@ -247,12 +237,12 @@ impl Worker {
         cx.set_timer(patience, Timer::Next(request));
     }
 
-    /// 6.2: the whole again, though not for ever.
+    /// Backs off before the next attempt, or fails after too many conflicts.
     fn on_conflict(&mut self, attempt: Attempt, cx: &mut Context) {
         let (attempts, backoff) = (self.config.attempts, self.config.backoff);
         let Some(task) = self.current(attempt) else { return };
         if !matches!(task.phase, Phase::Writing) {
-            return; // told twice
+            return; // a duplicate
         }
         task.conflicts += 1;
         if task.conflicts >= attempts {
@@ -276,12 +266,12 @@ impl Worker {
             Phase::Writing => {
                 cx.mark("a write was not answered");
                 task.unanswered += 1;
-                self.read(request, cx); // 6.3
+                self.read(request, cx);
             }
         }
     }
 
-    /// The task, if this is what it now tries.
+    /// Returns the task if `attempt` is its current attempt.
     fn current(&mut self, attempt: Attempt) -> Option<&mut Task> {
         self.tasks.get_mut(&attempt.operation).filter(|task| task.attempt == attempt)
     }

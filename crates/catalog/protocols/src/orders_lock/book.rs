@@ -1,4 +1,4 @@
-//! Shipping: how far each order is, and the fence of each, in one log.
+//! The shipping service, which also stores each order's stage and fence.
 
 use super::service::Tokens;
 use super::{Config, Context, Locks, Msg, Order, Record, Stage, Timer, View};
@@ -12,7 +12,7 @@ pub struct Book {
     workers: Vec<NodeId>,
     orders: Map<u32, (Order, Stage)>,
     tokens: Tokens,
-    /// How many orders it has handed on in this life.
+    /// The number of idle orders handed to workers in this incarnation.
     handed: usize,
 }
 
@@ -21,7 +21,7 @@ impl Stage {
         matches!(self, Self::Started | Self::Paid)
     }
 
-    /// Whether an order may go from there to here.
+    /// Returns whether an order may move from `before` to this stage.
     fn follows(self, before: Option<Self>) -> bool {
         match self {
             Self::Started => before.is_none(),
@@ -72,7 +72,7 @@ impl Book {
         }
     }
 
-    /// An order only goes on; the rest are copies.
+    /// Advances an order's stage. Any other write is a duplicate.
     fn on_write(&mut self, order: Order, stage: Stage, fence: u64, cx: &mut Context) {
         let before = self.orders.get(&order.number).map(|(_, stage)| *stage);
         if !stage.follows(before) {
@@ -92,7 +92,7 @@ impl Book {
         cx.send(to, Msg::State { number, fence, state });
     }
 
-    /// To one worker after the other, until the order has ended.
+    /// Hands an idle order to the next worker in turn, until it finishes.
     pub(super) fn on_left(&mut self, number: u32, cx: &mut Context) {
         if self.workers.is_empty() || !self.open().any(|open| open == number) {
             return;

@@ -1,59 +1,55 @@
-//! Orders under a lock: one worker at a time sees to an order, and whatever is done is done once.
+//! Orders under a lock: one worker at a time processes an order, and each step happens once.
 //!
-//! Clients ask any *worker*. It takes the order's lease at the *lock server*, the one of
-//! [`LeaseLock`](crate::LeaseLock), and then does the steps: *stock*, *payment*, and *shipping*,
-//! which keeps the state of orders too. The lock alone protects nothing: a lease runs out in the
-//! middle of an order, and its holder does not know. So every store checks the fence, and keeps an
-//! operation's name with its effect.
+//! Clients call any *worker*. It takes the order's lease from the lock server of
+//! [`LeaseLock`](crate::LeaseLock), then runs the steps at *stock*, *payment* and *shipping*, which
+//! also stores the order's state. A lease can expire mid-order without its holder knowing, so every
+//! service checks the fence and stores each step's id with its effect.
 //!
 //! # Worker
 //!
-//! One order at a time. Everybody who asks is told how the order ended, once it has.
+//! A worker handles one order at a time, and replies to all its requests when it ends.
 //!
-//! - Upon a request: `Acquire` the order's lease; upon the grant: `Read` the order's state.
-//! - It has none: write `Started`, if somebody has placed it.
-//! - `Started`: reserve, charge, write `Paid`. Then nothing but the end is left: sell, and write
-//!   `Completed`, which ships it.
-//! - Reserving is refused: write `Compensated`. Charging is: undo the reservation first.
-//! - A client has called the order off, and it is not `Paid`: undo the charge, whether or not it
-//!   is done, then the reservation; then write `Compensated`.
-//! - Each call is sent again until it is answered, and nothing else is called before.
-//! - **5.7** At the bound of its lease, or when a store knows a higher fence, it stops, and asks
-//!   for a new lease at the end of its queue. What it has left half done the next holder finds.
+//! - On a request: `Acquire` the order's lease, then `Read` its state.
+//! - If it has none and has been placed: write `Started`.
+//! - From `Started`: reserve, charge and write `Paid`. Then sell and write `Completed`, which ships
+//!   it.
+//! - If reserving is refused: write `Compensated`. If charging is, undo the reservation first.
+//! - On a cancellation before `Paid`: undo the charge, whether or not it happened, then the
+//!   reservation, then write `Compensated`.
+//! - Each call is resent until it is answered, before the next is made.
+//! - **5.7** When the lease ends or a service reports a higher fence: stop, and requeue the order.
+//!   The next holder finishes it.
 //!
-//! # Stores
+//! # Services
 //!
-//! - **5.8** A call under a smaller fence than the order's highest is refused. The fence is in one
-//!   record with the effect.
-//! - **5.9** A call that changes nothing registers its fence too, forced before its answer: a read,
-//!   a step that is done already, **an undo that finds nothing to undo**. That is what keeps a step
-//!   that its late worker has sent before from being done after.
-//! - A step's name, (order, step), is in one record with its effect: a row that is there is
-//!   answered again; what was refused or undone is never done.
-//! - The state of an order only goes on: `Started`, `Paid`, `Completed`; `Started`, `Compensated`.
-//! - An order that has begun and is left alone is given to a worker: a lock is no transaction, and
-//!   somebody must finish what a dead holder has begun.
+//! - **5.8** A call with a fence below the order's highest is rejected. The fence is stored in the
+//!   same record as the effect.
+//! - **5.9** A call that changes nothing also forces its fence: a read, a repeated step, or **an
+//!   undo with nothing to undo**. This stops an old holder's delayed step from running afterwards.
+//! - (order, step) is stored with the effect. A duplicate gets the same answer, and a refused or
+//!   undone step never runs.
+//! - An order's state only advances: `Started`, then `Paid` and `Completed`, or `Compensated`.
+//! - An idle unfinished order is handed to a worker, since its holder may have died.
 //!
 //! # Costs
 //!
-//! Of an order that is completed: 17 messages and 8 forces; acquire, read, three writes and three
-//! steps with their answers and a force each, and a release.
+//! A completed order takes 17 messages and 8 forces: an acquire, a read, three writes, three steps
+//! and a release.
 //!
 //! # Deviations
 //!
-//! - The lock server keeps one request of each owner in line, so a worker wants one at a time.
-//! - What is placed again under an order's number is taken for a copy of it, whatever it is.
-//! - Rows and fences are kept for ever; nobody knows when the last copy of a call has come.
+//! - The lock server queues one request per owner, so a worker wants one lock at a time.
+//! - Any order with a known number counts as a duplicate.
+//! - Rows and fences are kept forever, since a duplicate can arrive at any time.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss, and **whatever leases run
-//! out**: an order is completed or compensated, and everybody is told the same; what is completed
-//! is paid, sold and shipped, once; what is compensated leaves neither stock nor coins taken. When
-//! faults have ended, every order ends, if a lease is long enough for all of its steps.
+//! Under any loss, duplication, reordering, pause, crash, power loss and **lease expiry**: every
+//! client sees the same outcome. A completed order is paid, sold and shipped once, and a
+//! compensated one holds no stock or coins. Once faults heal, every order ends if a lease is long
+//! enough for all its steps.
 //!
-//! **Cannot**: isolate, as a saga cannot; keep a paused worker from calling (the stores refuse it);
-//! go on while the lock server or a store is down.
+//! It provides no isolation, and cannot proceed while the lock server or a service is down.
 
 mod book;
 mod service;
@@ -77,13 +73,13 @@ type LockTimer = <LeaseLock as Node>::Timer;
 /// How far an order has come.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Stage {
-    /// Steps before the payment, and that itself, may be done.
+    /// The steps up to and including the charge may have run.
     Started,
-    /// It will be completed.
+    /// The order is paid and will complete.
     Paid,
     /// It is shipped.
     Completed,
-    /// Nothing is left of it.
+    /// Every step has been undone.
     Compensated { cause: Cause },
 }
 
@@ -94,28 +90,28 @@ pub enum Msg {
     Lock(LockMsg),
     /// Worker to shipping: how far is the order?
     Read { number: u32, fence: u64 },
-    /// Worker to shipping: it has come so far.
+    /// Worker to shipping: advance the order to this stage.
     Write { order: Order, stage: Stage, fence: u64 },
     /// Shipping to worker: how far it is now.
     State { number: u32, fence: u64, state: Option<(Order, Stage)> },
-    /// Worker to service: do it.
+    /// Worker to service: run this step.
     Do { step: Step, order: Order, fence: u64 },
-    /// Service to worker: it is done; or it is not, for good.
+    /// Service to worker: the step is done, or permanently refused.
     Did { step: Step, number: u32, fence: u64, done: bool },
-    /// Worker to service: let it not be done.
+    /// Worker to service: undo this step.
     Undo { step: Step, order: Order, fence: u64 },
     /// Service to worker: it is not done, and no smaller fence will do it.
     Undone { step: Step, number: u32, fence: u64 },
     /// Store to worker: a higher fence is known.
     Stale { number: u32, fence: u64 },
-    /// Shipping to worker: this order is left alone.
+    /// Shipping to worker: this order is idle; finish it.
     Left { number: u32 },
 }
 
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Of the lock server.
+    /// A record of the lock server.
     Lock(LockRecord),
     /// Stores: a call that changed nothing registered its fence.
     Token { number: u32, fence: u64 },
@@ -123,20 +119,20 @@ pub enum Record {
     Did { step: Step, order: Order, fence: u64, done: bool },
     /// Service: what was done is undone.
     Undid { step: Step, order: Order, fence: u64 },
-    /// Shipping: an order has come so far.
+    /// Shipping: an order has reached this stage.
     Wrote { order: Order, stage: Stage, fence: u64 },
 }
 
 /// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Of the lock server.
+    /// A timer of the lock server.
     Lock(LockTimer),
     /// Worker: no answer yet, in its attempt of this number.
     Resend(u32),
-    /// Worker: that attempt's lease is at its bound.
+    /// Worker: the lease of this attempt has ended.
     Bound(u32),
-    /// Shipping: nobody has seen to this order.
+    /// Shipping: this order has been idle for too long.
     Left(u32),
 }
 
@@ -155,7 +151,7 @@ pub enum OrdersLock {
 
 type Context = Cx<OrdersLock>;
 
-/// The lock server as it is, in this cluster's words.
+/// Runs a handler of the embedded lock server, and translates its effects.
 fn embedded(cx: &mut Context, run: impl FnOnce(&mut Cx<LeaseLock>)) {
     let mut inner = Cx::new(cx.context.clone());
     run(&mut inner);
@@ -180,7 +176,7 @@ fn embedded(cx: &mut Context, run: impl FnOnce(&mut Cx<LeaseLock>)) {
     cx.context = inner.context;
 }
 
-/// What the lock server is told of its installation, and holders of leases.
+/// Returns the lease lock configuration for the lock server and its holders.
 fn lease_config(locks: &Locks) -> lease_lock::Config {
     lease_lock::Config {
         role: lease_lock::Role::LockServer,

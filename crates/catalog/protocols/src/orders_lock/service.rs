@@ -3,7 +3,7 @@
 use super::{Config, Context, Msg, Order, Record, Step, View};
 use node::{Map, NodeId};
 
-/// What became of a step, for good.
+/// The recorded outcome of a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Row {
     Done,
@@ -21,7 +21,7 @@ impl Tokens {
         *token = fence.max(*token);
     }
 
-    /// 5.8: refuses a smaller fence.
+    /// Returns whether `fence` is current, and otherwise replies `Stale`.
     pub(super) fn admit(&self, from: NodeId, number: u32, fence: u64, cx: &mut Context) -> bool {
         let admitted = self.0.get(&number).is_none_or(|token| fence >= *token);
         if !admitted {
@@ -31,7 +31,7 @@ impl Tokens {
         admitted
     }
 
-    /// 5.9: what changes nothing registers its fence too.
+    /// Forces the fence of a call that changes nothing else.
     pub(super) fn register(&mut self, number: u32, fence: u64, cx: &mut Context) {
         if self.0.get(&number).is_none_or(|token| fence > *token) {
             self.note(number, fence);
@@ -45,7 +45,7 @@ impl Tokens {
 pub struct Service {
     config: Config,
     rows: Map<(u32, Step), Row>,
-    /// From each account.
+    /// The amount taken from each account.
     taken: Map<u16, i64>,
     tokens: Tokens,
 }
@@ -60,7 +60,7 @@ impl Service {
         log.iter().for_each(|record| self.apply(record));
     }
 
-    /// What a record says, now or in the log: fence, row and effect.
+    /// Applies a record's fence, row and effect, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         let (step, order, fence, row, taken) = match *record {
             Record::Did { step, order, fence, done: true } => (step, order, fence, Row::Done, 1),
@@ -95,7 +95,7 @@ impl Service {
         }
     }
 
-    /// Done once, or not at all, for good.
+    /// Runs a step once, or refuses it permanently.
     fn on_do(&mut self, from: NodeId, step: Step, order: Order, fence: u64, cx: &mut Context) {
         let number = order.number;
         let done = match self.rows.get(&(number, step)).copied() {
@@ -121,7 +121,7 @@ impl Service {
         })
     }
 
-    /// Undone once; and what comes late under a smaller fence is not done after it.
+    /// Undoes a step once, and fences off any delayed copy of it.
     fn on_undo(&mut self, from: NodeId, step: Step, order: Order, fence: u64, cx: &mut Context) {
         let number = order.number;
         match self.rows.get(&(number, step)) {

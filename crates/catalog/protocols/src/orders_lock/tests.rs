@@ -153,7 +153,7 @@ fn a_step_is_done_once() {
     assert_eq!(stock.view().taken.into_values().collect::<Vec<_>>(), [2]);
 }
 
-/// 5.8, 5.9: an undo that finds nothing registers its fence, also for the next life.
+/// 5.8, 5.9: an undo that finds nothing registers its fence, also for the next incarnation.
 #[test]
 fn a_step_that_comes_late_is_refused() {
     let (step, order) = (Step::Charge, ORDER);

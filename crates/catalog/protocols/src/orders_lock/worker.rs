@@ -8,18 +8,18 @@ use node::{Map, NodeId, RequestId, Set};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// What it has been asked about an order.
+/// The pending requests for one order.
 #[derive(Debug, Default)]
 struct Asked {
-    /// What somebody has placed.
+    /// The order, if it has been placed here.
     order: Option<Order>,
-    /// Somebody has called it off.
+    /// Whether a client has cancelled it.
     cancelled: bool,
-    /// Whom to tell how it ends.
+    /// The requests waiting for the outcome.
     requests: Set<RequestId>,
 }
 
-/// What an attempt waits for.
+/// The step that an attempt is waiting on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     Acquiring,
@@ -29,11 +29,11 @@ enum Phase {
     Undoing(Step, Cause),
 }
 
-/// One run at an order, under one lease.
+/// One attempt to process an order, under one lease.
 #[derive(Clone, Copy, Debug)]
 struct Attempt {
     number: u32,
-    /// Which of this life's.
+    /// The attempt's number in this incarnation.
     nth: u32,
     /// The end of the lease, on the holder's monotonic clock.
     until: Duration,
@@ -44,7 +44,7 @@ struct Attempt {
     order: Option<Order>,
 }
 
-/// Between clients and the stores.
+/// Processes orders for clients, one at a time.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
@@ -56,7 +56,7 @@ pub struct Worker {
     queue: VecDeque<u32>,
     /// None exactly while the queue is empty.
     attempt: Option<Attempt>,
-    /// Attempts of this life.
+    /// The number of attempts made in this incarnation.
     attempts: u32,
 }
 
@@ -102,7 +102,7 @@ impl Worker {
     fn acquire(&mut self, cx: &mut Context) {
         let Some(&number) = self.queue.front() else { return };
         self.attempts += 1;
-        // 5.7: from before the request leaves for the first time.
+        // The lease is counted from before the request is first sent.
         let until = cx.now() + self.validity;
         let (nth, fence, phase) = (self.attempts, 0, Phase::Acquiring);
         self.attempt = Some(Attempt { number, nth, until, fence, phase, order: None });
@@ -110,7 +110,7 @@ impl Worker {
         self.call(cx);
     }
 
-    /// What the attempt waits to be answered, now and again until it is.
+    /// Sends the current phase's request, and sets the resend timer.
     fn call(&self, cx: &mut Context) {
         let Some(Attempt { number, nth, fence, phase, order, .. }) = self.attempt else { return };
         let shipping = self.config.shipping;
@@ -174,14 +174,14 @@ impl Worker {
                     return; // a copy
                 }
                 attempt.fence = fence;
-                // 5.7: it may have waited in line, or on its way, for too long.
+                // The grant may have been queued or delayed until after the lease ended.
                 if cx.now() >= attempt.until {
                     cx.mark("a grant came too late to be used");
                     return self.stop(cx);
                 }
                 self.go(Phase::Reading, cx);
             }
-            // Given up: nobody needs it.
+            // The attempt was abandoned, so release the grant.
             _ if life == cx.incarnation() => {
                 cx.send(self.server, Msg::Lock(LeaseLock::release(object, fence)));
             }
@@ -189,7 +189,7 @@ impl Worker {
         }
     }
 
-    /// How far the order is, as it was read or has just been written.
+    /// Continues from the order's state, after a read or write of it.
     fn on_state(&mut self, state: Option<(Order, Stage)>, cx: &mut Context) {
         let Some(attempt) = &mut self.attempt else { return };
         let stage = state.map(|(_, stage)| stage);
@@ -214,8 +214,8 @@ impl Worker {
         }
     }
 
-    /// A step before the pivot, if nobody has called the order off. Under this fence the charge has
-    /// not been called yet: a smaller one is refused when its undo is done.
+    /// Runs a step up to the pivot, or starts undoing if the order is cancelled. The undo also
+    /// fences off an earlier holder's charge.
     fn forward(&mut self, step: Step, cx: &mut Context) {
         let Some(attempt) = &self.attempt else { return };
         match self.asked.get(&attempt.number).is_some_and(|asked| asked.cancelled) {
@@ -263,7 +263,7 @@ impl Worker {
         }
     }
 
-    /// 5.7
+    /// Stops the attempt when its lease ends.
     pub(super) fn on_bound(&mut self, nth: u32, cx: &mut Context) {
         if self.attempt.is_some_and(|attempt| attempt.nth == nth) {
             cx.mark("a worker stopped at its bound");
@@ -271,13 +271,13 @@ impl Worker {
         }
     }
 
-    /// The attempt has ended, and the order has not.
+    /// Abandons the attempt, and requeues the unfinished order.
     fn stop(&mut self, cx: &mut Context) {
         self.queue.rotate_left(1);
         self.release(cx);
     }
 
-    /// Everybody is told.
+    /// Replies to every request for the order.
     fn finish(&mut self, ret: Ret, cx: &mut Context) {
         if let Some(number) = self.queue.pop_front() {
             let asked = self.asked.remove(&number).unwrap_or_default();

@@ -1,57 +1,53 @@
-//! A saga: several services change one after the other, and what cannot go on is undone.
+//! A saga: services run an order's steps one after another, and compensate them if it aborts.
 //!
-//! Garcia-Molina and Salem, *Sagas* (SIGMOD 1987), with backward recovery before the pivot and
-//! forward recovery after it. Clients ask the *orchestrator*, whose log is the saga log; the
-//! *services* (stock, payment, shipping) know nothing of each other. An order is four steps:
-//! reserve, charge, sell, ship.
+//! This follows Garcia-Molina and Salem, *Sagas* (SIGMOD 1987), with backward recovery before the
+//! pivot and forward recovery after it. Clients call the *orchestrator*, which keeps the saga log.
+//! The *services* (stock, payment, shipping) are independent. The steps are reserve, charge, sell
+//! and ship.
 //!
 //! # Orchestrator
 //!
-//! - **11.1** Upon an order: force `Started`, **then** call the first step. Upon its answer: force
-//!   `Done`, **then** call the next one. So the log knows of whatever may have been called.
-//! - **11.4** `Charge` is the *pivot*. The steps before it can be refused, and be compensated;
-//!   those after it are never refused, and are called until they are done.
-//! - **11.2** Until the pivot is known to be done, a step that is refused, a client that calls the
-//!   order off, and patience that has run out abort it: force `Aborted`, **then** compensate the
-//!   steps that are done **and the one that may be**, the last one first.
-//! - **11.3** A call is named by (order, step, direction), and sent again until it is answered: a
-//!   compensation for ever.
-//! - After a restart each saga goes on where its log ends.
-//! - Everybody who asks is told how the order ended, once it has.
+//! - **11.1** Force `Started` before calling the first step, and `Done` before calling each next
+//!   one. So the log covers every step that may have been called.
+//! - **11.4** `Charge` is the *pivot*. Steps up to it can be refused and compensated. Later ones
+//!   are retried until they succeed.
+//! - **11.2** Until the pivot is known to be done, a refusal, a cancellation or a timeout aborts:
+//!   force `Aborted`, then compensate in reverse order, **including the step in flight**.
+//! - **11.3** A call is identified by (order, step, direction), and resent until it is answered.
+//! - After a restart, each saga resumes from its log.
+//! - Every request is answered with the order's final outcome.
 //!
 //! # Service
 //!
-//! - **11.3** Upon a step: the effect and the row that names it are one record. A row that is there
-//!   is answered again, and so is a refusal: what was refused is never done by a late copy.
-//! - Upon a compensation: undo the step if it is done, with the row in the same record.
-//! - **11.10** A compensation whose step was never seen leaves a tombstone, so that the step does
-//!   nothing when it comes.
+//! - **11.3** A step's effect and its row are one record. A duplicate gets the same answer, even a
+//!   refusal.
+//! - A compensation undoes the step if it was done, with its row in the same record.
+//! - **11.10** A compensation for an unseen step leaves a tombstone, which makes the late step a
+//!   no-op.
 //!
 //! # Costs
 //!
-//! Of an order that is completed: 2 messages and 1 force at a service for each of the 4 steps, and
-//! 5 forces at the orchestrator. Of one whose charge is refused: 6 messages, 3 forces at services
-//! and 3 at the orchestrator.
+//! A completed order takes 2 messages and 1 force per step, plus 5 forces at the orchestrator. A
+//! refused charge takes 6 messages, 3 forces at services and 3 at the orchestrator.
 //!
 //! # Deviations
 //!
-//! - `Done` of a step is also the start of the next one, so that one force does for both.
-//! - The unwinding is not logged step by step, since every compensation may come again: a restarted
-//!   orchestrator unwinds from where it aborted. `Ended` is not forced, for the same reason.
-//! - The pivot has a compensation, which is needed while nobody knows whether it is done.
-//! - What is placed again under an order's number is taken for a copy of it, whatever it is.
-//! - Rows are kept for ever; nobody knows when the last copy of a call has come.
+//! - One `Done` record ends a step and starts the next.
+//! - Compensations are idempotent, so they are not logged individually and `Ended` is not forced.
+//!   After a restart, compensation starts over.
+//! - The pivot has a compensation, for when its outcome is unknown.
+//! - Any order with a known number counts as a duplicate.
+//! - Rows are kept forever, since a duplicate can arrive at any time.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss: an order is completed or
-//! compensated, and everybody is told the same; what is completed is paid, sold and shipped, once;
-//! what is compensated leaves neither stock nor coins taken; no account is overdrawn; nothing is
-//! paid that is not set aside. When faults have ended, every order ends.
+//! Under any loss, duplication, reordering, pause, crash and power loss: every client sees the same
+//! outcome. A completed order is paid, sold and shipped once, and a compensated one holds no stock
+//! or coins. No account is overdrawn, and nothing is paid without a reservation. Once faults heal,
+//! every order ends.
 //!
-//! **Cannot**: isolate. Others see what is set aside and paid for an order that is undone later,
-//! and are refused for it; a reservation is as much of a lock as there is (11.5). Undo what has no
-//! compensation; end while a service stays down, or could refuse a compensation.
+//! It provides no isolation (11.5): an order can be refused because of another that is later
+//! undone. It cannot undo a step without a compensation, or finish while a service is down.
 
 mod orchestrator;
 mod service;
@@ -65,17 +61,17 @@ use orchestrator::Orchestrator;
 use serde::Serialize;
 use service::Service;
 
-/// The last step that may be refused: when it is done, the order will be completed (11.4).
+/// The last step that may be refused: when it is done, the order will be completed.
 const PIVOT: Step = Step::Charge;
 
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Orchestrator to service: do it.
+    /// Orchestrator to service: run this step.
     Do { step: Step, order: Order },
-    /// Service to orchestrator: it is done; or refused, for good.
+    /// Service to orchestrator: it is done; or refused, permanently.
     Did { step: Step, number: u32, done: bool },
-    /// Orchestrator to service: let it not be done.
+    /// Orchestrator to service: undo this step, or prevent it.
     Compensate { step: Step, order: Order },
     /// Service to orchestrator: it is not done, and never will be.
     Compensated { step: Step, number: u32 },
@@ -101,18 +97,16 @@ pub enum Record {
 /// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Orchestrator: no answer to the call yet.
+    /// Orchestrator: the current call is unanswered.
     Call(u32),
-    /// Orchestrator: not paid yet.
+    /// Orchestrator: the order has not been paid in time.
     Patience(u32),
 }
 
 /// One node of an order service.
 #[derive(Debug)]
 pub enum Saga {
-    /// Takes orders.
     Orchestrator(Orchestrator),
-    /// Does steps of them.
     Service(Service),
 }
 

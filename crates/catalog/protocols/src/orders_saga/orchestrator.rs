@@ -1,4 +1,4 @@
-//! The orchestrator: the saga log, and what is under way.
+//! The orchestrator, which keeps the saga log and drives each order.
 
 use super::{Cause, Config, Context, Msg, Op, Order, PIVOT, Record, Ret, Step, Timer, View};
 use node::{Map, RequestId, Set};
@@ -17,11 +17,11 @@ enum Stage {
 struct Saga {
     order: Order,
     stage: Stage,
-    /// Whom to tell how it ends.
+    /// The requests waiting for the outcome.
     asked: Set<RequestId>,
 }
 
-/// Takes orders, and sees each to its end.
+/// Takes orders and drives them to completion.
 #[derive(Debug)]
 pub struct Orchestrator {
     config: Config,
@@ -33,7 +33,7 @@ impl Orchestrator {
         Self { config: config.clone(), sagas: Map::new() }
     }
 
-    /// Each saga goes on where its log ends.
+    /// Replays the log and resumes every unfinished saga.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         log.iter().for_each(|record| self.apply(record));
         for number in self.open().collect::<Vec<_>>() {
@@ -94,7 +94,7 @@ impl Orchestrator {
         }
     }
 
-    /// The next call of an order, and again until it is answered (11.3); at its end, the answers.
+    /// Sends an order's next call and sets the resend timer, or replies if the order has ended.
     pub(super) fn call(&mut self, number: u32, cx: &mut Context) {
         let Some(saga) = self.sagas.get_mut(&number) else { return };
         let order = saga.order;
@@ -112,7 +112,7 @@ impl Orchestrator {
         cx.set_timer(self.config.resend, Timer::Call(number));
     }
 
-    /// The answer to what has been called last, and to nothing else.
+    /// Handles the response to the current step, and ignores any other.
     pub(super) fn on_did(&mut self, step: Step, number: u32, done: bool, cx: &mut Context) {
         if self.stage(number) != Some(Stage::Forward(step)) {
             return;
@@ -127,14 +127,14 @@ impl Orchestrator {
         }
     }
 
-    /// Gives an order up, unless its pivot is known to be done (11.2, 11.4).
+    /// Gives an order up, unless its pivot is known to be done.
     pub(super) fn abort(&mut self, number: u32, cause: Cause, cx: &mut Context) {
         let step = match self.stage(number) {
             Some(Stage::Forward(step)) if step <= PIVOT => step,
             Some(Stage::Forward(_)) => return cx.mark("it was too late to give an order up"),
             _ => return,
         };
-        // What is refused is not done; of what is not answered nobody knows.
+        // A refused step needs no compensation, but an unanswered one may have run.
         let unwind = match cause {
             Cause::SoldOut | Cause::Declined => step.before(),
             Cause::Cancelled | Cause::Late => Some(step),
@@ -149,7 +149,7 @@ impl Orchestrator {
         self.call(number, cx);
     }
 
-    /// The step before it is the next to be compensated.
+    /// Moves on to compensating the previous step.
     pub(super) fn on_compensated(&mut self, step: Step, number: u32, cx: &mut Context) {
         let Some(saga) = self.sagas.get_mut(&number) else { return };
         let Stage::Back(last, cause) = saga.stage else { return };
@@ -177,7 +177,8 @@ impl Orchestrator {
     }
 }
 
-/// Compensating from this step on, or with nothing left to compensate.
+/// Returns the stage that compensates from `unwind`, or the final stage if there is nothing to
+/// undo.
 fn back(unwind: Option<Step>, cause: Cause) -> Stage {
     match unwind {
         Some(step) => Stage::Back(step, cause),

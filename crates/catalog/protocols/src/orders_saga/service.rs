@@ -3,13 +3,13 @@
 use super::{Config, Context, Msg, Order, Record, Step, View};
 use node::{Map, NodeId};
 
-/// What became of a step (11.3).
+/// The recorded outcome of a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Row {
     Done,
-    /// For good.
+    /// Permanently refused.
     Refused,
-    /// Whether it was done or never seen: it will not be done (11.10).
+    /// Undone or never run, and will not run again.
     Compensated,
 }
 
@@ -18,7 +18,7 @@ enum Row {
 pub struct Service {
     config: Config,
     rows: Map<(u32, Step), Row>,
-    /// From each account.
+    /// The amount taken from each account.
     taken: Map<u16, i64>,
 }
 
@@ -31,7 +31,7 @@ impl Service {
         log.iter().for_each(|record| self.apply(record));
     }
 
-    /// What a record says, now or in the log: its row and its effect.
+    /// Applies a record's row and effect, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         let (step, order, row, taken) = match *record {
             Record::Did { step, order, done: true } => (step, order, Row::Done, 1),
@@ -51,7 +51,7 @@ impl Service {
         cx.force(record);
     }
 
-    /// Done once, or refused for good.
+    /// Runs a step once, or refuses it permanently.
     pub(super) fn on_do(&mut self, from: NodeId, step: Step, order: Order, cx: &mut Context) {
         let number = order.number;
         let done = match self.rows.get(&(number, step)) {
@@ -79,7 +79,7 @@ impl Service {
         })
     }
 
-    /// Undone once, and never done after it.
+    /// Undoes a step once, and prevents it from running later.
     pub(super) fn on_compensate(
         &mut self,
         from: NodeId,

@@ -161,7 +161,7 @@ fn after_the_pivot_there_is_no_way_back() {
     assert_eq!(answers(&effects), [told(0, Ret::Completed), told(1, Ret::Completed)]);
 }
 
-/// 11.3: a call is sent until it is answered, in either direction, and by the next life too.
+/// 11.3: a call is sent until it is answered, in either direction, and by the next incarnation too.
 #[test]
 fn calls_are_sent_until_they_are_answered() {
     let mut orchestrator = forward(Step::Sell);
@@ -235,7 +235,7 @@ fn a_compensation_before_its_step_leaves_a_tombstone() {
     assert_eq!(payment.durable(), Durable::default());
 }
 
-/// What judges look at: what was done and undone, and how orders end.
+/// What checks look at: what was done and undone, and how orders end.
 #[test]
 fn a_log_tells_what_was_done() {
     let mut stock = machine(Role::Stock);

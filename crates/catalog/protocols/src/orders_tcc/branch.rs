@@ -7,9 +7,9 @@ use node::{Map, NodeId};
 #[derive(Debug)]
 pub struct Branch {
     config: Config,
-    /// What came last for each order (11.9).
+    /// The last call applied for each order.
     rows: Map<u32, Call>,
-    /// From each account.
+    /// The amount taken from each account.
     taken: Map<u16, i64>,
 }
 
@@ -22,7 +22,7 @@ impl Branch {
         log.iter().for_each(|record| self.apply(record));
     }
 
-    /// What a record says, now or in the log: its row and its effect.
+    /// Applies a record's row and effect, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
         let Record::Called { call, branch, order, empty } = *record else { return };
         self.rows.insert(order.number, call);
@@ -45,12 +45,12 @@ impl Branch {
                 true
             }
             (Call::Cancel, None) => {
-                cx.mark("a cancel came before its try"); // 11.7
+                cx.mark("a cancel came before its try");
                 self.force(call, order, true, cx);
                 true
             }
             (Call::Try, Some(Call::Cancel)) => {
-                cx.mark("a try came after its cancel"); // 11.8
+                cx.mark("a try came after its cancel");
                 false
             }
             (_, Some(_)) => {

@@ -1,4 +1,4 @@
-//! The coordinator: what was decided, and who has to hear of it.
+//! The coordinator, which decides each order and notifies the branches.
 
 use super::{
     BRANCHES, Call, Cause, Config, Context, Msg, Op, Order, Record, Ret, Role, Step, Timer, View,
@@ -9,16 +9,16 @@ use node::{Map, NodeId, RequestId, Set};
 #[derive(Debug)]
 struct Progress {
     order: Order,
-    /// How it ends, once that is on record.
+    /// The logged outcome, once decided.
     decided: Option<Ret>,
-    /// Branches that have not answered what they are told now.
+    /// The branches that have not answered the current call.
     missing: Set<Role>,
-    /// Whom to tell how it ends.
+    /// The requests waiting for the outcome.
     asked: Set<RequestId>,
 }
 
 impl Progress {
-    /// What its branches are told now.
+    /// Returns the call that the branches currently get.
     fn call(&self) -> Call {
         match self.decided {
             None => Call::Try,
@@ -28,7 +28,7 @@ impl Progress {
     }
 }
 
-/// Takes orders, and sees each to its end.
+/// Takes orders and drives them to completion.
 #[derive(Debug)]
 pub struct Coordinator {
     config: Config,
@@ -40,7 +40,7 @@ impl Coordinator {
         Self { config: config.clone(), orders: Map::new() }
     }
 
-    /// Each order goes on where its log ends.
+    /// Replays the log and resumes every unfinished order.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         log.iter().for_each(|record| self.apply(record));
         for number in self.open().collect::<Vec<_>>() {
@@ -99,7 +99,7 @@ impl Coordinator {
         }
     }
 
-    /// Tells every branch that has not answered, and again until it does.
+    /// Calls every branch that has not answered, and sets the resend timer.
     pub(super) fn call(&mut self, number: u32, cx: &mut Context) {
         let Some(progress) = self.orders.get(&number) else { return };
         for branch in &progress.missing {
@@ -117,7 +117,7 @@ impl Coordinator {
         }
     }
 
-    /// The answer to what it is told now, and to nothing else.
+    /// Handles a response to the current call, and ignores any other.
     pub(super) fn on_called(
         &mut self,
         call: Call,
@@ -161,7 +161,7 @@ impl Coordinator {
         self.decide(number, Ret::Compensated { cause }, cx);
     }
 
-    /// From now on it ends like this: whoever has asked may know.
+    /// Forces the outcome, which clients may then be told.
     fn decide(&mut self, number: u32, ret: Ret, cx: &mut Context) {
         self.force(Record::Decided { number, ret }, cx);
         cx.cancel_timer(Timer::Patience(number));
@@ -172,7 +172,7 @@ impl Coordinator {
         self.call(number, cx);
     }
 
-    /// Orders of which some branch has still to hear.
+    /// Returns the orders that some branch has not yet finished.
     fn open(&self) -> impl Iterator<Item = u32> {
         let open = self.orders.iter().filter(|(_, progress)| !progress.missing.is_empty());
         open.map(|(number, _)| *number)

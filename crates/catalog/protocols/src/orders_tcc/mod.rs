@@ -1,52 +1,47 @@
-//! Try, confirm, cancel: every service first sets aside what it will need, and all is then taken,
-//! or all is given back.
+//! Try-confirm-cancel: every service first reserves what it needs, and then all reservations are
+//! confirmed or all are cancelled.
 //!
-//! Pardon and Pautasso, *Towards Distributed Atomic Transactions over RESTful Services* (2011), and
-//! what Seata calls TCC. Clients ask the *coordinator*; the *branches* (stock, payment, shipping)
-//! are asked all at once, and not one after the other as in a saga. It is two-phase commit whose
-//! locks are business: others see what is set aside, and go on with the rest.
+//! This follows Pardon and Pautasso, *Towards Distributed Atomic Transactions over RESTful
+//! Services* (2011), and Seata's TCC mode. The *coordinator* calls the *branches* (stock, payment,
+//! shipping) in parallel. It is two-phase commit with reservations in place of locks.
 //!
 //! # Coordinator
 //!
-//! - Upon an order: force `Started`, **then** send `Try` to every branch: a restarted coordinator
-//!   knows whom it may have asked.
-//! - When all have `Tried` with success: force `Decided`, then reply, and `Confirm` every branch.
-//! - When one has refused, a client calls the order off, or patience has run out: force `Decided`,
-//!   then reply, and `Cancel` every branch, **also those that have not answered**.
-//! - Whatever is not answered is sent again, a `Confirm` or `Cancel` for ever.
+//! - On an order: force `Started`, **then** send `Try` to every branch.
+//! - If all succeed: force `Decided`, reply, and `Confirm` every branch.
+//! - On a refusal, a cancellation or a timeout: force `Decided`, reply, and `Cancel` every branch,
+//!   **including those that have not answered**.
+//! - Every call is resent until it is answered.
 //!
 //! # Branch
 //!
-//! One row for each order is in the same record as the effect (**11.9**), and says what came last.
-//!
-//! - **11.6** Upon `Try`: set aside what is needed, and answer whether there was enough. A refusal
-//!   needs no row: a copy that succeeds later is cancelled like any other.
-//! - **11.6** Upon `Confirm`: take what is set aside. One that comes twice finds that done.
-//! - **11.7** Upon a `Cancel` whose `Try` was never seen (*empty rollback*): write the row, and
-//!   succeed.
-//! - **11.8** Upon a `Try` after its `Cancel` (*hanging*): refuse, by the row.
+//! - **11.9** One row per order holds the last call, in the same record as its effect.
+//! - **11.6** On `Try`: reserve, and report whether there was enough. A refusal needs no row, since
+//!   a duplicate that succeeds later is cancelled too.
+//! - **11.6** On `Confirm`: consume the reservation, once.
+//! - **11.7** On a `Cancel` without a `Try` (*empty rollback*): write the row and succeed.
+//! - **11.8** On a `Try` after its `Cancel` (*hanging*): refuse it.
 //!
 //! # Costs
 //!
-//! Of an order that is completed: 12 messages, 2 forces at the coordinator and 2 at each of the 3
-//! branches; it is answered after 6 messages and 5 forces, three of them one after the other. Of
-//! one that a branch refuses: 12 messages, and one force less.
+//! A completed order takes 12 messages, and 2 forces at the coordinator and at each of the 3
+//! branches. The client waits for 6 messages and 5 forces, three of them in sequence. A refusal
+//! saves one force.
 //!
 //! # Deviations
 //!
-//! - A restarted coordinator that has not decided tries again. It could as well cancel.
-//! - Rows are kept for ever; nobody knows when the last copy of a `Try` has come.
-//! - What is placed again under an order's number is taken for a copy of it, whatever it is.
+//! - A restarted coordinator retries undecided orders. Cancelling them would also be correct.
+//! - Rows are kept forever, since a duplicate `Try` can arrive at any time.
+//! - Any order with a known number counts as a duplicate.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss: an order is completed or
-//! cancelled, and everybody is told the same; what is completed is paid, sold and shipped, once; of
-//! what is cancelled nothing stays set aside; no account is overdrawn. When faults have ended,
-//! every order ends.
+//! Under any loss, duplication, reordering, pause, crash and power loss: every client sees the same
+//! outcome. A completed order is paid, sold and shipped once, and a cancelled one holds no
+//! reservation. No account is overdrawn. Once faults heal, every order ends.
 //!
-//! **Cannot**: isolate: others are refused for what is given back later; do without a `Try` and a
-//! `Cancel` in every service; end while a branch stays down.
+//! It provides no isolation, needs `Try` and `Cancel` in every service, and cannot finish while a
+//! branch is down.
 
 mod branch;
 mod coordinator;
@@ -60,24 +55,24 @@ use macros::Deserialize;
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
 
-/// Who is asked for every order.
+/// The services that take part in every order.
 pub(crate) const BRANCHES: [Role; 3] = [Role::Stock, Role::Payment, Role::Shipping];
 
-/// What a branch is told.
+/// A call to a branch.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Call {
-    /// Set aside what the order needs.
+    /// Reserves what the order needs.
     Try,
-    /// Take it.
+    /// Consumes the reservation.
     Confirm,
-    /// Give it back, or never set it aside.
+    /// Releases the reservation, or prevents it.
     Cancel,
 }
 
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Coordinator to branch: do that.
+    /// Coordinator to branch.
     Call { call: Call, order: Order },
     /// Branch to coordinator: it is done; only a `Try` is ever refused.
     Called { call: Call, branch: Role, number: u32, done: bool },
@@ -88,36 +83,34 @@ pub enum Msg {
 pub enum Record {
     /// Coordinator: an order, which branches may have heard of.
     Started { order: Order },
-    /// Coordinator: how it ends, whatever comes.
+    /// Coordinator: the order's final outcome.
     Decided { number: u32, ret: Ret },
-    /// Coordinator: every branch has heard.
+    /// Coordinator: every branch has acknowledged the outcome.
     Ended { number: u32 },
     /// Branch: the row of an order, and its effect; `empty` if there was nothing to cancel.
     Called { call: Call, branch: Role, order: Order, empty: bool },
 }
 
-/// What the coordinator waits for.
+/// A coordinator's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// An answer of every branch.
+    /// Some branch has not answered.
     Answers(u32),
-    /// A decision.
+    /// The order has not been decided in time.
     Patience(u32),
 }
 
 /// One node of an order service.
 #[derive(Debug)]
 pub enum TryConfirmCancel {
-    /// Takes orders.
     Coordinator(Coordinator),
-    /// Has a part in each.
     Branch(Branch),
 }
 
 type Context = Cx<TryConfirmCancel>;
 
-/// What a call changes at a branch: shipping has nothing to set aside, and coins that are set aside
-/// are gone from their account already.
+/// Returns the step that a call performs at a branch. Shipping has nothing to reserve, and payment
+/// already debits on `Try`.
 pub(crate) fn step(call: Call, branch: Role) -> Option<Step> {
     match (call, branch) {
         (Call::Try | Call::Cancel, Role::Stock) => Some(Step::Reserve),

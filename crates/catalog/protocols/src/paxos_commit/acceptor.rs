@@ -1,9 +1,9 @@
-//! The acceptor: rules 3.3 and 3.4.
+//! The Paxos acceptor.
 
 use super::*;
 use node::Map;
 
-/// One of those that agree on votes.
+/// Takes part in consensus on the votes, and leads when asked to.
 pub struct Acceptor {
     txs: Map<TxId, Instances>,
     leader: Leader,
@@ -49,12 +49,12 @@ impl Acceptor {
         }
     }
 
-    /// 3.6 It leads, and there is no decision yet.
+    /// Starts a new ballot for a transaction that this acceptor leads and that is still undecided.
     pub(super) fn on_timer(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         self.leader.lead(tx, cx);
     }
 
-    /// 3.4 Force the promise, then 1b.
+    /// Forces the promise, then sends phase 1b.
     fn on_phase_1a(&mut self, from: NodeId, tx: TxId, ballot: Ballot, cx: &mut Cx<PaxosCommit>) {
         let instances = self.txs.entry(tx).or_default();
         if ballot < instances.promised {
@@ -73,7 +73,7 @@ impl Acceptor {
         cx.send(from, Msg::Phase1b { tx, ballot, accepted: accepted.collect() });
     }
 
-    /// 3.3 Force the votes, then 2b.
+    /// Forces the votes, then sends phase 2b.
     fn on_phase_2a(
         &mut self,
         from: NodeId,
@@ -122,7 +122,7 @@ impl Instances {
         self.accepted.extend(votes);
     }
 
-    /// All that it has accepted in a ballot.
+    /// Returns the votes accepted in `ballot`.
     fn votes(&self, ballot: Ballot) -> Vec<(NodeId, Vote)> {
         let of_it = self.accepted.iter().filter(|(_, (accepted, _))| *accepted == ballot);
         of_it.map(|(participant, (_, vote))| (*participant, vote.clone())).collect()

@@ -5,7 +5,7 @@ use super::*;
 use node::Map;
 use std::time::Duration;
 
-/// The one that clients ask.
+/// Takes client requests and leads ballot 0.
 pub struct Coordinator {
     participants: Vec<NodeId>,
     acceptors: Vec<NodeId>,
@@ -28,7 +28,7 @@ impl Coordinator {
     }
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Cx<PaxosCommit>) {
-        // A copy of a request joins the transaction that runs for it; after an abort it may run.
+        // A duplicate request joins its running transaction. After an abort it may start a new one.
         for (tx, _) in self.requests.iter().filter(|(_, (running, _))| *running == request) {
             match self.leader.outcome(*tx) {
                 None => return,
@@ -62,12 +62,12 @@ impl Coordinator {
         }
     }
 
-    /// 3.6 No decision in time: some votes are missing, or somebody else leads.
+    /// Starts a new ballot for a transaction that was not decided in time.
     pub(super) fn on_timer(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         self.leader.lead(tx, cx);
     }
 
-    /// What the client is told, unless its request came in an earlier life.
+    /// Replies to the client, unless the request came in an earlier incarnation.
     fn answer(&self, tx: TxId, decided: &Decided, cx: &mut Cx<PaxosCommit>) {
         let Some((request, op)) = self.requests.get(&tx) else { return };
         if decided.votes.values().any(|vote| *vote == Vote::Already) {

@@ -1,4 +1,4 @@
-//! The leader: rules 3.5 to 3.7. It is a part of the coordinator and of every acceptor.
+//! The leader role, which the coordinator and every acceptor can take.
 
 use super::*;
 use node::{Map, Set};
@@ -7,7 +7,7 @@ use std::time::Duration;
 /// The backoff stops growing here, so that a transaction ends soon after a long partition.
 const MAX_BACKOFF: Duration = Duration::from_secs(4);
 
-/// One that brings transactions to their end. All of it is volatile.
+/// Drives transactions to a decision. It has no durable state.
 pub struct Leader {
     pause: Duration,
     attempts: Map<TxId, Attempt>,
@@ -31,18 +31,18 @@ impl Attempt {
 }
 
 enum Phase {
-    /// 1a is out; what those have accepted who have promised.
+    /// Phase 1a has been sent; collects each promising acceptor's accepted votes.
     Promises(Map<NodeId, Vec<Accepted>>),
-    /// 2a is out: of each instance the vote, and who has accepted it.
+    /// Phase 2a has been sent; collects each instance's vote and its acceptors.
     Votes(Map<NodeId, (Vote, Set<NodeId>)>),
 }
 
-/// 3.5 All that is needed is chosen.
+/// A transaction's outcome, once enough votes are chosen.
 pub(super) struct Decided {
     pub(super) outcome: Outcome,
     pub(super) group: Group,
     pub(super) ballot: Ballot,
-    /// Of each instance that has chosen, its vote.
+    /// The chosen vote of each instance that has one.
     pub(super) votes: Map<NodeId, Vote>,
 }
 
@@ -51,7 +51,7 @@ impl Leader {
         Self { pause: config.resend_interval, attempts: Map::new(), outcomes: Map::new() }
     }
 
-    /// 3.2 The coordinator leads ballot 0, in which participants propose.
+    /// The coordinator leads ballot 0, in which participants propose.
     pub(super) fn begin(
         &mut self,
         tx: TxId,
@@ -87,14 +87,14 @@ impl Leader {
         None
     }
 
-    /// 3.6 Somebody else leads, or has led: its own next ballot must be above that.
+    /// Notes another leader's ballot, which its own next ballot must exceed.
     pub(super) fn hear_of(&mut self, tx: TxId, ballot: Ballot) {
         if let Some(attempt) = self.attempts.get_mut(&tx) {
             attempt.highest = attempt.highest.max(ballot.round);
         }
     }
 
-    /// 3.7 What it knows; pending, if it leads; or else it takes over.
+    /// Answers with the outcome if it is known, and otherwise takes over unless it already leads.
     fn on_inquiry(&mut self, from: NodeId, tx: TxId, group: Group, cx: &mut Cx<PaxosCommit>) {
         if let Some(&outcome) = self.outcomes.get(&tx) {
             return cx.send(from, Msg::Decision { tx, outcome });
@@ -108,9 +108,9 @@ impl Leader {
         self.lead(tx, cx);
     }
 
-    /// 3.6 Starts a ballot above all that it has seen, and waits with randomised exponential
-    /// backoff. The jitter lets one of two leaders finish. The growth keeps ballots, each of which
-    /// costs every acceptor a force, from arriving faster than the disks can take them.
+    /// Starts a ballot above all that it has seen, and waits with randomised exponential backoff.
+    /// The jitter lets one of two leaders finish. The growth keeps ballots, each of which costs
+    /// every acceptor a force, from arriving faster than the disks can take them.
     pub(super) fn lead(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         let Some(attempt) = self.attempts.get_mut(&tx) else { return };
         let round = attempt.highest.max(attempt.ballot.round) + 1;
@@ -126,7 +126,7 @@ impl Leader {
         cx.set_timer(backoff.saturating_add(jitter), Timer::Lead(tx));
     }
 
-    /// 3.6 With 1b of a majority, it knows what may have been chosen.
+    /// Counts a promise, and starts phase 2 once a majority has promised.
     fn on_promise(
         &mut self,
         from: NodeId,
@@ -163,7 +163,7 @@ impl Leader {
         attempt.phase = Phase::Votes(Map::new());
     }
 
-    /// 3.5 Votes are a set of acceptors for each instance, in one ballot.
+    /// Counts an acceptor's votes, per instance, within one ballot.
     fn on_votes(
         &mut self,
         from: NodeId,
@@ -211,7 +211,7 @@ impl Leader {
 }
 
 impl Decided {
-    /// 3.5 Decision to every participant that does not know it from its own vote.
+    /// Decision to every participant that does not know it from its own vote.
     pub(super) fn tell(&self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         let own = |participant: &NodeId| {
             self.ballot == Ballot::ZERO && self.votes.get(participant).is_some_and(Vote::aborts)

@@ -1,64 +1,58 @@
-//! Paxos Commit (Gray, Lamport: *Consensus on Transaction Commit*): a vote is not told to one
-//! coordinator but agreed on by consensus, so that losing any one node blocks nobody.
+//! Paxos Commit (Gray and Lamport, *Consensus on Transaction Commit*): each vote is chosen by
+//! consensus instead of being sent to one coordinator, so no single failure blocks a transaction.
 //!
-//! Each participant, the paper's resource manager (RM), has an instance of Paxos of its own, which
-//! chooses its vote. All instances of a transaction share 2F+1 acceptors, their ballots and their
-//! messages.
+//! Each participant, the paper's resource manager (RM), has its own Paxos instance. All instances
+//! of a transaction share 2F+1 acceptors, their ballots and their messages.
 //!
-//! **Participant** ([`Participant`])
-//! - 3.2 Ballot 0 belongs to the RM. Upon receiving Prepare: do the work under locks, force
-//!   PREPARE, send 2a(0, Prepared) to all acceptors; or, if it cannot, force ABORT and send
-//!   2a(0, Aborted). It never votes twice: a vote is forced either way.
-//! - 3.7 It learns the outcome from any leader. While in doubt it keeps its locks and inquires: of
-//!   the coordinator first, then of one acceptor after the other, for ever.
+//! # Participant
 //!
-//! **Acceptor** ([`Acceptor`])
-//! - 3.3 Upon receiving 2a of a ballot not below its promise: force the votes, answer 2b to that
-//!   ballot's leader; 0 is led by the coordinator. It takes one vote of an RM per ballot. What
-//!   comes in ballot 0 waits, unforced and untold, for the last vote or a vote to abort: one force
-//!   and one 2b for all instances.
-//! - 3.4 Upon receiving 1a of a higher ballot: force the promise, answer 1b with all it has
-//!   accepted. The promise holds for every instance of the transaction.
+//! - 3.2 Ballot 0 belongs to the RM. On Prepare: execute under locks, force PREPARE and send 2a(0,
+//!   Prepared) to all acceptors, or force ABORT and send 2a(0, Aborted). It never votes twice.
+//! - 3.7 It learns the outcome from any leader. While in doubt it keeps its locks, and asks the
+//!   coordinator and then each acceptor in turn, forever.
 //!
-//! **Leader** ([`Leader`]): the coordinator, and every acceptor that is asked
-//! - 3.5 Commit if every instance has a majority of 2b Prepared in one ballot, abort if some
-//!   instance has one of Aborted. Reply, and send Decision to every participant.
-//! - 3.6 The coordinator without a decision in time, and who receives an Inquiry about a
-//!   transaction that it neither leads nor knows the end of, takes a ballot above all it has seen
-//!   and sends 1a. With 1b of a majority: an instance in which nobody has accepted anything is
-//!   free, and Aborted is proposed for it; otherwise the vote of the highest ballot. It retries
-//!   with randomised exponential backoff until the transaction is decided.
-//! - 3.7 Nothing of a leader is durable. A ballot names its leader's incarnation, so that one that
-//!   has restarted never leads a ballot twice.
+//! # Acceptor
 //!
-//! **Restart** A participant takes its locks again and inquires; an acceptor is what its log says;
-//! a coordinator knows nothing, and leads what it is asked about as any acceptor does.
+//! - 3.3 On 2a with a ballot not below its promise: force the votes and send 2b to that ballot's
+//!   leader (the coordinator for ballot 0). It accepts one vote per RM and ballot. Ballot 0 votes
+//!   are buffered until the last one or an abort, so one force and one 2b cover all instances.
+//! - 3.4 On 1a with a higher ballot: force the promise, which covers every instance, and send 1b
+//!   with all accepted votes.
+//!
+//! # Leader
+//!
+//! - 3.5 Commit if every instance has a majority of 2b Prepared in one ballot, and abort if any has
+//!   a majority of Aborted. Reply, and send Decision to every participant.
+//! - 3.6 The coordinator on a timeout, or any node asked about a transaction that it neither leads
+//!   nor knows the outcome of, sends 1a with a new highest ballot. With a majority of 1b it
+//!   proposes each instance's highest-ballot vote, or Aborted if there is none. It retries with
+//!   randomised exponential backoff.
+//! - 3.7 A leader has no durable state. Ballots include its incarnation, so none is led twice.
+//!
+//! After a restart, a participant retakes its locks and inquires, an acceptor replays its log, and
+//! a coordinator leads whatever it is asked about.
 //!
 //! # Deviations
 //!
-//! - The paper leaves open what a vote carries. Here Prepared carries what was read, so that any
-//!   leader knows it.
-//! - A third vote is Already: an abort, because the operation is in the data from an earlier
-//!   attempt (1.20).
-//! - There is no execution round: Prepare carries the work, and locks stay to the end. So one that
-//!   only reads takes part like any other. Locks are exclusive, and nobody waits for one: a
-//!   conflict is a vote to abort.
-//! - Whom a transaction concerns rides on its messages: acceptors are not configured.
-//! - An acceptor that refuses a ballot says which one it has promised: it saves rounds.
-//! - An outcome is not acked, so nobody knows what may be forgotten: logs keep every transaction.
+//! - Prepared carries the values read, so that any leader knows them.
+//! - A third vote, Already, aborts because an earlier attempt has applied the operation.
+//! - There is no execution round: Prepare carries the work, and readers take part like writers.
+//!   Locks are exclusive, and a conflict is a vote to abort.
+//! - Messages carry the transaction's group, so acceptors need no configuration.
+//! - An acceptor that rejects a ballot reports its promise, which saves rounds.
+//! - Outcomes are not acked, so logs keep every transaction.
 //! - ABORT after PREPARE is lazy: a participant that loses it asks again.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! AC1–AC5, and progress with F+1 acceptors, whoever else is lost: what a lost participant has not
-//! voted on aborts. No node is co-located with another, every RM sends 2a to all acceptors, and
-//! nothing is acked. A commit of N participants costs N Prepare, N(2F+1) 2a, 2F+1 2b and N
-//! Decision, and these forces: two at each participant (PREPARE, COMMIT) and one at each acceptor,
-//! of which two stand one behind the other before the client's ok, as in two-phase commit. An abort
-//! by one No voter costs one Decision less: it knows.
+//! AC1–AC5, and progress while F+1 acceptors are up, whoever else fails, unless leaders outbid each
+//! other forever. A slow or lost participant's transaction aborts.
 //!
-//! It cannot make progress without F+1 acceptors, or while leaders outbid each other for ever. It
-//! cannot wait for an RM: one that is slow aborts.
+//! # Costs
+//!
+//! With no co-located roles, a commit of N participants takes N Prepare, N(2F+1) 2a, 2F+1 2b and N
+//! Decision messages, two forces per participant and one per acceptor. The client waits for two
+//! forces in sequence, as in two-phase commit. An abort by one No saves one Decision.
 
 mod acceptor;
 mod coordinator;
@@ -78,17 +72,17 @@ use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, RequestId};
 use serde::Serialize;
 
-/// Whom a transaction concerns.
+/// The nodes involved in a transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Group {
-    /// Who votes: one instance of Paxos for each.
+    /// The voters, each with its own Paxos instance.
     pub participants: Vec<NodeId>,
-    /// Who agrees on the votes: 2F+1 of them.
+    /// The 2F+1 acceptors.
     pub acceptors: Vec<NodeId>,
 }
 
 impl Group {
-    /// Any two sets of so many acceptors have one in common.
+    /// Returns the size of a majority of the acceptors.
     fn majority(&self) -> usize {
         self.acceptors.len() / 2 + 1
     }
@@ -99,18 +93,17 @@ impl Group {
 pub struct Ballot {
     /// 0 in the ballot that belongs to the participants.
     pub round: u32,
-    /// The leader's life: it forgets its ballots with it.
+    /// The leader's incarnation, since a restart forgets its ballots.
     pub incarnation: Incarnation,
-    /// Who leads it.
     pub leader: NodeId,
 }
 
 impl Ballot {
-    /// The one in which each participant proposes its own vote.
+    /// The ballot in which each participant proposes its own vote.
     pub const ZERO: Self = Self { round: 0, incarnation: 0, leader: NodeId(0) };
 }
 
-/// What an instance of Paxos chooses.
+/// The value that a Paxos instance chooses.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Vote {
     /// The participant can commit, whatever happens to it.
@@ -118,9 +111,9 @@ pub enum Vote {
         /// The values read, in order.
         values: Vec<i64>,
     },
-    /// It cannot, or nobody knows.
+    /// The participant cannot commit, or did not vote in time.
     Aborted,
-    /// It need not: this operation has committed before.
+    /// The operation has already committed in an earlier attempt.
     Already,
 }
 
@@ -133,14 +126,12 @@ impl Vote {
 /// A vote that an acceptor has accepted.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Accepted {
-    /// Whose vote.
     pub participant: NodeId,
-    /// In which ballot.
     pub ballot: Ballot,
     pub vote: Vote,
 }
 
-/// What they say to each other.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Coordinator: do this under locks, and vote.
@@ -150,55 +141,39 @@ pub enum Msg {
         request: RequestId,
         /// The actions, in order.
         work: Vec<(Key, Action)>,
-        /// Whom it concerns.
         group: Group,
     },
     /// Leader to acceptor: promise me this ballot.
-    Phase1a {
-        tx: TxId,
-        /// The ballot.
-        ballot: Ballot,
-    },
+    Phase1a { tx: TxId, ballot: Ballot },
     /// Acceptor: promised.
     Phase1b {
         tx: TxId,
-        /// The ballot.
         ballot: Ballot,
-        /// All that it has accepted below it.
+        /// The votes that it has accepted in lower ballots.
         accepted: Vec<Accepted>,
     },
     /// Participant in ballot 0, leader in a higher one: accept this.
     Phase2a {
         tx: TxId,
-        /// The ballot.
         ballot: Ballot,
         /// One vote in ballot 0, all of them in a higher one.
         votes: Vec<(NodeId, Vote)>,
-        /// Everybody who votes.
+        /// All participants of the transaction.
         participants: Vec<NodeId>,
     },
     /// Acceptor: accepted.
     Phase2b {
         tx: TxId,
-        /// The ballot.
         ballot: Ballot,
-        /// All that it has accepted in it.
+        /// The votes that it has accepted in this ballot.
         votes: Vec<(NodeId, Vote)>,
     },
     /// Acceptor: it has promised a higher ballot.
-    Outbid {
-        tx: TxId,
-        /// The one that it has promised.
-        promised: Ballot,
-    },
+    Outbid { tx: TxId, promised: Ballot },
     /// Leader: the outcome.
     Decision { tx: TxId, outcome: Outcome },
     /// Participant in doubt: what happened?
-    Inquiry {
-        tx: TxId,
-        /// Whom it concerns.
-        group: Group,
-    },
+    Inquiry { tx: TxId, group: Group },
 }
 
 /// A log record.
@@ -216,20 +191,10 @@ pub enum Record {
     },
     /// Participant, forced if it is its vote: ABORT.
     Aborted { tx: TxId },
-    /// Acceptor, forced: it takes nothing of a lower ballot any more.
-    Promised {
-        tx: TxId,
-        /// The ballot.
-        ballot: Ballot,
-    },
-    /// Acceptor, forced with the last vote that it tells of.
-    Accepted {
-        tx: TxId,
-        /// The ballot.
-        ballot: Ballot,
-        /// The votes.
-        votes: Vec<(NodeId, Vote)>,
-    },
+    /// Acceptor, forced: a promise to reject lower ballots.
+    Promised { tx: TxId, ballot: Ballot },
+    /// Acceptor: accepted votes, forced before they are reported.
+    Accepted { tx: TxId, ballot: Ballot, votes: Vec<(NodeId, Vote)> },
 }
 
 /// What a participant must know to end a transaction after a crash.
@@ -238,7 +203,6 @@ pub struct Redo {
     pub tx: TxId,
     /// The client request that the transaction executes.
     pub request: RequestId,
-    /// Whom it concerns.
     pub group: Group,
     /// All keys that it has locked.
     pub locks: Vec<Key>,
@@ -249,18 +213,16 @@ pub struct Redo {
 /// A timer for one transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Leader: the decision.
+    /// Leader: the timeout for a decision.
     Lead(TxId),
-    /// Participant: the outcome.
+    /// Participant: the next inquiry.
     Inquire(TxId),
 }
 
-/// One machine of the protocol.
+/// A node of Paxos Commit.
 pub enum PaxosCommit {
-    /// Takes requests, and leads first.
     Coordinator(Coordinator),
     Participant(Participant),
-    /// One of those that agree on votes, and leads when it is asked.
     Acceptor(Acceptor),
 }
 

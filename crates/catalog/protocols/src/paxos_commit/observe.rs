@@ -1,6 +1,5 @@
-//! What invariants see: participants' logs, for no other node's log has an outcome. The log is read
-//! here by code of its own: a slip in the protocol's own replay must not hide itself from its
-//! judge.
+//! The state that invariants inspect: the participants' logs, since only they record outcomes. It
+//! parses them independently of the recovery code, so that a recovery bug cannot hide itself.
 
 use super::*;
 use node::{Map, Observe};

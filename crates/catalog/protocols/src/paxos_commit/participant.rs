@@ -1,4 +1,4 @@
-//! The participant: rules 3.2 and 3.7.
+//! The participant, or resource manager.
 
 use super::*;
 use crate::commit::execute;
@@ -42,7 +42,7 @@ impl Participant {
         }
     }
 
-    /// Locks first, then inquire.
+    /// Replays the log, retakes the locks of prepared transactions, then asks for their outcomes.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Cx<PaxosCommit>) {
         if log.is_empty() {
             let balances = self.balances.iter().map(|(key, balance)| (*key, *balance)).collect();
@@ -85,13 +85,13 @@ impl Participant {
         }
     }
 
-    /// 3.7 Still in doubt.
+    /// Asks again for the outcome of an in-doubt transaction.
     pub(super) fn on_timer(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         cx.mark("in-doubt participant inquired");
         self.inquire(tx, cx);
     }
 
-    /// 3.2 The vote, in ballot 0, which is the participant's own: it never votes twice.
+    /// Votes once, in ballot 0.
     fn on_prepare(
         &mut self,
         tx: TxId,
@@ -105,7 +105,6 @@ impl Participant {
         }
         let Group { participants, acceptors } = group.clone();
         let vote = match execute(work, &self.balances, &self.locks) {
-            // 1.20
             _ if self.applied.contains(&request) => Vote::Already,
             None => Vote::Aborted,
             Some((writes, values)) => {
@@ -128,7 +127,7 @@ impl Participant {
         }
     }
 
-    /// 3.7 The outcome, from any leader. Who has not voted yet will not.
+    /// Applies an outcome from any leader. An abort before the vote prevents voting.
     fn on_decision(&mut self, tx: TxId, outcome: Outcome, cx: &mut Cx<PaxosCommit>) {
         match (outcome, self.txs.get(&tx)) {
             (Outcome::Commit, Some(State::Prepared { redo, .. })) => {
@@ -145,7 +144,7 @@ impl Participant {
         }
     }
 
-    /// 3.7 Ask one that leads, or will: the coordinator, then the acceptors in turn.
+    /// Asks for the outcome: first the coordinator, then each acceptor in turn.
     fn inquire(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         let Some(State::Prepared { redo, asked }) = self.txs.get_mut(&tx) else { return };
         let group = redo.group.clone();

@@ -1,8 +1,7 @@
-//! Calls on a file system: which rows each of them reads and writes.
+//! File system calls as transactions.
 //!
-//! Whatever a call relies on it reads in its own transaction: that a directory is there, or empty,
-//! and that it is not moved into itself. Some of that it writes nowhere, so it takes the
-//! serializable option to keep it true.
+//! Each call reads everything that it relies on, such as a directory existing or being empty. It
+//! does not write all of those rows, so it needs the serializable option.
 
 use super::super::transactions::Key;
 use super::super::transactions::file_system::{
@@ -24,7 +23,7 @@ fn is_there(rows: &mut Rows<'_>, inode: i64) -> Result<bool, Stop> {
     Ok(if is_directory(inode) { number != GONE } else { number > 0 })
 }
 
-/// A name can only be given in a directory that is there.
+/// Checks that the directory of `entry` exists.
 fn has_place(rows: &mut Rows<'_>, entry: Key) -> Result<(), Stop> {
     match is_there(rows, directory(entry))? {
         true => Ok(()),
@@ -32,7 +31,7 @@ fn has_place(rows: &mut Rows<'_>, entry: Key) -> Result<(), Stop> {
     }
 }
 
-/// Gives an inode a name that nobody has.
+/// Binds an unused name to an inode.
 fn name(rows: &mut Rows<'_>, entry: Key, inode: i64) -> Result<(), Stop> {
     has_place(rows, entry)?;
     if get(rows, entry)? != NOTHING {
@@ -58,7 +57,7 @@ pub(super) fn link(rows: &mut Rows<'_>, entry: Key, inode: i64) -> Result<(), St
     set(rows, attributes(inode), links + 1)
 }
 
-/// What has the name.
+/// Returns the inode that `entry` names.
 fn named(rows: &mut Rows<'_>, entry: Key) -> Result<i64, Stop> {
     match get(rows, entry)? {
         NOTHING => Err(Stop::Refused("no such name")),
@@ -66,7 +65,7 @@ fn named(rows: &mut Rows<'_>, entry: Key) -> Result<i64, Stop> {
     }
 }
 
-/// An inode has a name less.
+/// Decrements a file's link count, or removes an empty directory.
 fn lose(rows: &mut Rows<'_>, inode: i64) -> Result<(), Stop> {
     if !is_directory(inode) {
         let links = get(rows, attributes(inode))?;
@@ -107,7 +106,7 @@ pub(super) fn rename(rows: &mut Rows<'_>, from: Key, to: Key) -> Result<(), Stop
     set(rows, to, inode)
 }
 
-/// A directory is not moved into itself. The way up from its new place ends at the root.
+/// Checks that a directory is not moved into itself, by walking up from its new parent.
 fn stays_outside(rows: &mut Rows<'_>, moved: i64, mut directory: i64) -> Result<(), Stop> {
     for _ in 0..DIRECTORIES {
         match directory {

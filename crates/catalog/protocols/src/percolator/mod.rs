@@ -1,86 +1,74 @@
-//! Transactions over many rows on many servers, with snapshot isolation: Percolator.
+//! Percolator: transactions across rows on many servers, with snapshot isolation.
 //!
-//! Peng and Dabek, *Large-scale Incremental Processing Using Distributed Transactions and
-//! Notifications* (OSDI 2010), section 2. There is no coordinator: a transaction's outcome is
-//! stored in one of its own rows, the *primary*, and any transaction that it blocks can look there.
+//! This follows Peng and Dabek, *Large-scale Incremental Processing Using Distributed Transactions
+//! and Notifications* (OSDI 2010), section 2. There is no coordinator: a transaction's outcome is
+//! stored in one of its rows, the *primary*, where any blocked transaction can look it up.
 //!
 //! # Timestamp oracle
 //!
-//! - Upon `GetTimestamp`: the next one. They are reserved in blocks: the highest that may be given
-//!   out is forced first, and a restarted oracle begins above it.
+//! - On `GetTimestamp`: return the next one. The end of each block is forced before it is used, and
+//!   a restarted oracle starts above it.
 //!
 //! # Worker
 //!
-//! - Upon a request: get `start_ts`, then `Get` every row that is read or written.
-//! - When all are there: run the operation on them. If what it finds leads it to another row, `Get`
-//!   that one as well, of the same moment, and run it again. If it writes nothing, reply.
-//! - **12.1** `Prewrite` the primary, and when that is locked all other rows.
-//! - **12.2** When all are locked: get `commit_ts` (**12.6**: whoever has read one of the rows
-//!   without its lock is at an earlier moment), then `Commit` the primary. That is the decision:
-//!   reply, and tell the other rows, once.
-//! - Upon `Conflict`, or when the primary's lock is `Gone`: `RollBack` every row, and begin again
-//!   with a new `start_ts`, after a random pause that doubles; after so many conflicts, fail.
-//! - **12.3** Upon `Locked` by another one: `Check` its primary. If that is committed, `Commit` the
-//!   row for it; if it is rolled back, `RollBack` the row; if it lives, wait and `Get` again.
-//! - What is not answered is asked again, after twice the time each time: else a slow oracle has
-//!   more to answer than it can, and is slower still.
-//! - **12.5** While it waits with the primary locked, it sends that `Prewrite` again, which keeps
-//!   the lock alive.
+//! - On a request: get `start_ts`, then `Get` every row that is read or written.
+//! - Run the operation. If it needs another row, `Get` that from the same snapshot and run it
+//!   again. If it writes nothing, reply.
+//! - **12.1** `Prewrite` the primary, then all other rows.
+//! - **12.2** Once all are locked: get `commit_ts` and `Commit` the primary, which is the decision.
+//!   Reply, and notify the other rows once.
+//! - **12.6** `commit_ts` is taken after locking, so any reader that missed a lock has an older
+//!   snapshot.
+//! - On `Conflict`, or if the primary's lock is `Gone`: `RollBack` every row, back off
+//!   exponentially, and retry with a new `start_ts`. Fail after too many conflicts.
+//! - **12.3** On `Locked`: `Check` the other transaction's primary. `Commit` or `RollBack` the row
+//!   to match, or wait and `Get` again if it is alive.
+//! - Requests are resent with a doubling timeout, so that retries cannot overload a slow oracle.
+//! - **12.5** While waiting, resend the primary's `Prewrite` to keep its lock alive.
 //!
 //! # Tablet
 //!
 //! Each row has the paper's columns: *data* by `start_ts`, *write* by `commit_ts`, and one *lock*.
 //!
-//! - Upon `Get`: if the row is locked by a transaction that began earlier, `Locked`, because it may
-//!   have committed before this one began. Else the last that was written by then.
-//! - Upon `Prewrite`: `Conflict` if another one has the lock, or has written since `start_ts`, or
-//!   if this one was rolled back here (**12.4**: a late copy must not lock again). Else force data
-//!   and lock.
-//! - Upon `Commit`: if the lock is there, write the row and take the lock away, for the primary by
-//!   force. The primary says whether it is `Committed` or `Gone`.
-//! - Upon `Check` of a primary: what became of it. If its lock is there and nobody has renewed it
-//!   for `lock_ttl`, its worker is taken for dead: force the roll-back, then say so.
+//! - On `Get`: answer `Locked` if an older transaction holds the lock, since it may already have
+//!   committed. Otherwise return the snapshot's value.
+//! - On `Prewrite`: answer `Conflict` if another transaction holds the lock or has written since
+//!   `start_ts`, or if this one was rolled back here (**12.4**). Otherwise force the data and the
+//!   lock.
+//! - On `Commit`: if the lock is there, write the row and unlock it. The primary forces this, and
+//!   answers `Committed` or `Gone`.
+//! - On `Check`: report the outcome. If the lock has not been renewed for `lock_ttl`, force a
+//!   rollback first.
 //!
-//! # Serializable
+//! # Serializability
 //!
-//! Snapshot isolation lets two transactions each read what the other writes (*write skew*). With
-//! [`Isolation::Serializable`] a transaction that writes also writes back, as it was, what it has
-//! only read (*promotion*: Fekete and others, *Making Snapshot Isolation Serializable*, TODS 2005):
-//! then such two write the same row, and one of them conflicts.
-//!
-//! # What is built on it
-//!
-//! Three systems are operations of their own, each in a file: the metadata of a file system and
-//! doctors on call rely on rows that they do not write, and need the option; parcels do not.
+//! Snapshot isolation allows write skew. With [`Isolation::Serializable`], a writing transaction
+//! also writes back the rows that it only read, so that such transactions conflict (*promotion*:
+//! Fekete et al., *Making Snapshot Isolation Serializable*, TODS 2005). The file system and the
+//! on-call rule need this option; parcel tracking does not.
 //!
 //! # Costs
 //!
-//! Of a transaction that writes `w` keys and reads `r` others: 5w + 2r + 10 messages and w + 2
-//! forces. Of one that only reads `r` keys: 2r + 2 messages. The oracle forces once for each block.
+//! Writing `w` keys and reading `r` others takes 5w + 2r + 10 messages and w + 2 forces. Only
+//! reading takes 2r + 2 messages. The oracle forces once per block.
 //!
 //! # Deviations
 //!
-//! - The primary is always a row of the operation's own, with its answer: a request that comes
-//!   again finds it, and is answered the same.
-//! - Every row that is written is also read, so that a lock in the way is met, and cleaned up, by a
-//!   `Get`, and never by a `Prewrite`.
-//! - Whether a worker lives is judged by the time since its lock was renewed, on the clock of the
-//!   primary's tablet. In the paper a lock has a wall clock's time, and workers a token in a lock
+//! - The primary is a dedicated row that stores the operation's result, which deduplicates retries.
+//! - Every written row is also read, so only `Get` has to resolve stale locks.
+//! - A lock expires by the primary tablet's clock. The paper uses wall-clock times and a lock
 //!   service.
-//! - That a row other than the primary is committed or rolled back is not forced: it is found out
-//!   again.
-//! - Old versions and roll-backs are kept for ever. Notifications are another matter.
+//! - Commits and rollbacks of secondary rows are not forced, since the primary can restore them.
+//! - Old versions and rollbacks are kept forever. There are no notifications.
 //!
-//! # Promises
+//! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: transactions have strong
-//! snapshot isolation (each sees all that had ended when it began), or with the option are strictly
-//! serializable; an operation takes effect once, in all of its rows or in none. What a dead worker
-//! has left is ended by whoever finds it.
+//! snapshot isolation, or strict serializability with the option. Each operation takes effect
+//! atomically and at most once. A dead worker's locks are resolved by whoever finds them.
 //!
-//! **Cannot**: be serializable without the option; end in a given time where many write one row;
-//! keep a worker that is slower than `lock_ttl` from being rolled back; begin anything while the
-//! oracle is down, or end it while a tablet is.
+//! It cannot bound latency under contention, protect a worker slower than `lock_ttl` from rollback,
+//! or proceed while the oracle or a needed tablet is down.
 
 mod file_system;
 mod on_call;
@@ -101,34 +89,33 @@ use serde::Serialize;
 use tablet::Tablet;
 use worker::Worker;
 
-/// What a worker asks the oracle: a late answer to another question does not count.
+/// Identifies a timestamp request, so that late responses to earlier ones are ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Question {
-    /// For which operation.
     pub operation: RequestId,
-    /// The worker's life, and which of this life's.
+    /// The worker's incarnation, within which `nth` counts attempts.
     pub life: Incarnation,
-    /// The number.
+    /// The sequence number within that incarnation.
     pub nth: u32,
 }
 
-/// What a row has.
+/// The value of a row.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Value {
-    /// A key's.
+    /// The list stored under a key.
     List(Vec<i64>),
-    /// An operation's.
+    /// The result of a finished operation.
     Answer(Ret),
 }
 
-/// What has become of a transaction, by its primary.
+/// A transaction's status, according to its primary.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Fate {
-    /// It has taken effect.
-    Committed { commit_ts: Ts },
-    /// It never will.
+    Committed {
+        commit_ts: Ts,
+    },
     RolledBack,
-    /// Its worker is at it.
+    /// Still in progress.
     Alive,
 }
 
@@ -137,19 +124,19 @@ pub enum Fate {
 pub enum Msg {
     /// Worker to oracle: what time is it?
     GetTimestamp { question: Question },
-    /// Oracle to worker: this, and it was never before.
+    /// Oracle to worker: a new, unique timestamp.
     Timestamp { question: Question, ts: Ts },
-    /// Worker to tablet: what has the row, when the transaction begins?
+    /// Worker to tablet: read the row at the transaction's snapshot.
     Get { tx: Tx, row: Row },
-    /// Tablet to worker: this; nothing if it was never written.
+    /// Tablet to worker: the value, or `None` if the row was never written.
     Value { tx: Tx, row: Row, value: Option<Value> },
-    /// Tablet to worker: that depends on this other transaction.
+    /// Tablet to worker: the row is locked by another transaction.
     Locked { tx: Tx, row: Row, by: Tx },
-    /// Worker to tablet: lock the row, and keep what it is to have.
+    /// Worker to tablet: lock the row and stage its new value.
     Prewrite { tx: Tx, row: Row, value: Value },
     /// Tablet to worker: it is locked.
     Prewritten { tx: Tx, row: Row },
-    /// Tablet to worker: it is not, and never will be.
+    /// Tablet to worker: the row cannot be locked.
     Conflict { tx: Tx, row: Row },
     /// Worker to tablet: write the row, and unlock it.
     Commit { tx: Tx, row: Row, commit_ts: Ts },
@@ -159,9 +146,9 @@ pub enum Msg {
     Gone { tx: Tx },
     /// Worker to tablet: unlock the row, and leave it as it is.
     RollBack { tx: Tx, row: Row },
-    /// Worker to primary's tablet: what of this one, whose lock on a row `tx` has met?
+    /// Worker to primary's tablet: the status of `lock`, which blocks `tx` on `row`?
     Check { lock: Tx, tx: Tx, row: Row },
-    /// Primary's tablet to worker: this.
+    /// Primary's tablet to worker: the status of `lock`.
     Checked { lock: Tx, tx: Tx, row: Row, fate: Fate },
 }
 
@@ -174,11 +161,11 @@ pub enum Record {
     Prewritten { tx: Tx, row: Row, value: Value },
     /// Tablet: the row is written, and not locked any more.
     Committed { tx: Tx, row: Row, commit_ts: Ts },
-    /// Tablet: the row is not locked by this one, and never will be.
+    /// Tablet: the transaction is rolled back here, and may not lock the row again.
     RolledBack { tx: Tx, row: Row },
 }
 
-/// What workers wait for.
+/// A worker's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// An operation's next step, or to ask again.
@@ -188,17 +175,14 @@ pub enum Timer {
 /// One node of a store.
 #[derive(Debug)]
 pub enum Percolator {
-    /// Gives out timestamps.
     Oracle(Oracle),
-    /// Has a part of the rows.
     Tablet(Tablet),
-    /// Runs transactions.
     Worker(Worker),
 }
 
 type Context = Cx<Percolator>;
 
-/// The row that says what became of a transaction.
+/// Returns the primary row, which records a transaction's outcome.
 fn primary(tx: Tx) -> Row {
     Row::Answer(tx.operation)
 }

@@ -3,14 +3,14 @@
 use super::{Config, Context, Msg, Record, Ts};
 use node::NodeId;
 
-/// Counts.
+/// Issues increasing timestamps.
 #[derive(Debug)]
 pub struct Oracle {
-    /// How many timestamps one force is for.
+    /// The number of timestamps reserved per force.
     block: u64,
-    /// The last that was given out.
+    /// The last timestamp issued.
     last: Ts,
-    /// The last that may be, before the next force.
+    /// The highest timestamp that may be issued before the next force.
     reserved: Ts,
 }
 
@@ -19,7 +19,7 @@ impl Oracle {
         Self { block: config.reserve.max(1), last: 0, reserved: 0 }
     }
 
-    /// Nobody knows how many of the last block were given out.
+    /// Resumes above the last reserved block, any of which may have been issued.
     pub(super) fn on_start(&mut self, log: &[Record]) {
         for record in log {
             if let Record::Reserved { ts } = *record {

@@ -1,11 +1,11 @@
-//! Parcels: what scanners say of them comes late, twice and out of order. All that a call relies on
-//! it also writes, so snapshot isolation is enough.
+//! Parcel tracking, with scans that arrive late, twice and out of order. Each call writes every row
+//! that it relies on, so snapshot isolation is enough.
 
 use super::super::transactions::Key;
 use super::super::transactions::parcels::{Parcel, Stage, stock};
 use super::rows::{Rows, Stop};
 
-/// Changes what is in a warehouse.
+/// Updates a warehouse's list of parcels.
 fn change(
     rows: &mut Rows<'_>,
     warehouse: Key,
@@ -20,7 +20,7 @@ fn take(rows: &mut Rows<'_>, parcel: Key, warehouse: Key) -> Result<(), Stop> {
     change(rows, warehouse, |parcels| parcels.retain(|other| *other != parcel.0.into()))
 }
 
-/// A parcel has reached a stage, and with it all that come before. Says whether that is news.
+/// Advances a parcel to `stage` if that is later than its current one, and returns whether it was.
 pub(super) fn scan(rows: &mut Rows<'_>, key: Key, stage: Stage) -> Result<bool, Stop> {
     let parcel = Parcel::of(key, &rows.get(key)?);
     let is_news = stage as i64 > parcel.stage;
@@ -30,7 +30,7 @@ pub(super) fn scan(rows: &mut Rows<'_>, key: Key, stage: Stage) -> Result<bool, 
     Ok(is_news)
 }
 
-/// Writes down what was said last, whatever was said before.
+/// Sets a parcel's stage unconditionally.
 pub(super) fn report(rows: &mut Rows<'_>, key: Key, stage: Stage) -> Result<(), Stop> {
     let parcel = Parcel::of(key, &rows.get(key)?);
     let next = Parcel { stage: stage as i64, ..parcel };

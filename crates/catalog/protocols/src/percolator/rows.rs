@@ -2,23 +2,23 @@
 
 use super::super::transactions::{Key, Lists};
 
-/// Why an operation does not go on.
+/// The reason why an operation stopped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stop {
-    /// It has to see this row first.
+    /// This row must be read first.
     Unread(Key),
-    /// It never will.
+    /// The operation is rejected.
     Refused(&'static str),
 }
 
 /// Rows as an operation sees them: as they were when its transaction began, and its own changes.
 #[derive(Debug)]
 pub(super) struct Rows<'a> {
-    /// What has been read so far.
+    /// The rows fetched so far.
     read: &'a Lists,
-    /// What it would not do the same without.
+    /// The read set: the rows that the result depends on.
     pub(super) relied_on: Lists,
-    /// What it is to write.
+    /// The write set.
     pub(super) written: Lists,
 }
 
@@ -27,7 +27,7 @@ impl<'a> Rows<'a> {
         Self { read, relied_on: Lists::new(), written: Lists::new() }
     }
 
-    /// What a row had when the transaction began.
+    /// Returns a row's value in the transaction's snapshot.
     pub(super) fn first(&self, key: Key) -> Result<&'a [i64], Stop> {
         self.read.get(&key).map(Vec::as_slice).ok_or(Stop::Unread(key))
     }
@@ -41,7 +41,7 @@ impl<'a> Rows<'a> {
         Ok(list)
     }
 
-    /// What is written has been read, so that no dead transaction's lock is in the way.
+    /// Writes a row. It must have been fetched first, which resolves any stale lock on it.
     pub(super) fn set(&mut self, key: Key, list: Vec<i64>) -> Result<(), Stop> {
         self.first(key)?;
         self.written.insert(key, list);

@@ -1,12 +1,12 @@
-//! What an operation does to the rows that it finds.
+//! Executes an operation against a snapshot.
 
 use super::super::transactions::{Action, Step, balance, element};
 use super::rows::{Rows, Stop};
 use super::{Op, Ret, file_system, on_call, parcels};
 use node::RequestId;
 
-/// Does all of it, and says what it is answered. Who is stopped has changed nothing, and begins
-/// again when it has seen more.
+/// Runs all steps and returns the result. A stopped operation has no effect, and can be run again
+/// once more rows are fetched.
 pub(super) fn run(op: &Op, operation: RequestId, rows: &mut Rows<'_>) -> Result<Ret, Stop> {
     let mut reads = Vec::new();
     for (nth, &Step { key, action }) in op.steps.iter().enumerate() {

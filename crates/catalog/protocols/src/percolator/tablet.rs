@@ -1,10 +1,10 @@
-//! A tablet: rows, each changed by one record at a time.
+//! The tablet server, which updates each row atomically.
 
 use super::{Config, Context, Fate, Msg, Record, Row, Ts, Tx, Value, View, primary};
 use node::{Map, NodeId, Set};
 use std::time::Duration;
 
-/// A row is promised to a transaction.
+/// A transaction's lock on a row.
 #[derive(Clone, Copy, Debug)]
 struct Lock {
     tx: Tx,
@@ -12,20 +12,20 @@ struct Lock {
     renewed: Duration,
 }
 
-/// What is known of a row.
+/// The columns of one row.
 #[derive(Debug, Default)]
 struct Columns {
-    /// What it is to have, by who says so.
+    /// The staged values, by `start_ts`.
     data: Map<Ts, Value>,
     lock: Option<Lock>,
-    /// Who has committed, by the moment at which they did.
+    /// The `start_ts` of each committed write, by `commit_ts`.
     write: Map<Ts, Ts>,
-    /// Who must not lock it again (12.4).
+    /// The rolled-back transactions, which may not lock the row again.
     rolled_back: Set<Ts>,
 }
 
 impl Columns {
-    /// What has become of a transaction here, if that is known.
+    /// Returns the transaction's outcome in this row, if it is known.
     fn fate(&self, tx: Tx) -> Option<Fate> {
         let mut written = self.write.iter().filter(|(_, start_ts)| **start_ts == tx.start_ts);
         match written.next() {
@@ -39,7 +39,7 @@ impl Columns {
     }
 }
 
-/// Rows, and for how long their locks are believed.
+/// Stores a share of the rows.
 #[derive(Debug)]
 pub struct Tablet {
     lock_ttl: Duration,
@@ -51,7 +51,7 @@ impl Tablet {
         Self { lock_ttl: config.lock_ttl, rows: Map::new() }
     }
 
-    /// Locks count as renewed now: their workers could not be heard.
+    /// Replays the log. Locks count as just renewed, since workers could not reach this node.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         let now = cx.now();
         log.iter().for_each(|record| self.apply(record.clone(), now));
@@ -104,7 +104,7 @@ impl Tablet {
         }
     }
 
-    /// What was committed when the transaction began, if nobody is in the way who may have been.
+    /// Returns the snapshot's value, unless an older transaction holds the lock.
     fn on_get(&mut self, from: NodeId, tx: Tx, row: Row, cx: &mut Context) {
         let columns = self.rows.entry(row).or_default();
         if let Some(lock) = columns.lock
@@ -122,7 +122,7 @@ impl Tablet {
         let columns = self.rows.entry(row).or_default();
         match &mut columns.lock {
             Some(lock) if lock.tx == tx => {
-                lock.renewed = now; // 12.5
+                lock.renewed = now;
                 return cx.send(from, Msg::Prewritten { tx, row });
             }
             Some(_) => {
@@ -132,7 +132,7 @@ impl Tablet {
             None => {}
         }
         if columns.rolled_back.contains(&tx.start_ts) {
-            cx.mark("a write came after its roll-back"); // 12.4
+            cx.mark("a write came after its roll-back");
             return cx.send(from, Msg::Conflict { tx, row });
         }
         if columns.write.range(tx.start_ts..).next().is_some() {
@@ -143,7 +143,7 @@ impl Tablet {
         cx.send(from, Msg::Prewritten { tx, row });
     }
 
-    /// 12.2: for the primary this is the decision.
+    /// Commits a row. For the primary, this decides the transaction.
     fn on_commit(&mut self, from: NodeId, tx: Tx, row: Row, commit_ts: Ts, cx: &mut Context) {
         let columns = self.rows.entry(row).or_default();
         let (locked, fate) = (columns.is_locked_by(tx), columns.fate(tx));
@@ -170,7 +170,7 @@ impl Tablet {
         }
     }
 
-    /// 12.3: what became of a transaction by its primary, which is here. From now on it stays so.
+    /// Returns a transaction's status from its primary, rolling it back if its lock has expired.
     fn on_check(&mut self, tx: Tx, cx: &mut Context) -> Fate {
         let (now, row) = (cx.now(), primary(tx));
         let columns = self.rows.entry(row).or_default();

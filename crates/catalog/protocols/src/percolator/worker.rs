@@ -1,4 +1,4 @@
-//! A worker: runs transactions, and knows nothing durable.
+//! The worker, which runs transactions. It has no durable state.
 
 use super::rows::{Rows, Stop};
 use super::run::run;
@@ -9,24 +9,24 @@ use super::{
 use crate::backoff::{doubled, jittered};
 use node::{Map, NodeId, RequestId, Set};
 
-/// What an operation waits for.
+/// The state of an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
-    /// For its `start_ts`.
+    /// Waiting for `start_ts`.
     Starting,
-    /// For its rows.
+    /// Waiting for rows.
     Reading,
-    /// For their locks.
+    /// Waiting for locks.
     Locking,
-    /// For its `commit_ts`.
+    /// Waiting for `commit_ts`.
     Stamping,
-    /// For the primary.
+    /// Waiting for the primary to commit.
     Committing { commit_ts: Ts },
-    /// For others to be done.
+    /// Backing off after a conflict.
     Pausing,
 }
 
-/// An operation that it sees to.
+/// An operation in progress.
 #[derive(Debug)]
 struct Task {
     op: Op,
@@ -35,9 +35,9 @@ struct Task {
     tx: Tx,
     /// Rows that have not answered yet.
     missing: Set<Row>,
-    /// What keys had when it began.
+    /// The snapshot values read so far.
     lists: Lists,
-    /// What rows are to have.
+    /// The values to write.
     writes: Map<Row, Value>,
     /// How many attempts have ended with a conflict.
     conflicts: u32,
@@ -45,12 +45,12 @@ struct Task {
     repeats: u32,
 }
 
-/// Between clients and rows.
+/// Runs transactions for clients.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
     tasks: Map<RequestId, Task>,
-    /// Questions of this life.
+    /// The number of timestamp requests made in this incarnation.
     questions: u32,
 }
 
@@ -65,7 +65,7 @@ impl Worker {
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.tasks.contains_key(&request) {
-            return; // a copy: one reply answers both
+            return; // a duplicate: one reply answers both
         }
         let task = Task {
             op,
@@ -88,11 +88,11 @@ impl Worker {
             Msg::Value { tx, row, value } => self.on_value(tx, row, value, cx),
             Msg::Locked { tx, row, by } => {
                 cx.mark("a read met a lock");
-                cx.send(self.tablet(primary(by)), Msg::Check { lock: by, tx, row }); // 12.3
+                cx.send(self.tablet(primary(by)), Msg::Check { lock: by, tx, row });
             }
             Msg::Checked { lock, tx, row, fate } => self.on_checked(lock, tx, row, fate, cx),
             Msg::Prewritten { tx, row } => self.on_prewritten(tx, row, cx),
-            // In any other phase it speaks of a late copy.
+            // In any other phase, this answers a late duplicate.
             Msg::Conflict { tx, .. } => {
                 let phase = self.running(tx).map(|task| task.phase);
                 if matches!(phase, Some(Phase::Locking | Phase::Stamping)) {
@@ -110,7 +110,7 @@ impl Worker {
         }
     }
 
-    /// The task, if this is what it now tries.
+    /// Returns the task if `tx` is its current attempt.
     fn running(&mut self, tx: Tx) -> Option<&mut Task> {
         self.tasks.get_mut(&tx.operation).filter(|task| task.tx == tx)
     }
@@ -124,7 +124,7 @@ impl Worker {
         self.config.tablets[place % self.config.tablets.len()]
     }
 
-    /// A new question to the oracle.
+    /// Requests a new timestamp from the oracle.
     fn ask_time(&mut self, request: RequestId, phase: Phase, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         self.questions += 1;
@@ -138,14 +138,14 @@ impl Worker {
         self.ask(request, cx);
     }
 
-    /// Sends what it waits for an answer to, for the first time or again.
+    /// Sends or resends the current phase's requests.
     fn ask(&self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get(&request) else { return };
         let (tx, primary) = (task.tx, primary(task.tx));
         let is_locked = !task.missing.contains(&primary);
         match task.phase {
             Phase::Locking | Phase::Stamping if is_locked && task.repeats > 0 => {
-                self.prewrite(task, primary, cx); // 12.5
+                self.prewrite(task, primary, cx);
             }
             _ => {}
         }
@@ -198,7 +198,7 @@ impl Worker {
                 Phase::Reading
             }
             Phase::Stamping => Phase::Committing { commit_ts: ts },
-            _ => return, // told twice
+            _ => return, // a duplicate
         };
         self.enter(request, next, cx);
     }
@@ -206,7 +206,7 @@ impl Worker {
     fn on_value(&mut self, tx: Tx, row: Row, value: Option<Value>, cx: &mut Context) {
         let Some(task) = self.running(tx) else { return };
         if task.phase != Phase::Reading || !task.missing.remove(&row) {
-            return; // told twice
+            return; // a duplicate
         }
         match (row, value) {
             (_, Some(Value::Answer(ret))) => {
@@ -222,7 +222,7 @@ impl Worker {
         }
     }
 
-    /// All that it was to read is there.
+    /// Runs the operation once all requested rows have arrived.
     fn run(&mut self, request: RequestId, cx: &mut Context) {
         let isolation = self.config.isolation;
         let Some(task) = self.tasks.get_mut(&request) else { return };
@@ -251,16 +251,16 @@ impl Worker {
         let lists = lists.into_iter().map(|(key, list)| (Row::Key(key), Value::List(list)));
         task.writes = lists.chain([(primary(task.tx), Value::Answer(ret))]).collect();
         task.missing = task.writes.keys().copied().collect();
-        self.enter(request, Phase::Locking, cx); // 12.1
+        self.enter(request, Phase::Locking, cx);
     }
 
     fn on_prewritten(&mut self, tx: Tx, row: Row, cx: &mut Context) {
         let Some(task) = self.running(tx) else { return };
         if task.phase != Phase::Locking || !task.missing.remove(&row) {
-            return; // told twice
+            return; // a duplicate
         }
         if task.missing.is_empty() {
-            self.ask_time(tx.operation, Phase::Stamping, cx); // 12.2
+            self.ask_time(tx.operation, Phase::Stamping, cx);
         } else if row == primary(tx) {
             self.ask(tx.operation, cx);
         }
@@ -278,7 +278,7 @@ impl Worker {
         }
     }
 
-    /// This attempt never takes effect: its primary will not be committed.
+    /// Rolls back this attempt, then backs off or fails.
     fn begin_again(&mut self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         task.conflicts += 1;
@@ -295,7 +295,7 @@ impl Worker {
         cx.set_timer(pause, Timer::Next(request));
     }
 
-    /// 12.3: ends in this row what another one has left there, and asks for the row again.
+    /// Resolves another transaction's lock on a row, then reads the row again.
     fn on_checked(&mut self, lock: Tx, tx: Tx, row: Row, fate: Fate, cx: &mut Context) {
         let tablet = self.tablet(row);
         match fate {

@@ -1,10 +1,10 @@
-//! A broker: partitions, and who may write to them.
+//! The broker, which stores partitions and fences their producers.
 
 use super::log::{Log, Place};
 use super::{Config, Context, Entry, Msg, Op, Partition, Record, Ret};
 use node::{Map, NodeId, RequestId};
 
-/// Has the partitions of which it is the leader.
+/// Stores the partitions that it leads.
 #[derive(Debug)]
 pub struct Broker {
     me: NodeId,
@@ -34,7 +34,8 @@ impl Broker {
         cx.force(Record::Appended { partition, entry });
     }
 
-    /// A client is a producer without transactions, and its calls are its sequence.
+    /// Handles a client's request. A client is a non-transactional producer whose call numbers are
+    /// its sequence numbers.
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         let partition = op.partition();
         let leader = self.config.leader(partition);
@@ -63,7 +64,7 @@ impl Broker {
         }
     }
 
-    /// 7.1: forces a record before it acknowledges it.
+    /// Forces a record, then acknowledges it.
     pub(super) fn on_produce(
         &mut self,
         from: NodeId,
@@ -84,7 +85,7 @@ impl Broker {
         cx.send(from, Msg::Produced { partition, entry });
     }
 
-    /// 7.9, 7.12: a marker that is there already is acknowledged all the same.
+    /// Appends a transaction marker. A duplicate is only acknowledged.
     pub(super) fn on_marker(
         &mut self,
         from: NodeId,
@@ -100,7 +101,7 @@ impl Broker {
         cx.send(from, Msg::Marked { partition, id, epoch });
     }
 
-    /// How far the inputs of a partition are processed: what its offsets said last.
+    /// Returns the committed consumer offset of an input partition.
     pub(super) fn offset(&mut self, partition: Partition) -> u32 {
         self.log(partition).read_committed(0).last().map_or(0, |(_, offset)| *offset)
     }

@@ -5,17 +5,17 @@ use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, Set};
 use serde::Serialize;
 
-/// Where a transactional id stands.
+/// The state of a transactional id.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Txn {
     /// The newest epoch.
     epoch: u32,
-    /// Who has it; nobody if its transaction took too long.
+    /// The epoch's owner, or `None` after a transaction timeout.
     owner: Option<Owner>,
     state: State,
 }
 
-/// One life of a worker.
+/// One incarnation of a worker.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Owner {
     node: NodeId,
@@ -27,9 +27,9 @@ enum State {
     /// No transaction is open.
     #[default]
     Empty,
-    /// That of the newest epoch is, and writes to these.
+    /// The newest epoch has an open transaction on these partitions.
     Ongoing(Set<Partition>),
-    /// One of an earlier epoch is decided. These have still to hear of it.
+    /// An earlier epoch's transaction is decided, and these partitions still need its marker.
     Prepared { epoch: u32, commit: bool, partitions: Set<Partition> },
 }
 
@@ -45,7 +45,7 @@ impl Coordinator {
         Self { config: config.clone(), txns: Map::new() }
     }
 
-    /// What was decided when it crashed is written again.
+    /// Replays the log and resumes writing the markers of decided transactions.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         for record in log {
             if let Record::Transaction { id, txn } = record {
@@ -78,7 +78,7 @@ impl Coordinator {
         txn.epoch == epoch || !self.config.fencing
     }
 
-    /// 7.7: raises the epoch and aborts the old transaction.
+    /// Raises the epoch and aborts any open transaction.
     pub(super) fn on_init(
         &mut self,
         from: NodeId,
@@ -105,7 +105,7 @@ impl Coordinator {
         self.answer(id, cx);
     }
 
-    /// 7.8: a partition is known before anything is written to it.
+    /// Logs a transaction's partitions before anything is written to them.
     pub(super) fn on_add(
         &mut self,
         from: NodeId,
@@ -129,7 +129,7 @@ impl Coordinator {
         cx.send(from, Msg::Added { epoch });
     }
 
-    /// 7.9, 7.11: decides how the transaction of this epoch ends, and no other one.
+    /// Decides the outcome of this epoch's transaction.
     pub(super) fn on_end(
         &mut self,
         from: NodeId,
@@ -152,7 +152,7 @@ impl Coordinator {
         }
     }
 
-    /// Nobody may read past an open transaction, so none is open for ever.
+    /// Aborts a transaction that has been open for too long, since it blocks readers.
     pub(super) fn on_timeout(&mut self, id: u8, cx: &mut Context) {
         let txn = self.txn(id);
         if let State::Ongoing(partitions) = txn.state {
@@ -163,7 +163,7 @@ impl Coordinator {
         }
     }
 
-    /// Has the markers of a decided transaction written, and again until they are.
+    /// Sends the missing markers of a decided transaction, and sets the resend timer.
     pub(super) fn tell(&mut self, id: u8, cx: &mut Context) {
         let Some(txn) = self.txns.get(&id) else { return };
         if let State::Prepared { epoch, commit, partitions } = &txn.state {
@@ -176,7 +176,7 @@ impl Coordinator {
         }
     }
 
-    /// 7.9: when all partitions have heard, the next transaction may begin.
+    /// Counts a written marker. After the last one, the next transaction may begin.
     pub(super) fn on_marked(&mut self, partition: Partition, id: u8, epoch: u32, cx: &mut Context) {
         let Some(txn) = self.txns.get_mut(&id) else { return };
         let State::Prepared { epoch: ended, partitions, .. } = &mut txn.state else { return };
@@ -190,7 +190,7 @@ impl Coordinator {
         self.answer(id, cx);
     }
 
-    /// Tells the owner of the newest epoch that it may begin, as soon as that is so.
+    /// Sends `Ready` to the owner of the newest epoch, once no markers are outstanding.
     fn answer(&self, id: u8, cx: &mut Context) {
         if let Some(Txn { epoch, owner: Some(owner), state: State::Empty }) = self.txns.get(&id) {
             cx.send(owner.node, Msg::Ready { epoch: *epoch, life: owner.life });

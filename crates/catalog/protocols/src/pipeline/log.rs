@@ -1,14 +1,14 @@
-//! A partition: its entries, and what follows from them.
+//! A partition's log and the state derived from it.
 
 use super::Entry;
 use node::{Map, NodeId};
 use std::cmp::Ordering;
 
-/// A partition. All of it but the entries themselves follows from them, also after a restart.
+/// A partition. All other fields are derived from its entries.
 #[derive(Debug, Default)]
 pub struct Log {
     entries: Vec<Entry>,
-    /// The last record of each producer that has no transactions.
+    /// The last sequence number of each non-transactional producer.
     last: Map<NodeId, u32>,
     producers: Map<u8, Producer>,
     aborted: Vec<Aborted>,
@@ -21,11 +21,11 @@ struct Producer {
     epoch: u32,
     /// The sequence number that comes next.
     next: u32,
-    /// Where its open transaction begins.
+    /// The offset of the first record of its open transaction.
     first: Option<u32>,
 }
 
-/// Records of this producer between these offsets do not count.
+/// The offset range of a producer's aborted transaction.
 #[derive(Debug)]
 struct Aborted {
     id: u8,
@@ -36,18 +36,18 @@ struct Aborted {
 /// Whether an entry may be appended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Place {
-    /// It comes next.
+    /// The entry is next in sequence.
     Next,
-    /// It is there already.
+    /// The entry is a duplicate.
     Taken,
-    /// Something is missing before it, or its producer has gone on.
+    /// The entry is out of sequence.
     Gap,
-    /// Its epoch is older than this one.
+    /// The entry's epoch is older than this one.
     Fenced(u32),
 }
 
 impl Log {
-    /// 7.1: old epochs are fenced, and sequence numbers have neither gaps nor duplicates.
+    /// Checks an entry's epoch and sequence number.
     pub(super) fn place(&self, entry: &Entry, fencing: bool) -> Place {
         let (sequence, next) = match *entry {
             Entry::Plain { producer, sequence, .. } => {
@@ -102,13 +102,13 @@ impl Log {
         self.entries.len() as u32
     }
 
-    /// 7.10: where the first open transaction begins.
+    /// Returns the offset at which the first open transaction begins.
     pub(super) fn last_stable_offset(&self) -> u32 {
         let open = self.producers.values().filter_map(|producer| producer.first);
         open.min().unwrap_or(self.end())
     }
 
-    /// 7.10: what counts from an offset on, as far as it is certain; each with its offset.
+    /// Returns the committed records between `from` and the last stable offset, with their offsets.
     pub(super) fn read_committed(&self, from: u32) -> Vec<(u32, u32)> {
         let stable = (0..self.last_stable_offset()).zip(&self.entries).skip(from as usize);
         let counts = |(offset, entry): (u32, &Entry)| match *entry {

@@ -1,39 +1,36 @@
-//! Transactions over a partitioned log, as Kafka has them: consume, transform, produce, and each
-//! input counts once.
+//! Kafka-style transactions over a partitioned log: consume, transform and produce, exactly once.
 //!
-//! *Brokers* have partitions, which are logs. A *worker* reads inputs and writes outputs, and how
-//! far it has come, in one transaction over several partitions. The *coordinator* decides how a
-//! transaction ends, and has *markers* written into its partitions that say so. Workers with the
-//! same *transactional id* stand in for each other: an *epoch* tells the one of today from
-//! *zombies*, which have not heard that they are replaced.
+//! *Brokers* store partitions. A *worker* reads inputs, and writes outputs and its offset in one
+//! transaction. The *coordinator* decides each transaction and has *markers* written to its
+//! partitions. Workers with the same *transactional id* replace each other, and an *epoch* fences
+//! off the *zombies* that have been replaced.
 //!
 //! # Coordinator
 //!
-//! - **7.7** Upon `InitProducerId`: raise the epoch and abort the transaction that is open, both in
-//!   one forced record. Say `Ready` only when the markers of the one before are written: what it
-//!   has committed would not be seen otherwise.
-//! - **7.8** Upon `AddPartitions`: force them, **then** answer. No partition has a record of a
-//!   transaction that the coordinator does not know of.
-//! - **7.9** Upon `EndTxn`: force the decision, **then** write the markers, again until each
-//!   partition has its own; only then the next transaction begins.
-//! - **7.11** Each transaction has an epoch of its own, so whatever comes late from one does not
-//!   hit the next. A request with an old epoch is `Fenced`.
-//! - A transaction that is open for too long is aborted, and its epoch is over.
+//! - **7.7** On `InitProducerId`: raise the epoch and abort any open transaction, in one forced
+//!   record. Answer `Ready` only once the previous markers are written, so that its commits are
+//!   visible.
+//! - **7.8** On `AddPartitions`: force them, **then** answer.
+//! - **7.9** On `EndTxn`: force the decision, **then** resend the markers until every partition has
+//!   one. Only then may the next transaction begin.
+//! - **7.11** Each transaction has its own epoch, so late messages cannot affect the next one. An
+//!   old epoch is `Fenced`.
+//! - A transaction that stays open too long is aborted, which ends its epoch.
 //!
 //! # Broker
 //!
-//! - **7.1** Upon `Produce`: refuse epochs before the newest, pass over a gap in the sequence, and
-//!   say `Produced` of a record that is there already. Force others, **then** answer.
-//! - **7.12** A marker that comes again is acknowledged again.
+//! - **7.1** On `Produce`: reject old epochs, ignore a sequence gap, and acknowledge a duplicate.
+//!   Force any other record, **then** answer.
+//! - **7.12** A duplicate marker is acknowledged again.
 //! - **7.10** Consumers read up to the *last stable offset*, where the first open transaction
-//!   begins, and aborted records are left out.
+//!   begins, and skip aborted records.
 //!
 //! # Worker
 //!
-//! - Upon a start: `InitProducerId` behind the newest epoch, whoever has it. Upon `Fenced`: stand
-//!   by, and take over if the epoch stays what it is for longer than a transaction should take.
-//!   While its own transaction ends, a broker's `Fenced` is about a late copy of its own record.
-//! - Upon `Ready`: read on from the committed offset.
+//! - On start: `InitProducerId` for the next epoch. On `Fenced`: stand by, and take over if the
+//!   epoch stalls. While ending its own transaction, it ignores a broker's `Fenced`, which answers
+//!   a late duplicate.
+//! - On `Ready`: resume from the committed offset.
 //! - After an abort: process the same inputs again.
 //!
 //! # Costs
@@ -42,22 +39,20 @@
 //!
 //! # Deviations
 //!
-//! - A partition has one broker, with a forced log, and the coordinator is one node: replicas are
-//!   another subject.
-//! - `InitProducerId` names the epoch that it follows, so a late copy of one raises nothing.
-//! - Producers' epochs and sequence numbers are never forgotten, so there is nothing to verify when
-//!   a partition has the first record of a transaction.
-//! - Partitions are assigned to workers by configuration and not by a group's coordinator.
+//! - Partitions and the coordinator are not replicated.
+//! - `InitProducerId` names the epoch that it follows, so a late duplicate has no effect.
+//! - Producer state never expires, so a transaction's first record needs no verification.
+//! - Partitions are assigned by configuration, not by a consumer group.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss: each input has its output
-//! once, in the order of its partition; nobody reads what is aborted or still open; offsets are
-//! never ahead of outputs. When faults have ended, every transaction ends, also that of a worker
-//! that is lost for good, and every input is processed of which a worker is left.
+//! Under any loss, duplication, reordering, pause, crash and power loss: each input has one output,
+//! in partition order. Aborted and open records are never read, and offsets are never ahead of
+//! outputs. Once faults heal, every transaction ends, and every input with a surviving worker is
+//! processed.
 //!
-//! **Cannot**: process an input once. Only its output counts once, and whatever a worker does
-//! besides happens again. Show a consumer anything behind a transaction that is open.
+//! Only the output is exactly-once: a worker's other side effects may repeat. An open transaction
+//! hides all later records from consumers.
 
 mod broker;
 mod coordinator;
@@ -79,64 +74,61 @@ use worker::Worker;
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Worker to coordinator: let me have the epoch behind this one.
+    /// Worker to coordinator: grant the epoch that follows `after`.
     InitProducerId { id: u8, after: u32, life: Incarnation },
     /// Coordinator to worker: the transaction before has ended, and this epoch is yours.
     Ready { epoch: u32, life: Incarnation },
-    /// To a worker: your epoch is old. This one is known.
+    /// To a worker: its epoch is stale, and this is the newest known.
     Fenced { epoch: u32 },
     /// Worker to coordinator: the transaction of this epoch will write there.
     AddPartitions { id: u8, epoch: u32, partitions: Set<Partition> },
-    /// Coordinator to worker: I know.
+    /// Coordinator to worker: the partitions are logged.
     Added { epoch: u32 },
     /// Worker to broker: append this.
     Produce { partition: Partition, entry: Entry },
-    /// Broker to worker: it is there.
+    /// Broker to worker: the entry is durable.
     Produced { partition: Partition, entry: Entry },
     /// Worker to coordinator: the transaction is over.
     EndTxn { id: u8, epoch: u32, commit: bool },
-    /// Coordinator to broker: this is how it ended.
+    /// Coordinator to broker: write the transaction's outcome.
     WriteMarker { partition: Partition, id: u8, epoch: u32, commit: bool },
-    /// Broker to coordinator: the partition says so.
+    /// Broker to coordinator: the marker is durable.
     Marked { partition: Partition, id: u8, epoch: u32 },
     /// Worker to broker: how far are this partition's inputs processed?
     FetchOffset { partition: Partition, epoch: u32 },
-    /// Broker to worker: up to here.
+    /// Broker to worker: the committed offset.
     Offset { epoch: u32, offset: u32 },
-    /// Worker to broker: what comes next?
+    /// Worker to broker: fetch records from this offset.
     Fetch { partition: Partition, from: u32 },
-    /// Broker to worker: these, each with its offset.
+    /// Broker to worker: the records, with their offsets.
     Fetched { from: u32, records: Vec<(u32, u32)> },
 }
 
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Coordinator: where a transactional id stands.
+    /// Coordinator: the state of a transactional id.
     Transaction { id: u8, txn: Txn },
     /// Broker: the next entry of a partition.
     Appended { partition: Partition, entry: Entry },
 }
 
-/// A resend timer.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Coordinator: all markers of this transactional id.
+    /// Coordinator: resend the markers of this transactional id.
     Markers(u8),
-    /// Coordinator: the worker to end its transaction.
+    /// Coordinator: the transaction timeout.
     Timeout(u8),
-    /// Worker: the next answer, or its turn.
+    /// Worker: resend, poll or take over.
     Next,
 }
 
 /// One node of the pipeline.
 #[derive(Debug)]
 pub enum PartitionedLog {
-    /// Decides how transactions end.
     Coordinator(Coordinator),
-    /// Has partitions.
     Broker(Broker),
-    /// Consumes, transforms, produces.
     Worker(Worker),
 }
 

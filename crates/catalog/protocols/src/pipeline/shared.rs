@@ -1,5 +1,4 @@
-//! What clients and judges share with a pipeline over a partitioned log: operations, results,
-//! configuration, and what stands in a partition.
+//! The pipeline: the types shared by its protocol, clients and checks.
 
 use macros::Deserialize;
 use node::NodeId;
@@ -7,27 +6,26 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// Keeps the transactions' log.
+/// The transaction coordinator.
 pub const COORDINATOR: NodeId = NodeId(0);
 
-/// How many partitions outputs have, and inputs at most.
+/// The number of output partitions, and the maximum number of input partitions.
 pub const PARTITIONS: u8 = 2;
 
-/// What a partition is there for.
+/// The topic that a partition belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Topic {
-    /// What clients add.
+    /// The inputs that clients add.
     Input,
-    /// What the pipeline makes of it.
+    /// The pipeline's outputs.
     Output,
     /// How far inputs are processed: `__consumer_offsets`.
     Offsets,
 }
 
-/// A log of its own, in which order is kept.
+/// Identifies a partition: one ordered log of a topic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Partition {
-    /// What it is there for.
     pub topic: Topic,
     /// Its number in the topic.
     pub index: u8,
@@ -42,22 +40,19 @@ impl fmt::Debug for Partition {
 /// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// Let this be processed.
+    /// Adds an input.
     Add {
         /// The partition of the inputs.
         partition: u8,
         /// The input; no other one has this value.
         value: u32,
     },
-    /// What is in a partition of the outputs? Read committed.
-    Read {
-        /// The partition.
-        partition: u8,
-    },
+    /// Reads the committed records of an output partition.
+    Read { partition: u8 },
 }
 
 impl Op {
-    /// The partition that it is about.
+    /// Returns the partition that the operation accesses.
     pub fn partition(self) -> Partition {
         match self {
             Self::Add { partition, .. } => Partition { topic: Topic::Input, index: partition },
@@ -66,7 +61,7 @@ impl Op {
     }
 }
 
-/// What clients are told.
+/// The response to a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
     /// The input is in the log.
@@ -75,8 +70,8 @@ pub enum Ret {
     Outputs(Vec<u32>),
 }
 
-/// What the pipeline makes of an input: the partition of the output, and its value. It doubles the
-/// values that clients add, and no two inputs have the same output.
+/// Returns the partition and value of an input's output. It doubles the value, so outputs are
+/// unique.
 pub fn transform(input: u32) -> (Partition, u32) {
     let index = (input % u32::from(PARTITIONS)) as u8;
     (Partition { topic: Topic::Output, index }, input.rotate_left(1))
@@ -87,22 +82,19 @@ pub fn transform(input: u32) -> (Partition, u32) {
 pub enum Role {
     /// Decides how transactions end.
     Coordinator,
-    /// Has partitions.
+    /// Stores partitions.
     Broker,
     /// Consumes a partition of the inputs, transforms and produces. Its transactional id is the
     /// partition's number, which other workers may have, too.
-    Worker {
-        /// The partition.
-        partition: u8,
-    },
+    Worker { partition: u8 },
 }
 
-/// Where a worker writes how far it has come.
+/// Where a worker commits its consumer offset.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Offsets {
     /// In the transaction that has the outputs.
     Inside,
-    /// Behind it: an exhibit.
+    /// Separately, after the transaction. This is the broken variant.
     Apart,
 }
 
@@ -110,11 +102,11 @@ pub enum Offsets {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// How many brokers share the partitions. They have the numbers behind the coordinator's.
+    /// The number of brokers, whose node ids follow the coordinator's.
     pub brokers: u16,
     /// How many inputs go into a transaction.
     pub batch: u8,
-    /// Of a hundred transactions, a worker aborts so many itself.
+    /// The percentage of transactions that a worker aborts itself.
     pub trouble: u8,
     /// How long a node waits for an answer before it asks again.
     #[serde(with = "humantime_serde")]
@@ -125,9 +117,9 @@ pub struct Config {
     /// How long a fenced worker waits for a sign of life before it takes over.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// Whether old epochs are refused. Without it, this is an exhibit.
+    /// Whether old epochs are rejected. Turning it off gives a broken variant.
     pub fencing: bool,
-    /// Where workers write how far they have come.
+    /// Where workers commit their offsets.
     pub offsets: Offsets,
 }
 
@@ -139,19 +131,17 @@ impl Config {
     }
 }
 
-/// What stands in a partition.
+/// An entry in a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Entry {
     /// A record outside of transactions.
     Plain {
-        /// Who sent it.
         producer: NodeId,
         /// Grows from one record of a producer to the next.
         sequence: u32,
-        /// What it says.
         value: u32,
     },
-    /// A record of a transaction: it counts when the transaction is committed.
+    /// A transactional record, which is visible once its transaction commits.
     Data {
         /// The transactional id.
         id: u8,
@@ -159,7 +149,6 @@ pub enum Entry {
         epoch: u32,
         /// Its place among the records of this transaction in this partition.
         sequence: u32,
-        /// What it says.
         value: u32,
     },
     /// The transaction ends here.
@@ -168,25 +157,23 @@ pub enum Entry {
         id: u8,
         /// The epoch of the transaction.
         epoch: u32,
-        /// Whether it counts.
+        /// Whether the transaction committed.
         commit: bool,
     },
 }
 
-/// What a log holds for judges.
+/// An entry in a broker's log, as seen by the checks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Appended {
-    /// Where.
     pub partition: Partition,
-    /// What.
     pub entry: Entry,
 }
 
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// As the coordinator: transactional ids of which a transaction is open.
+    /// Coordinator: the transactional ids with an open transaction.
     pub open: Vec<u8>,
-    /// As a worker: the newest epoch that it knows.
+    /// Worker: the newest epoch that it knows.
     pub epoch: u32,
 }

@@ -6,7 +6,7 @@ use super::{
 use node::{Incarnation, Map, NodeId};
 use std::time::Duration;
 
-/// After so many attempts in a row a worker waits no longer than before.
+/// The number of attempts after which the backoff stops growing.
 const MOST_TRIES: u32 = 3;
 
 /// One producer with a transactional id. It does one thing at a time.
@@ -21,34 +21,34 @@ pub struct Worker {
     stage: Stage,
     /// The offset of the input that it has to process next.
     position: u32,
-    /// That of the one after this transaction.
+    /// The input offset after the current transaction.
     next: u32,
-    /// What this transaction writes, and no broker has acknowledged.
+    /// The transaction's writes that no broker has acknowledged yet.
     writes: Vec<(Partition, Entry)>,
     /// How often it was fenced since it last committed.
     tries: u32,
 }
 
-/// What a worker waits for.
+/// The state of a worker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
-    /// The next epoch, whoever has this one.
+    /// Requesting the next epoch, regardless of who has the current one.
     Starting,
-    /// Its turn: another worker has a newer epoch.
+    /// Standing by, because another worker has a newer epoch.
     Standby,
-    /// The next epoch, if the other one has not come further.
+    /// Requesting the next epoch, unless the other worker has made progress.
     Claiming,
-    /// How far the inputs are processed.
+    /// Fetching the committed offset.
     Seeking,
-    /// Inputs; it has found none so many times.
+    /// Fetching inputs, after `polls` empty responses.
     Reading { polls: u32 },
-    /// The coordinator to know where it will write.
+    /// Registering the transaction's partitions.
     Adding,
-    /// Brokers to have what it writes.
+    /// Waiting for the brokers to acknowledge its writes.
     Writing,
-    /// The transaction to end.
+    /// Waiting for the transaction to end.
     Ending { commit: bool },
-    /// A broker to have the offset: only where that stands apart from the transaction.
+    /// Committing the offset outside the transaction, in the broken variant.
     Committing,
 }
 
@@ -76,7 +76,7 @@ impl Worker {
         self.ask(cx);
     }
 
-    /// Asks for what it waits for, and again until it comes.
+    /// Sends the current stage's requests, and sets the resend timer.
     pub(super) fn ask(&mut self, cx: &mut Context) {
         let (id, epoch) = (self.id, self.epoch);
         let mut wait = self.config.resend;
@@ -118,7 +118,7 @@ impl Worker {
         self.ask(cx);
     }
 
-    /// The epoch behind the one that it knew is its own.
+    /// Takes ownership of the newly granted epoch.
     pub(super) fn on_ready(&mut self, epoch: u32, life: Incarnation, cx: &mut Context) {
         if life != cx.incarnation() || epoch != self.epoch + 1 {
             return;
@@ -146,7 +146,7 @@ impl Worker {
         self.go(stage, cx);
     }
 
-    /// Somebody has a newer epoch. Who has just started takes it away; others wait for their turn.
+    /// Handles a newer epoch. A worker that has just started takes over; any other stands by.
     pub(super) fn on_fenced(&mut self, from: NodeId, epoch: u32, cx: &mut Context) {
         let ending = matches!(self.stage, Stage::Ending { .. });
         if epoch <= self.epoch || ending && from != COORDINATOR {
@@ -170,7 +170,7 @@ impl Worker {
         }
     }
 
-    /// Outputs, and how far it will have come, make one transaction.
+    /// Begins a transaction with the outputs and the new offset.
     pub(super) fn on_fetched(&mut self, from: u32, records: &[(u32, u32)], cx: &mut Context) {
         let Some((last, _)) = records.last() else { return };
         if !matches!(self.stage, Stage::Reading { .. }) || from != self.position {
@@ -200,7 +200,7 @@ impl Worker {
         }
     }
 
-    /// The transaction ends when brokers have all of it.
+    /// Counts an acknowledged write, and ends the transaction after the last.
     pub(super) fn on_produced(&mut self, partition: Partition, entry: Entry, cx: &mut Context) {
         self.writes.retain(|write| *write != (partition, entry));
         if !self.writes.is_empty() {
@@ -221,7 +221,7 @@ impl Worker {
     }
 }
 
-/// Twice as long with each attempt.
+/// Returns `time` doubled for each attempt.
 fn longer(time: Duration, tries: u32) -> Duration {
     time * (1 << tries.min(MOST_TRIES))
 }

@@ -1,24 +1,24 @@
-//! A cache: what it remembers it may forget at any time, and in a crash it forgets it all.
+//! The cache, which may evict anything at any time and loses everything in a crash.
 
 use super::{Config, Content, Context, Lease, Msg, Page, Task, Version, View};
 use node::{Map, NodeId};
 use std::time::Duration;
 
-/// What is remembered of a page.
+/// The cached state of a page.
 #[derive(Clone, Copy, Debug)]
 enum Slot {
-    /// What stood there.
+    /// The cached content.
     Entry(Content),
-    /// Nothing older than this version is put here, and that under the lease alone (10.1, 10.3).
+    /// No content. Only the lease holder may fill it, with version `floor` or later.
     Tombstone { floor: Version, lease: Option<(Lease, Duration)> },
 }
 
-/// Some pages, as they are or were.
+/// An LRU cache of pages.
 #[derive(Debug)]
 pub struct Cache {
     capacity: usize,
     lease: Duration,
-    /// Each with the number of its last use.
+    /// Each slot, with the sequence number of its last use.
     slots: Map<Page, (Slot, u64)>,
     uses: u64,
     leases: u32,
@@ -44,7 +44,7 @@ impl Cache {
         cx: &mut Context,
     ) {
         if self.forget_older(page, minimum) {
-            cx.mark("an entry was older than what its reader has seen"); // 10.5
+            cx.mark("an entry was older than what its reader has seen");
         }
         self.uses += 1;
         let fresh = Slot::Tombstone { floor: minimum, lease: None };
@@ -53,7 +53,6 @@ impl Cache {
         let now = cx.now();
         match slot {
             Slot::Entry(content) => cx.send(from, Msg::Hit { task, content: *content }),
-            // 10.2
             Slot::Tombstone { lease: Some((_, until)), .. } if *until > now => {
                 cx.send(from, Msg::Wait { task });
             }
@@ -70,7 +69,7 @@ impl Cache {
         self.evict(cx);
     }
 
-    /// Forgets what has not been used for longest, if there is too much.
+    /// Evicts the least recently used slot if the cache is over capacity.
     fn evict(&mut self, cx: &mut Context) {
         while self.slots.len() > self.capacity {
             let oldest = self.slots.iter().min_by_key(|(_, (_, used))| *used);
@@ -95,7 +94,7 @@ impl Cache {
         self.slots.insert(page, (slot, self.uses));
     }
 
-    /// The version below which nothing is put here, for who has the present lease.
+    /// Returns the minimum version for a fill, if `lease` is the page's current lease.
     fn floor(&self, page: Page, lease: Lease) -> Option<Version> {
         match self.slots.get(&page)?.0 {
             Slot::Tombstone { floor, lease: Some((held, _)) } if held == lease => Some(floor),
@@ -109,8 +108,8 @@ impl Cache {
         }
     }
 
-    /// Nothing older than this version stays, or is put here (10.3). Where nothing is remembered no
-    /// lease is good, so nothing need be kept away. True if an entry has gone.
+    /// Invalidates versions older than `version`, and returns whether an entry was removed. An
+    /// absent page needs no tombstone, since it has no valid lease.
     fn forget_older(&mut self, page: Page, version: Version) -> bool {
         let Some((slot, _)) = self.slots.get_mut(&page) else { return false };
         match slot {

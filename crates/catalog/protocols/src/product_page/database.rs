@@ -1,15 +1,15 @@
-//! The database: the pages with their versions, and what their caches have not heard of yet.
+//! The database, which stores versioned pages and sends invalidations to the caches.
 
 use super::{Config, Content, Context, Msg, Page, Record, Timer, Version, View};
 use node::{Map, NodeId, RequestId};
 
-/// Pages, requests that are done, and what is to be invalidated: all of it out of the log.
+/// Stores pages, finished requests and pending invalidations, all recovered from the log.
 #[derive(Debug)]
 pub struct Database {
     config: Config,
     pages: Map<Page, Content>,
     done: Map<RequestId, Version>,
-    /// Up to which version a page's cache has said that it has heard of it (10.4).
+    /// The highest version of each page whose invalidation its cache has acknowledged.
     heard: Map<Page, Version>,
 }
 
@@ -40,7 +40,7 @@ impl Database {
         }
     }
 
-    /// Pages of which the cache may have an older version.
+    /// Returns the pages with an unacknowledged invalidation.
     fn unheard(&self) -> impl Iterator<Item = Page> {
         let heard = |page| self.heard.get(page).copied().unwrap_or(0);
         let unheard =
@@ -74,7 +74,7 @@ impl Database {
         cx.send(from, Msg::Written { request: operation, version });
     }
 
-    /// Tells the page's cache, at first, and again until it has heard (10.4).
+    /// Sends a page's invalidation, and sets the resend timer.
     pub(super) fn invalidate(&mut self, page: Page, cx: &mut Context) {
         let version = self.content(page).version;
         cx.send(self.config.cache_of(page), Msg::Invalidate { page, version });
@@ -83,7 +83,7 @@ impl Database {
 
     pub(super) fn on_heard(&mut self, page: Page, version: Version, cx: &mut Context) {
         if self.heard.get(&page).is_some_and(|heard| *heard >= version) {
-            return; // told twice
+            return; // a duplicate
         }
         let record = Record::Heard { page, version };
         self.apply(&record);

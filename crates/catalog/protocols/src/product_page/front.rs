@@ -1,30 +1,30 @@
-//! A front: between clients, caches and the database. It knows what its clients have seen, and
-//! when it has forgotten that.
+//! The front end, which serves clients from the caches and the database, and tracks the versions
+//! that each has seen.
 
 use super::{Config, Content, Context, Lease, Msg, Op, Page, Ret, Task, Timer, Version, View};
 use node::{Map, NodeId, RequestId, Set};
 
-/// What a request waits for.
+/// The state of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
-    /// For the cache.
+    /// Waiting for the cache.
     Asking,
-    /// For another reader, who fills the cache.
+    /// Waiting for another reader to fill the cache.
     Waiting,
-    /// For the database's page.
+    /// Waiting for the database's page.
     Reading { lease: Option<Lease> },
-    /// For the database's word on the write.
+    /// Waiting for the response to the write.
     Writing,
 }
 
-/// Requests that it sees to.
+/// Serves client requests with read-your-writes and monotonic reads.
 #[derive(Debug)]
 pub struct Front {
     config: Config,
     tasks: Map<RequestId, (Op, Phase)>,
-    /// The highest version of a page that each client has read or written in this life (10.5).
+    /// The highest version of each page that each client has seen in this incarnation.
     seen: Map<(NodeId, Page), Version>,
-    /// Which pages have been read from the database in this life, and for whom.
+    /// The clients and pages for which this incarnation has read the database.
     asked: Set<(NodeId, Page)>,
 }
 
@@ -36,7 +36,7 @@ impl Front {
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.tasks.contains_key(&request) {
-            return; // a copy: one reply answers both
+            return; // a duplicate: one reply answers both
         }
         match op {
             Op::Read { .. } => self.ask(request, op, cx),
@@ -44,7 +44,8 @@ impl Front {
         }
     }
 
-    /// Asks the cache, if it is known what is new enough; else the database knows best (10.5).
+    /// Reads from the cache if the client's minimum version is known, and otherwise from the
+    /// database.
     fn ask(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.minimum(request.client, op.page(), cx).is_some() {
             return self.go(request, op, Phase::Asking, cx);
@@ -53,14 +54,14 @@ impl Front {
         self.go(request, op, Phase::Reading { lease: None }, cx);
     }
 
-    /// The highest version of the page that this client has seen, if that is known. A later life
-    /// does not know it before the database has been asked: what it says covers earlier lives.
+    /// Returns the highest version of `page` that `client` has seen. After a restart it is unknown
+    /// until the database has been read.
     fn minimum(&self, client: NodeId, page: Page, cx: &Context) -> Option<Version> {
         let known = cx.incarnation() == 1 || self.asked.contains(&(client, page));
         known.then(|| self.seen.get(&(client, page)).copied().unwrap_or(0))
     }
 
-    /// A request's next step, or the same one again.
+    /// Enters `phase` and sends its request.
     fn go(&mut self, request: RequestId, op: Op, phase: Phase, cx: &mut Context) {
         let Config { database, patience, pause, .. } = self.config;
         let (page, task) = (op.page(), Task { request, life: cx.incarnation() });
@@ -131,7 +132,7 @@ impl Front {
         }
     }
 
-    /// What is asked and what it waits for, if the task is one of this life.
+    /// Returns a task's operation and phase, if it belongs to this incarnation.
     fn current(&self, task: Task, cx: &Context) -> Option<(Op, Phase)> {
         let ours = task.life == cx.incarnation();
         self.tasks.get(&task.request).copied().filter(|_| ours)

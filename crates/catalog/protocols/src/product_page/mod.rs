@@ -1,71 +1,61 @@
-//! A cache beside a database: what it has may be old, but is never wrong, and not old for ever.
+//! A look-aside cache whose entries may be stale, but never wrong or stale forever.
 //!
-//! One *database* keeps the pages and counts the versions of each. *Caches* remember what was read;
-//! each page has one of them. *Fronts* serve clients: each client has one, which knows what it has
-//! shown to it. The rules are those of leases (Nishtala and others, *Scaling Memcache at Facebook*,
-//! 2013) and of session guarantees (Terry and others, 1994).
+//! One *database* stores versioned pages. Each page belongs to one *cache*, and each client uses
+//! one *front end*. The rules combine leases (Nishtala et al., *Scaling Memcache at Facebook*,
+//! 2013) with session guarantees (Terry et al., 1994).
 //!
-//! # Front
+//! # Front end
 //!
-//! - Upon a read: `Get` the page from its cache. Upon `Hit`: reply. Upon `Miss`, which bears a
-//!   lease: `Read` it from the database, reply, and `Fill` the cache with it, under that lease.
-//!   Upon `Wait` (another one fills it): ask again after a pause.
-//! - No answer from the cache: read from the database, and leave the cache alone.
-//! - Upon a write: `Write` it to the database, and say so when it is done. The cache is none of the
-//!   writer's business (10.4).
-//! - **10.5** Every `Get` bears the highest version that its client has read or written here: an
-//!   entry below it is a miss. A front that has lost this in a crash asks the database instead,
-//!   once for each client and page.
+//! - On a read: `Get` the page from its cache. On `Hit`: reply. On `Miss`, which carries a lease:
+//!   `Read` from the database, reply, and `Fill` the cache under that lease. On `Wait`: retry after
+//!   a pause.
+//! - If the cache does not answer: read from the database without filling.
+//! - On a write: `Write` to the database and reply. Writers never touch the cache.
+//! - **10.5** Every `Get` carries the highest version that its client has seen, and an older entry
+//!   is a miss. After a restart, each client's first read of a page goes to the database.
 //!
 //! # Cache
 //!
-//! Of each page it remembers an *entry*, or a *tombstone*: the version below which nothing is put
-//! in its place, and who holds the lease.
+//! A page has either an *entry* or a *tombstone*, which holds a minimum version and the current
+//! lease.
 //!
-//! - **10.1** Upon `Get` without an entry: a tombstone and a lease. **10.2** One at a time: while a
-//!   lease lasts, others wait.
-//! - **10.3** Upon `Invalidate` with a version: an older entry becomes a tombstone of that version,
-//!   and an older tombstone gets it. Say `Heard`.
-//! - Upon `Fill`: only under the lease that the tombstone names, and with nothing older than it. A
-//!   refused front has read the database before the write that made the tombstone.
-//! - What has not been used for longest is forgotten when there are too many pages; with a
-//!   tombstone its lease is gone too. That is why a version alone does not do, and a lease is asked
-//!   for: it says that the tombstone has been here ever since.
+//! - **10.1** On a `Get` without an entry: create a tombstone and grant a lease.
+//! - **10.2** While a lease lasts, other readers wait.
+//! - **10.3** On `Invalidate`: replace an older entry with a tombstone of that version, or raise
+//!   the tombstone's. Answer `Heard`.
+//! - On `Fill`: accept it only under the tombstone's lease, and only at or above its version.
+//! - Eviction is LRU, and drops a tombstone's lease too. This is why a version alone is not enough:
+//!   the lease proves that the tombstone was never evicted.
 //!
 //! # Database
 //!
-//! - Upon `Write`: force the page with its next version and the request's id, and say `Written`. A
-//!   request that is done already is answered again.
-//! - **10.4** What is to be invalidated is what the log says: the newest version of a page, of
-//!   which its cache has not said that it has `Heard`. After a short time `Invalidate` is sent to
-//!   it, again until it has heard, and after every start. So it is lost with no writer, nor with
-//!   the database's own memory.
+//! - On `Write`: force the page, its next version and the request id, and answer `Written`. A
+//!   duplicate gets the same answer.
+//! - **10.4** Invalidations come from the log. Each page's newest version is resent to its cache
+//!   until it is `Heard`, also after a restart, so no crash can lose one.
 //!
 //! # Costs
 //!
-//! A hit: 2 messages. A miss: 5 messages. A write: 4 messages and 1 force. A reader in a front's
-//! later life: 2 messages, once. The article's version asks the database for the page's version
-//! at every read, which is what a cache is there to spare.
+//! A hit takes 2 messages, a miss 5, and a write 4 messages and 1 force. A first read after a front
+//! end restarts takes 2.
 //!
 //! # Deviations
 //!
-//! - An invalidation does not revoke the lease, as rule 10.1 would. The tombstone's version refuses
-//!   older fills instead, so a front that has read the new version may still fill the cache.
-//! - A lease that has run out is good until another one is given.
-//! - `Heard` is not forced: what is lost of it is sent again.
-//! - The database keeps every request's id for ever. `idempotency` shows how they are thrown
-//!   away.
+//! - An invalidation does not revoke the lease, as it does in Memcache. The tombstone's version
+//!   rejects older fills instead, so a reader of the new version may still fill.
+//! - An expired lease stays valid until another is granted.
+//! - `Heard` is not forced; losing it only repeats an invalidation.
+//! - The database keeps request ids forever. `idempotency` shows how to expire them.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! Under any loss, duplication, reordering, pause, crash and power loss, with any cache or front
-//! lost for good: a client reads nothing that was not committed, and nothing older than it has read
-//! or written; every write takes effect at most once; when nothing goes on any more, no cache has
-//! anything but the newest version; after heal every operation ends.
+//! Under any loss, duplication, reordering, pause, crash and power loss, and permanent failure of
+//! caches or front ends: a client reads only committed versions, none older than it has seen.
+//! Writes take effect at most once. Once faults heal, every operation ends and no cache stays
+//! stale.
 //!
-//! **Cannot**: give linearizable reads, for a client reads old versions until the invalidation has
-//! come; say how long that takes, for the way to the cache may be cut; give anything to a client
-//! that goes from one front to another; serve what is not in a cache while the database is down.
+//! Reads are not linearizable, and staleness is unbounded during a partition. Session guarantees do
+//! not follow a client to another front end. Uncached pages need the database to be up.
 
 mod cache;
 mod database;
@@ -83,22 +73,21 @@ use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
 
-/// A client's request as one life of its front sees to it: what comes for an earlier life may be
-/// older than what its client has seen since.
+/// A client request in one incarnation of its front end. Responses to earlier incarnations are
+/// ignored, since they may be older than what the client has seen.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Task {
-    /// Whose.
     pub request: RequestId,
-    /// The front's life.
+    /// The front end's incarnation.
     pub life: Incarnation,
 }
 
 /// The right to fill a page, as a cache gives it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Lease {
-    /// The cache's life: a later one remembers no tombstone of this one.
+    /// The cache's incarnation, since a restart loses all tombstones.
     pub life: Incarnation,
-    /// Which of this life's.
+    /// The attempt's number in this incarnation.
     pub nth: u32,
 }
 
@@ -109,9 +98,9 @@ pub enum Msg {
     Get { task: Task, page: Page, minimum: Version },
     /// Cache to front: here it is.
     Hit { task: Task, content: Content },
-    /// Cache to front: it is not here. You fill it.
+    /// Cache to front: a miss, with a lease to fill the page.
     Miss { task: Task, lease: Lease },
-    /// Cache to front: it is not here, and another one fills it.
+    /// Cache to front: a miss, but another reader holds the lease.
     Wait { task: Task },
     /// Front to cache: this is what the database has, under that lease.
     Fill { page: Page, lease: Lease, content: Content },
@@ -119,22 +108,22 @@ pub enum Msg {
     Read { task: Task, page: Page, lease: Option<Lease> },
     /// Database to front: here it is.
     Row { task: Task, content: Content, lease: Option<Lease> },
-    /// Front to database: let this stand on the page.
+    /// Front to database: set the page's price.
     Write { request: RequestId, page: Page, price: u32 },
-    /// Database to front: it does, now or before, as this version.
+    /// Database to front: the write is committed as this version.
     Written { request: RequestId, version: Version },
-    /// Database to cache: nothing older than this version is any good.
+    /// Database to cache: drop everything older than this version.
     Invalidate { page: Page, version: Version },
-    /// Cache to database: there is nothing older here, and never will be.
+    /// Cache to database: acknowledges `Invalidate`.
     Heard { page: Page, version: Version },
 }
 
-/// What stands in the database's log.
+/// A record in the database's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// This request's write.
     Committed { operation: RequestId, page: Page, content: Content },
-    /// The page's cache has heard of this version.
+    /// The page's cache has acknowledged the invalidation of this version.
     Heard { page: Page, version: Version },
 }
 
@@ -143,18 +132,15 @@ pub enum Record {
 pub enum Timer {
     /// A front: a request's next step.
     Next(RequestId),
-    /// The database: the cache has not said that it has heard of a write to this page.
+    /// Database: send or resend this page's invalidation.
     Invalidate(Page),
 }
 
 /// One node of a cached shop.
 #[derive(Debug)]
 pub enum VersionedCache {
-    /// Keeps the pages.
     Database(Database),
-    /// Remembers some.
     Cache(Cache),
-    /// Serves clients.
     Front(Front),
 }
 

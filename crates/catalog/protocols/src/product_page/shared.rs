@@ -1,5 +1,4 @@
-//! What clients and judges share with every cache of product pages: operations, results,
-//! configuration, and what an invariant may look at.
+//! Cached product pages: the types shared by their protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{Map, NodeId, RequestId};
@@ -15,12 +14,10 @@ id! {
     Page(u8), "page {}"
 }
 
-/// What stands on a page, and as which version of it.
+/// One version of a page.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Content {
-    /// Which.
     pub version: Version,
-    /// What.
     pub price: u32,
 }
 
@@ -33,22 +30,14 @@ impl fmt::Debug for Content {
 /// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// What stands on this page?
-    Read {
-        /// Which.
-        page: Page,
-    },
-    /// Let this stand there.
-    Write {
-        /// Where.
-        page: Page,
-        /// What.
-        price: u32,
-    },
+    /// Reads a page.
+    Read { page: Page },
+    /// Sets a page's price.
+    Write { page: Page, price: u32 },
 }
 
 impl Op {
-    /// The page that it is about.
+    /// Returns the page that the operation accesses.
     pub fn page(self) -> Page {
         match self {
             Self::Read { page } | Self::Write { page, .. } => page,
@@ -56,16 +45,13 @@ impl Op {
     }
 }
 
-/// What clients are told.
+/// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// This stands there, or has stood there a short time ago.
+    /// The page's content, which may be stale.
     Page(Content),
-    /// It has become this version.
-    Written {
-        /// Which.
-        version: Version,
-    },
+    /// The write is committed as this version.
+    Written { version: Version },
 }
 
 /// A node's configuration.
@@ -78,10 +64,10 @@ pub struct Config {
     pub caches: u16,
     /// How many pages a cache remembers something of.
     pub capacity: u16,
-    /// How long a cache waits for the one whom it has told to fill a page.
+    /// How long a reader has to fill a page before another gets the lease.
     #[serde(with = "humantime_serde")]
     pub lease: Duration,
-    /// How long after a commit its invalidation is sent: the log is read a little later.
+    /// The delay between a commit and its invalidation.
     #[serde(with = "humantime_serde")]
     pub lag: Duration,
     /// How long a node waits for an answer.
@@ -104,7 +90,7 @@ impl Config {
 pub enum Role {
     /// Keeps the pages.
     Database,
-    /// Remembers some of them for a while.
+    /// Caches some of the pages.
     Cache,
     /// Serves clients.
     Front,
@@ -113,31 +99,29 @@ pub enum Role {
 /// A write, as the database has committed it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Commit {
-    /// Whose.
+    /// The request that caused it.
     pub operation: RequestId,
-    /// Where.
     pub page: Page,
-    /// What stands there by it.
+    /// The page's content after the write.
     pub content: Content,
 }
 
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// At the database: what was committed, in order.
+    /// Database: what was committed, in order.
     pub commits: Vec<Commit>,
 }
 
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// At a cache: what it has.
+    /// Cache: the cached pages.
     pub cached: Map<Page, Content>,
-    /// At a front: what it has begun and not ended.
+    /// Front end: the operations in progress.
     pub running: Vec<RequestId>,
-    /// At the database: the versions of which the page's cache has said that there is nothing older
-    /// there, and never will be.
+    /// Database: the highest acknowledged invalidation of each page.
     pub heard: Map<Page, Version>,
-    /// At the database: pages of which the cache has not said that yet for the newest version.
+    /// Database: the pages whose newest invalidation is unacknowledged.
     pub unheard: Vec<Page>,
 }

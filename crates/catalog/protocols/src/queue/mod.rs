@@ -177,14 +177,14 @@ pub enum Record {
     Acked { stamp: Stamp },
     /// Broker, in a snapshot: a producer's last stamp.
     Last { stamp: Stamp },
-    /// Store: the effect, the inbox row and the outbox row, in one record (7.2).
+    /// Store: the effect, the inbox row and the outbox row, in one record.
     Committed { id: RequestId, job: Job, reply_to: Option<Stamp>, ret: Ret },
     /// Store: an outbox row that repeats an earlier reply.
     Again { id: RequestId, reply_to: Stamp, ret: Ret },
-    /// Store: the relay has published this row of the outbox (7.5).
+    /// Store: the relay has published this row of the outbox.
     Marked { reply_to: Stamp },
     /// Store, in a snapshot: a line of an account's statement, or a dead letter, whose inbox row
-    /// has been thrown away.
+    /// has been deleted.
     Kept { id: RequestId, job: Job, ret: Ret },
 }
 

@@ -1,4 +1,4 @@
-//! A producer: it numbers what it publishes, and sends it until the broker has it (7.1).
+//! A producer: it numbers what it publishes, and sends it until the broker has it.
 
 use super::{Config, Context, Letter, Msg, Stamp, Timer};
 use node::{Map, NodeId};

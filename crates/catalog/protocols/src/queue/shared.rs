@@ -91,11 +91,11 @@ pub enum Role {
 /// The state recorded in a node's log. Effects are listed individually to reveal duplicates.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// At the broker: the jobs that are in the queue, the oldest one first.
+    /// Broker: the jobs that are in the queue, the oldest one first.
     pub queued: Vec<(RequestId, Job)>,
-    /// At the store: each account's statement, in the order of its lines.
+    /// Store: each account's statement, in the order of its lines.
     pub done: Map<u16, Vec<(RequestId, u32)>>,
-    /// At the store: the dead letters.
+    /// Store: the dead letters.
     pub dead: Vec<RequestId>,
 }
 

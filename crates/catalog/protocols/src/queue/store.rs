@@ -136,7 +136,7 @@ impl Store {
         self.outbox.retain(|row| row.1 != reply_to);
     }
 
-    /// Throws away inbox rows whose retention time is over, and compacts the log.
+    /// Deletes inbox rows whose retention time is over, and compacts the log.
     pub(super) fn on_sweep(&mut self, cx: &mut Context) {
         let (now, before) = (cx.now(), self.inbox.len());
         self.inbox.retain(|_, row| row.since + self.config.retention > now);

@@ -96,7 +96,7 @@ fn a_message_is_durable_before_its_producer_knows() {
     assert_eq!(open(&broker), 1);
 }
 
-/// 7.1: what comes after a gap is not taken; an older life is not heard.
+/// 7.1: what comes after a gap is not taken; an older incarnation is not heard.
 #[test]
 fn a_gap_is_not_taken_and_an_older_life_not_heard() {
     let mut broker = machine(Role::Broker);
@@ -220,7 +220,8 @@ fn a_transaction_is_one_record() {
     assert_eq!(store.durable().done[&0], [(id, 5)]);
 }
 
-/// 7.5: the relay publishes, then marks; what is not marked is published again by the next life.
+/// 7.5: the relay publishes, then marks; what is not marked is published again by the next
+/// incarnation.
 #[test]
 fn the_relay_marks_what_is_published() {
     let mut store = machine(Role::Store);
@@ -247,7 +248,7 @@ fn what_is_dead_is_never_done() {
     assert_eq!(durable.done[&0], [(request(1), 5)], "a dead job takes no line");
 }
 
-/// Inbox rows are thrown away after the retention time; statements, dead letters and replies stay.
+/// Inbox rows are deleted after the retention time; statements, dead letters and replies stay.
 #[test]
 fn the_inbox_forgets_and_the_statement_does_not() {
     let mut store = machine(Role::Store);

@@ -65,7 +65,7 @@ impl<M: Machine> Raft<M> {
     /// Starts the election of the next term.
     fn stand(&mut self, cx: &mut Cx<Self>) {
         self.await_election(cx);
-        // 4.1 Its vote for itself is on disk before anyone hears of the term.
+        // Its vote for itself is on disk before anyone hears of the term.
         self.enter(self.term + 1, Some(self.me), cx);
         self.role = Role::Candidate { votes: Members::default().with(self.me) };
         for server in self.others().iter() {
@@ -93,7 +93,7 @@ impl<M: Machine> Raft<M> {
         if newer || granted {
             self.follow(None, cx);
         }
-        // 4.1 Forced before the answer leaves.
+        // Forced before the answer leaves.
         if granted && (newer || self.voted_for.is_none()) {
             self.enter(term, Some(candidate), cx);
         } else if newer {

@@ -1,72 +1,69 @@
-//! Raft: a replicated state machine, after Ongaro and Ousterhout (In search of an understandable
-//! consensus algorithm, 2014) and Ongaro's thesis (2014), whose sections are named here.
+//! Raft, following Ongaro and Ousterhout (*In search of an understandable consensus algorithm*,
+//! 2014) and Ongaro's thesis (2014).
 //!
-//! **Elections** (`election.rs`, thesis 3.4)
-//! - 4.1 A server forces its term and its vote before anything that depends on them leaves it. It
-//!   votes once in a term.
-//! - 4.3 It votes only for a log that is at least as new as its own: by the last entry's term,
-//!   then by its index.
-//! - It does not listen to candidates while it hears from a leader (thesis 4.2.3): a server that
-//!   has been removed and does not know it must not disturb the others.
+//! # Elections (thesis 3.4)
+//!
+//! - 4.1 A server forces its term and vote before sending anything that depends on them, and votes
+//!   once per term.
+//! - 4.3 It votes only for a log at least as up to date as its own: by last term, then by index.
+//! - It ignores candidates while it hears from a leader (thesis 4.2.3), so that a removed server
+//!   cannot disrupt the cluster.
 //! - Pre-Vote (thesis 9.6): a server increments its term only after a majority has said that it
-//!   would vote for it. So a server that cannot win, because it is partitioned or its log or
-//!   configuration is stale, does not raise the term and outbid one that can.
+//!   would vote for it. So a partitioned or stale server does not outbid one that can win.
 //!
-//! **Replication** (`replication.rs`, thesis 3.5, 3.6)
-//! - 4.2 A follower forces new entries before it acknowledges them; a leader counts itself only
-//!   for entries that it has forced.
-//! - 4.4 A leader commits an entry of its *own* term once a majority holds it, and with it all
-//!   before it; never an older entry by counting.
-//! - 4.5 A follower truncates its log only where an entry of the leader's has another term than
-//!   its own at the same index, never because a message is short.
+//! # Replication (thesis 3.5, 3.6)
 //!
-//! **Reads** (`reads.rs`, thesis 6.4)
-//! - 4.6 A leader begins its term with a no-op, and serves no read before it is committed.
-//! - 4.7 ReadIndex: upon a query it notes its commit index and begins a new round of messages.
-//!   Once a majority has answered that round or a later one it still led when it noted the index,
-//!   and it answers when it has applied all up to there.
+//! - 4.2 A follower forces entries before acknowledging them, and a leader counts itself only for
+//!   entries that it has forced.
+//! - 4.4 A leader commits by counting replicas only for entries of its *own* term. Earlier entries
+//!   commit with them.
+//! - 4.5 A follower truncates its log only at a conflicting entry, never because a message is
+//!   short.
 //!
-//! **Membership** (`membership.rs`, thesis 4)
-//! - 4.8 One server at a time is added or removed, and a server goes by the latest configuration
-//!   in its log, committed or not. A leader begins a change only when the one before is committed
-//!   and an entry of its own term is, too (Ongaro's correction of 2015).
-//! - A leader that is not in a committed configuration steps down (thesis 4.2.2).
+//! # Reads (thesis 6.4)
 //!
-//! **State** (`state.rs`, thesis 5, 6.3)
-//! - 4.9 Sessions of clients live in the replicated state: a command that was executed before is
-//!   answered from there, and not executed again.
-//! - 4.10 A snapshot holds the last entry's position, the configuration, the machine and the
-//!   sessions. A server that installs one replaces its log by it atomically, and keeps the entries
-//!   behind it only if its own entry at that position is the same.
+//! - 4.6 A leader begins its term with a no-op, and serves no read until that is committed.
+//! - 4.7 ReadIndex: on a query it notes its commit index and starts a round of messages. It answers
+//!   once a majority has responded and it has applied up to that index.
+//!
+//! # Membership (thesis 4)
+//!
+//! - 4.8 One server at a time is added or removed. Servers use the latest configuration in their
+//!   log, committed or not. A change begins only once the previous one and an entry of the current
+//!   term are committed (Ongaro's correction of 2015).
+//! - A leader steps down once its removal is committed (thesis 4.2.2).
+//!
+//! # State (thesis 5, 6.3)
+//!
+//! - 4.9 Client sessions are part of the replicated state, so a duplicate command gets its stored
+//!   response.
+//! - 4.10 A snapshot holds the last position, the configuration, the state machine and the
+//!   sessions. Installing one replaces the log atomically, keeping later entries only if the log
+//!   matches at that position.
 //!
 //! # Deviations
 //!
-//! - A client is known by its machine, a session holds its last request, and sessions never end. A
-//!   request older than that is met with silence: it may have taken effect, and nobody waits.
-//! - A follower that lacks the entry before new ones answers with its commit index: up to there
-//!   its log is the leader's. The paper goes back one entry at a time.
-//! - A leader sends entries without waiting for earlier ones to be acknowledged (thesis 10.2.1).
-//! - A snapshot is one message, and every server makes its own when its log has grown long.
-//! - A new server counts from the moment it is added; nobody waits until it has caught up.
-//! - A leader that steps down sends those who wait on to others. Their commands
-//!   may be in the log; sessions make it harmless to ask again.
+//! - A client is identified by its node, and its session holds its last request and never expires.
+//!   Older requests get no response.
+//! - A follower that lacks the preceding entry answers with its commit index. The paper goes back
+//!   one entry at a time.
+//! - The leader pipelines entries (thesis 10.2.1).
+//! - A snapshot is one message, and each server compacts its own log.
+//! - A new server counts as soon as it is added, without a catch-up phase.
+//! - A leader that steps down redirects its waiting clients. Sessions make their retries safe.
 //!
 //! # Costs
 //!
-//! In a cluster of N without faults a command takes 2(N − 1) messages and one force at each
-//! server; a query 2(N − 1) messages and no force; an election 6(N − 1) messages, two forces at
-//! the leader (its vote, its no-op) and two at each follower.
+//! With N servers and no faults, a command takes 2(N − 1) messages and one force per server, and a
+//! query the same messages and no force. An election takes 6(N − 1) messages and two forces per
+//! server.
 //!
-//! # What it promises
+//! # Guarantees
 //!
-//! Commands and queries are linearizable and each command is executed at most once, whatever
-//! network, crashes, power losses and clocks do. What is committed is never lost. An operation
-//! ends once a majority of the members stays up and hears each other.
-//!
-//! # What it cannot
-//!
-//! Go on without a majority of the members, or while candidates duel for ever (Fischer, Lynch and
-//! Paterson). Read at the leader without a round of messages, unless the clocks' drift is bounded.
+//! Under any network, crash, power and clock faults: commands and queries are linearizable, each
+//! command runs at most once, and committed entries are never lost. Operations finish while a
+//! majority is up and connected, unless candidates duel forever (Fischer, Lynch and Paterson).
+//! There are no lease reads, which would need bounded clock drift.
 
 mod election;
 mod log;

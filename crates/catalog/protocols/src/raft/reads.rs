@@ -16,17 +16,17 @@ impl<M: Machine> Raft<M> {
     /// Queues a query at the leader, and starts a new round.
     pub(super) fn on_query(&mut self, request: RequestId, query: M::Command, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &mut self.role else { return };
-        // 4.7 The round begins after the index was taken.
+        // The round begins after the index was taken.
         leader.round += 1;
         let round = leader.round;
-        // 4.6 What was committed before this term is known only once its no-op is committed.
+        // What was committed before this term is known only once its no-op is committed.
         let index = self.commit.max(leader.no_op);
         leader.reads.push(Read { request, query, index, round });
         self.send_to_all(cx);
         self.serve_reads(cx);
     }
 
-    /// 4.7 Serves the queries whose round has been answered.
+    /// Serves the queries whose round has been answered.
     pub(super) fn serve_reads(&mut self, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &mut self.role else { return };
         if leader.reads.is_empty() {

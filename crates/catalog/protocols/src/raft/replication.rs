@@ -106,7 +106,7 @@ impl<M: Machine> Raft<M> {
         let new = &entries[held..];
         if let Some((last, before)) = new.split_last() {
             self.truncate(prev.index + 1 + held as Index, cx);
-            // 4.2 All are on disk before the answer leaves: the force covers those before it.
+            // All are on disk before the answer leaves: the force covers those before it.
             before.iter().for_each(|entry| cx.persist(Record::Entry(entry.clone())));
             cx.force(Record::Entry(last.clone()));
             new.iter().for_each(|entry| self.log.push(entry.clone()));
@@ -161,7 +161,7 @@ impl<M: Machine> Raft<M> {
         self.serve_reads(cx);
     }
 
-    /// 4.4 Commits the latest entry of the leader's own term that a majority holds.
+    /// Commits the latest entry of the leader's own term that a majority holds.
     fn advance_commit(&mut self, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &self.role else { return };
         let held = |index: Index| {

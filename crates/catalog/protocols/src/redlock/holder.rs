@@ -1,21 +1,21 @@
-//! The clients' workflow: rules R5 to R9.
+//! The lock holder, which serves client requests.
 
 use super::*;
 use std::collections::VecDeque;
 
-/// How often the time to wait is doubled, at most.
+/// The maximum number of times the backoff is doubled.
 const MAX_DOUBLINGS: u32 = 10;
 
-/// Runs the clients' workflow, one request at a time: R5–R9.
+/// Serves client requests one at a time: acquire, read, write, release.
 #[derive(Debug)]
 pub struct Holder {
     config: Config,
     /// The number of attempts made in this incarnation.
     seq: u32,
-    /// How many of them in a row came to nothing.
+    /// The number of consecutive failed attempts.
     lost: u32,
-    /// Requests that have not been answered; the first is being worked on. Without any there is
-    /// neither an attempt nor a time to wait for one.
+    /// The pending requests; the first is in progress. While it is empty, there is no attempt or
+    /// backoff.
     queue: VecDeque<(RequestId, Object)>,
     attempt: Option<Attempt>,
 }
@@ -24,21 +24,21 @@ pub struct Holder {
 struct Attempt {
     object: Object,
     token: Token,
-    /// The bound, on the own monotonic clock, once a majority has the key.
+    /// The end of the hold on the local monotonic clock, once a majority has the key.
     until: Option<Duration>,
-    /// The last question to the lock servers.
+    /// The latest round of requests to the lock servers.
     round: Round,
     phase: Phase,
 }
 
-/// A question to all lock servers.
+/// One request to all lock servers, and their answers.
 #[derive(Clone, Debug)]
 struct Round {
     nth: u32,
     began: Duration,
     yes: Set<NodeId>,
     no: Set<NodeId>,
-    /// The step that it is, until it has been decided.
+    /// The round's history step, until it is decided.
     step: Option<StepId>,
 }
 
@@ -50,7 +50,7 @@ enum Phase {
     Writing { value: u64 },
 }
 
-/// R5: how long a key can be relied on, by any clock that is as right as it should be.
+/// Returns how long a key can be relied on: the TTL minus the drift allowance.
 fn validity(config: &Config) -> Duration {
     let drift = config.ttl.as_nanos() * u128::from(config.drift_ppm) / 1_000_000;
     config.ttl.saturating_sub(Duration::from_nanos(u64::try_from(drift).unwrap_or(u64::MAX)))
@@ -90,7 +90,7 @@ impl Holder {
         }
     }
 
-    /// R5: a new attempt for the first request, if there is one.
+    /// Starts a new attempt for the first queued request, if any.
     pub(super) fn acquire(&mut self, cx: &mut Context) {
         let Some(&(_, object)) = self.queue.front() else { return };
         self.seq += 1;
@@ -106,7 +106,6 @@ impl Holder {
         if !self.is_current(token) || self.stopped(cx) {
             return;
         }
-        // R7
         if let Some(attempt) = &mut self.attempt {
             let (object, round) = (attempt.object, attempt.round.nth + 1);
             attempt.round = Round::new(round, Op::Extend { object, token }, cx);
@@ -141,13 +140,13 @@ impl Holder {
         }
     }
 
-    /// A majority has the key.
+    /// Handles a round that has reached a majority.
     fn won(&mut self, cx: &mut Context) {
         let (from, validity) = (cx.now(), validity(&self.config));
         let Some(attempt) = &mut self.attempt else { return };
         let until = attempt.round.began + validity;
         let token = attempt.token;
-        // R5: counted from when it was asked for, not from when the answers came.
+        // Counted from when it was asked for, not from when the answers came.
         if from >= until {
             cx.mark("a majority came too late");
             self.lost(cx);
@@ -169,18 +168,17 @@ impl Holder {
         }
     }
 
-    /// No majority has the key.
+    /// Handles a round that has failed to reach a majority.
     fn lost(&mut self, cx: &mut Context) {
         let Some(attempt) = &mut self.attempt else { return };
         if let Some(step) = attempt.round.step.take() {
             cx.complete(step, Step::Fail("no majority".into()));
         }
         if attempt.until.is_some() {
-            // R7: what was held is held until its bound.
+            // The existing hold stays valid until its old bound.
             cx.mark("an extension failed");
             return;
         }
-        // R6
         cx.mark("no majority");
         self.lost += 1;
         self.end(cx);
@@ -193,7 +191,7 @@ impl Holder {
         }
     }
 
-    /// Sends what the store has not answered, now and again until it does.
+    /// Sends the pending request to the store, and sets the resend timer.
     fn ask(&self, cx: &mut Context) {
         let (Some(attempt), Some(&(request, _))) = (&self.attempt, self.queue.front()) else {
             return;
@@ -258,7 +256,7 @@ impl Holder {
         }
     }
 
-    /// R8: at its bound it stops working, and starts over.
+    /// Starts over if the hold has ended, and returns whether it has.
     fn stopped(&mut self, cx: &mut Context) -> bool {
         let now = cx.now();
         if self.attempt.as_ref().and_then(|a| a.until).is_none_or(|until| now < until) {
@@ -270,7 +268,7 @@ impl Holder {
         true
     }
 
-    /// R6, R9: gives back what it has, wherever it may have it.
+    /// Releases the key on every server.
     fn end(&mut self, cx: &mut Context) {
         let Some(attempt) = self.attempt.take() else { return };
         let Attempt { object, token, until, round, .. } = attempt;
@@ -287,8 +285,9 @@ impl Holder {
         }
     }
 
-    /// R6: where a server is gone, who has half of the others keeps them for all its patience. Two
-    /// of them can go on like that, unless who comes after them waits until both have gone.
+    /// Schedules the next attempt after a random backoff. With one server down, two holders can
+    /// each get half of the rest and keep it for a whole timeout, so the backoff must grow to
+    /// outlast both.
     fn back_off(&self, cx: &mut Context) {
         let Config { back_off, patience, .. } = self.config;
         let doubled = back_off.saturating_mul(1 << self.lost.saturating_sub(1).min(MAX_DOUBLINGS));

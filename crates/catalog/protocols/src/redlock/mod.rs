@@ -1,73 +1,60 @@
-//! Redlock: a lock that is a key on a majority of independent servers, each of which lets it run
-//! out by its wall clock (S. Sanfilippo, "Distributed locks with Redis"), and what becomes of it
-//! when clocks, memories and processes do as they like (M. Kleppmann, "How to do distributed
-//! locking").
+//! Redlock: a lock is a key on a majority of independent servers, each of which expires it by its
+//! wall clock. See S. Sanfilippo, "Distributed locks with Redis", and the critique in M. Kleppmann,
+//! "How to do distributed locking".
 //!
-//! # Lock server, one of N
+//! # Lock server
 //!
-//! - **R1** Upon receiving `Set{name, token}` (`SET name token NX PX ttl`): if the key is there and
-//!   has not run out, refuse; else set it, to run out one TTL later **on the wall clock**.
-//! - **R2** Upon receiving `Release{name, token}`: compare, then delete.
-//! - **R3** Upon receiving `Extend{name, token}`: compare, then let it last a TTL from now; one
-//!   that has run out is refused.
-//! - **R4** Keys are in memory alone. After a restart a server is silent for a TTL, on its
-//!   monotonic clock: what it has forgotten has run out by then ("delayed restart").
+//! - **R1** On `Set` (`SET name token NX PX ttl`): refuse if an unexpired key exists. Otherwise set
+//!   it to expire one TTL later **on the wall clock**.
+//! - **R2** On `Release`: compare the token, then delete.
+//! - **R3** On `Extend`: compare the token, then reset the TTL. An expired key is refused.
+//! - **R4** Keys are volatile. After a restart the server stays silent for one TTL on its monotonic
+//!   clock, until the forgotten keys have expired ("delayed restart").
 //!
 //! # Holder
 //!
-//! Upon receiving `Increment(object)` from a client: acquire, read, work, write, release, reply.
+//! On `Increment(object)` from a client: acquire, read, work, write, release, reply.
 //!
-//! - **R5** Acquire: a token of its own, `Set` to all servers at once. A majority of N that says
-//!   yes is a hold until `ttl − drift` after the first `Set` was sent, on the holder's monotonic
-//!   clock; a majority that comes after this bound is none. Servers are counted, not answers, and
-//!   only those to this token.
-//! - **R6** Without a majority after `patience`, or when so many refuse that there will be none:
-//!   `Release` to **all** servers, those that said nothing too, and a new attempt after a random
-//!   time, up to twice as long after each that came to nothing, though not above four patiences.
-//! - **R7** Extend, when half of what is left has passed: a majority that says yes **before the old
-//!   bound** moves the bound to `ttl − drift` after this round began. Without one all stays as it
-//!   is: the old bound still holds, and the keys are needed until then.
-//! - **R8** At the bound a holder stops working: it releases and starts over.
-//! - **R9** Release: to all servers, once, and not acknowledged, for a key runs out. With it
-//!   extending ends.
+//! - **R5** To acquire, `Set` a fresh token on all N servers. A majority of distinct servers gives
+//!   a hold until `ttl − drift` after the first `Set` was sent, on the holder's monotonic clock. A
+//!   later majority does not count.
+//! - **R6** On a timeout, or once a majority is impossible: `Release` on **all** servers, and retry
+//!   with random exponential backoff, capped at four timeouts.
+//! - **R7** Extend when half of the remaining time has passed. A majority **before the old bound**
+//!   moves it to `ttl − drift` after this round began. Otherwise the old bound and the keys stay.
+//! - **R8** At the bound, stop working, release and start over.
+//! - **R9** `Release` goes to all servers once, unacknowledged, and stops extensions.
 //!
 //! # Store
 //!
-//! Applies each request once, durably, and looks at no token: Redlock has none that grows. It is
-//! there to show what becomes of effects.
+//! The store applies each request once, durably. It cannot check tokens, because Redlock's are not
+//! ordered.
 //!
 //! # Costs
 //!
-//! Acquire and extend: 2N messages, no force. Release: N messages. A read is 2 messages, a write 2
-//! and a force at the store.
+//! Acquiring and extending take 2N messages and no force, and releasing N. A read takes 2 messages,
+//! and a write 2 and a force.
 //!
-//! # Why delayed restart, and not a force before every grant
-//!
-//! Both make a crash harmless. Delayed restart costs nothing while nothing happens, needs no disk,
-//! and also serves a server that comes back without its disk; what it takes is that a cluster whose
-//! majority starts at once grants nothing for a TTL.
+//! Delayed restart is used instead of forcing every grant. It is free in normal operation and
+//! survives a lost disk, but if a majority restarts at once, nothing is granted for one TTL.
 //!
 //! # Deviations
 //!
-//! - The paper asks one server after the other, with a short time-out each; here all are asked at
-//!   once, as it recommends.
-//! - A token is not random but `(holder, incarnation, seq)`.
-//! - `drift` is a share of the TTL that is told to holders, and not 1 % + 2 ms. It must be at least
-//!   `1 − (1 − ρ)/(1 + δ)` with monotonic clocks within 1 ± ρ and wall clocks within 1 ± δ, and ρ
-//!   at most δ.
+//! - All servers are asked in parallel, as the paper recommends, rather than in sequence.
+//! - A token is `(holder, incarnation, seq)` rather than random.
+//! - `drift` is a configured share of the TTL rather than 1 % + 2 ms. It must be at least `1 − (1 −
+//!   ρ)/(1 + δ)`, for monotonic clocks within 1 ± ρ, wall clocks within 1 ± δ, and ρ ≤ δ.
 //! - The store's log is never compacted.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! **In a restricted profile**: no wall clock jumps, and no clock's rate is further off than
-//! `drift` allows for. There the holds of one object are disjoint, under any loss, duplication,
-//! reordering, delay, pause, crash and power loss, wherever wall clocks stand; and with a majority
-//! of servers somebody gets a free lock.
+//! **If no wall clock jumps and all rates are within `drift`**, holds of one object are disjoint
+//! under any loss, duplication, reordering, delay, pause, crash, power loss and clock offset. With
+//! a majority of servers up, a free lock is granted.
 //!
-//! **Cannot**: survive a wall clock that jumps (`naive::redlock_clock_jump`), or a restart that is
-//! not delayed (`naive::redlock_amnesiac`); keep a paused holder, or a late message, from writing
-//! after its hold has ended, because there is no fence that a store could compare: updates are lost
-//! (`naive::redlock_unfenced`). It is a lock for efficiency, not for correctness.
+//! It does not survive a clock jump (`naive::redlock_clock_jump`) or an immediate restart
+//! (`naive::redlock_amnesiac`). Without fencing, a paused holder or a late message can lose an
+//! update (`naive::redlock_unfenced`). It is a lock for efficiency, not for correctness.
 
 mod holder;
 mod server;
@@ -86,17 +73,17 @@ use server::LockServer;
 use std::time::Duration;
 use store::Store;
 
-/// What nodes say to each other. The `token` of an answer is that of the question. Round 0 is the
-/// `Set`, those after it are the extensions.
+/// A message between nodes. A response repeats its request's `token`. Round 0 is the `Set`, and
+/// later rounds are extensions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Holder to lock server: the key, if it is not there.
+    /// Holder to lock server: set the key if it is absent.
     Set { object: Object, token: Token },
-    /// Holder to lock server: let the key last, if it is this one.
+    /// Holder to lock server: reset the key's TTL if it has this token.
     Extend { object: Object, token: Token, round: u32 },
     /// Lock server to holder: whether it did so.
     Answer { token: Token, round: u32, done: bool },
-    /// Holder to lock server: delete the key, if it is this one.
+    /// Holder to lock server: delete the key if it has this token.
     Release { object: Object, token: Token },
     /// Holder to store.
     Read { object: Object, token: Token, request: RequestId },
@@ -108,14 +95,14 @@ pub enum Msg {
     Done { token: Token, value: u64 },
 }
 
-/// What stands in the store's log.
+/// A record in the store's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// A request has been applied.
     Write { object: Object, token: Token, request: RequestId, value: u64 },
 }
 
-/// What holders wait for.
+/// A holder's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// No majority in this round yet.
@@ -124,18 +111,17 @@ pub enum Timer {
     Resend(Token),
     /// Half of what was left of the hold has passed.
     Extend(Token),
-    /// The hold's own bound.
+    /// The hold has ended by the holder's clock.
     Bound(Token),
-    /// What is done between read and write is done.
+    /// The work between the read and the write is done.
     Work(Token),
-    /// Another attempt.
+    /// The backoff has ended.
     Again,
 }
 
 /// One node of Redlock's cluster.
 #[derive(Debug)]
 pub enum Redlock {
-    /// Has keys.
     LockServer(LockServer),
     Store(Store),
     Holder(Holder),

@@ -1,12 +1,12 @@
-//! A lock server: rules R1 to R4.
+//! The lock server.
 
 use super::*;
 
-/// Keys that run out, in memory alone: R1–R4.
+/// Stores expiring keys in memory.
 #[derive(Debug)]
 pub struct LockServer {
     config: Config,
-    /// When it speaks again, on its monotonic clock (R4).
+    /// The end of the silence after a restart, on the monotonic clock.
     silent_until: Duration,
     /// Who has each key, and when that runs out, on the wall clock.
     keys: Map<Object, (Token, Duration)>,
@@ -27,7 +27,7 @@ impl LockServer {
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Context) {
-        // R4: a first life has nothing to forget.
+        // The first incarnation has forgotten nothing.
         if cx.incarnation() > 1 {
             self.silent_until = cx.now() + self.config.silence;
         }
@@ -45,7 +45,6 @@ impl LockServer {
         if self.is_silent(cx) {
             return;
         }
-        // R1
         let now = cx.wall();
         let free = match self.keys.get(&object) {
             None => true,
@@ -72,7 +71,6 @@ impl LockServer {
         if self.is_silent(cx) {
             return;
         }
-        // R3
         let now = cx.wall();
         let done = match self.keys.get_mut(&object) {
             Some((value, expires)) if *value == token && now < *expires => {
@@ -85,7 +83,6 @@ impl LockServer {
     }
 
     pub(super) fn on_release(&mut self, object: Object, token: Token, cx: &mut Context) {
-        // R2
         match self.keys.get(&object) {
             Some((value, _)) if *value == token => {
                 self.keys.remove(&object);

@@ -1,20 +1,16 @@
-//! What clients and judges of Redlock share: operations, steps, results, configuration, and what an
-//! invariant may look at.
+//! Redlock: the types shared by its protocol, clients and checks.
 //!
-//! A cluster has `n` lock servers, on each of which a lock is a key that runs out; then one store,
-//! and a few holders. A client asks a holder to [`Op::Increment`] an object; the holder sets the
-//! object's key on a majority, reads, writes what it read plus one, and deletes the key. The other
-//! operations are the holder's own steps: it records them with `invoke` and `complete`, and no
-//! client sends them.
+//! A cluster has `n` lock servers, one store and a few holders. A client asks a holder to
+//! [`Op::Increment`] an object. The holder sets the object's key on a majority, reads the value,
+//! writes it plus one, and deletes the key. The other operations are the holder's own steps, which
+//! it records in the history.
 //!
-//! # Holds, rebuilt from the steps
+//! # Reconstructing holds
 //!
-//! `Acquire` and `Extend` that end in `Ok(Held { token, from, until })` say that the lock is held
-//! under this token from `from` up to, not including, `until`, both read from the holder's own
-//! monotonic clock: an extension that comes in time makes the hold longer. The *invocation* of a
-//! `Release` of the token ends the hold, if it is earlier. `Fail` and `Info` add nothing. So a
-//! paused holder's hold ends at its bound and not when it runs again, and so does that of one that
-//! has crashed.
+//! An `Acquire` or `Extend` that ends in `Ok(Held { token, from, until })` means that the lock is
+//! held during `[from, until)` on the holder's monotonic clock. A timely extension lengthens the
+//! hold, and the *invocation* of a `Release` ends it early. `Fail` and `Info` add nothing. So the
+//! hold of a paused or crashed holder ends at its bound.
 
 pub use crate::lease_lock::Object;
 use macros::Deserialize;
@@ -23,15 +19,14 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// The value of a key: names one attempt to get a lock. Redlock's is a random number, which is as
-/// unique as this.
+/// A key's value, which identifies one attempt to acquire a lock. It stands in for Redlock's random
+/// number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Token {
-    /// Whose attempt.
     pub holder: NodeId,
-    /// In which of its lives.
+    /// The holder's incarnation.
     pub incarnation: Incarnation,
-    /// Counted from 1.
+    /// The attempt's number in that incarnation, from 1.
     pub seq: u32,
 }
 
@@ -49,41 +44,32 @@ pub enum Op {
     /// A step: set the object's key on a majority.
     Acquire(Object),
     /// A step: make it last longer.
-    Extend {
-        object: Object,
-        /// Under which token it is held.
-        token: Token,
-    },
+    Extend { object: Object, token: Token },
     /// A step: delete the key everywhere. Its invocation ends the hold.
-    Release {
-        object: Object,
-        /// Under which token it was held.
-        token: Token,
-    },
+    Release { object: Object, token: Token },
 }
 
 /// The response to a client (`Incremented`), or the result of a holder's step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// To a client: what its increment made of the object.
+    /// To a client: the object's value after the increment.
     Incremented(u64),
-    /// Of `Acquire` and `Extend`: a majority has the key.
+    /// The result of `Acquire` or `Extend`: a majority has the key.
     Held {
-        /// Its value.
         token: Token,
         /// When the majority was handled, on the holder's monotonic clock.
         from: Duration,
         /// When the hold ends at the latest, on the same clock.
         until: Duration,
     },
-    /// Of `Release`: the messages are on their way.
+    /// The result of `Release`: the messages have been sent.
     Released,
 }
 
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Has keys.
+    /// Stores expiring keys.
     LockServer,
     /// Keeps the objects.
     Store,
@@ -100,13 +86,12 @@ pub struct Config {
     /// How long a key lasts, on its server's *wall* clock.
     #[serde(with = "humantime_serde")]
     pub ttl: Duration,
-    /// The part of the TTL that a holder leaves to wrong clock rates, in parts per million.
+    /// The share of the TTL that a holder allows for clock drift, in parts per million.
     pub drift_ppm: u32,
     /// How long a lock server stays silent after a restart.
     #[serde(with = "humantime_serde")]
     pub silence: Duration,
-    /// How long a holder waits for answers: before it goes without a majority, and before it asks
-    /// the store again.
+    /// A holder's timeout for a majority, and for the store's response.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
     /// The longest time before a holder without a majority tries again.
@@ -135,7 +120,7 @@ impl Default for Config {
 /// A write that the store applied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Applied {
-    /// Under which token.
+    /// The token that the writer held.
     pub token: Token,
     /// The client's request.
     pub request: RequestId,
@@ -145,7 +130,7 @@ pub struct Applied {
     pub to: u64,
 }
 
-/// What a log promises: of the store, every write to each object. The others' logs are empty.
+/// The state recorded in the store's log. Other nodes log nothing.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// In the order in which they were applied.
@@ -156,7 +141,7 @@ pub struct Durable {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Key {
     pub object: Object,
-    /// Who has it.
+    /// The token of its holder.
     pub token: Token,
     /// When it runs out, on the server's wall clock.
     pub expires: Duration,

@@ -1,4 +1,4 @@
-//! What holders work on: a store that looks at no token.
+//! The store, which does not check tokens.
 
 use super::*;
 

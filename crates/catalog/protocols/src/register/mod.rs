@@ -1,55 +1,45 @@
-//! A register that a majority of replicas keeps: multi-writer ABD, after Attiya, Bar-Noy and Dolev
-//! (Sharing memory robustly in message-passing systems, 1995) and Lynch and Shvartsman (1997).
+//! A quorum register: multi-writer ABD, following Attiya, Bar-Noy and Dolev (*Sharing memory
+//! robustly in message-passing systems*, 1995) and Lynch and Shvartsman (1997).
 //!
-//! Every node is a front end for clients and, if it is listed in `Config::replicas`, a replica. It
-//! talks to itself as to the others.
+//! Every node is a front end for clients, and also a replica if it is in `Config::replicas`. It
+//! sends messages to itself like to any other node.
 //!
-//! - **17.1** A replica keeps one durable `(ts, value)` for each key. `ts = (counter, writer)` is
-//!   totally ordered; the writer breaks ties.
-//! - **17.2** Upon a write, a front end asks a majority for their `ts`. It chooses `(1 + the
-//!   highest of the answers and of every ts that it has itself recorded, own id)` and in the same
-//!   step forces `{request, ts, value}`, before any `Store` leaves; then it sends
-//!   `Store(ts, value)` to all, and is done when a majority has acknowledged. A request of an
-//!   operation that still runs joins it; one whose record exists goes on with the recorded `ts`;
-//!   one without a record starts afresh. A client's older requests are refused, and a newer
-//!   request ends the client's older one that still runs: it never records any more.
-//! - **17.3** Upon a `Store` with a higher `ts`, a replica forces `(ts, value)` and acknowledges.
-//!   With a lower or an equal one it acknowledges.
-//! - **17.4** Upon a read, a front end asks a majority, takes the highest and writes it back to a
-//!   majority before it replies; not so if all the counted answers carry the same `ts`.
-//! - **17.5** Each round is named (incarnation, number); answers of another round do not count. A
-//!   majority is a set of replicas, never a count of messages; the set is volatile and ends with
-//!   its round; of two answers of one replica the first counts.
+//! - **17.1** A replica keeps one durable `(ts, value)` per key. `ts = (counter, writer)` is
+//!   totally ordered.
+//! - **17.2** On a write, the front end asks a majority for their `ts`, and picks one above those
+//!   and above all it has logged. It forces `{request, ts, value}`, sends `Store` to all, and
+//!   replies after a majority of acks. A duplicate request joins the running operation or reuses
+//!   the logged `ts`. A client's newer request ends its older one, and older requests are refused.
+//! - **17.3** On `Store`: force the value if its `ts` is higher, and acknowledge either way.
+//! - **17.4** On a read, the front end asks a majority. Unless all agree, it writes the highest
+//!   back to a majority before replying.
+//! - **17.5** Rounds are identified by (incarnation, number). Only each replica's first answer to
+//!   the current round counts.
 //!
 //! # Deviations
 //!
-//! - There is a register for each key. A front end's timestamps grow over all keys together.
-//! - A refusal is silence: only a late copy is ever refused, and nobody waits for its answer. It
-//!   must not be *fail*, for the older write may still take effect.
-//! - A record does not say whether its write has ended. A request that comes again after its answer
-//!   was lost stores once more under the recorded `ts`, which changes nothing.
-//! - A restart leaves a recorded write that had not ended to the client, which asks again or does
-//!   not know.
-//! - The highest `ts` ever recorded has no record of its own. What a front end records only grows,
-//!   so the highest is always some client's last write, and these are kept through snapshots.
-//! - A front end asks the silent replicas of a round again, under the round's name, for ever.
+//! - Each key is a register. A front end's timestamps increase across all keys.
+//! - A refusal is silent, not a failure, because the older write may still take effect.
+//! - The log does not record that a write has finished. A retry stores again with the same `ts`,
+//!   which changes nothing.
+//! - After a restart, an unfinished write resumes only if the client retries.
+//! - The highest logged `ts` is always some client's last write, so snapshots need no record for
+//!   it.
+//! - A front end resends to silent replicas forever.
 //!
 //! # Costs
 //!
-//! Over N replicas without faults, a node's messages to itself included: a write takes 4N messages,
-//! one force at the front end and one at each replica; a read takes 2N, and 4N with its write-back.
+//! With N replicas and no faults, counting messages to itself: a write takes 4N messages, one force
+//! at the front end and one per replica. A read takes 2N messages, or 4N with a write-back.
 //!
-//! # What it promises
+//! # Guarantees
 //!
-//! Reads and writes are linearizable, whatever network, crashes, power losses and clocks do, and
-//! also while a minority of replicas is lost for good. An operation ends once a majority and its
-//! front end stay up and hear each other. This asks of a client that a write goes to one front end
-//! only, also when it is tried again; a read may be run anywhere, and again.
+//! Reads and writes are linearizable under any network, crash, power and clock faults, and the
+//! permanent failure of a minority. An operation finishes while its front end and a majority are up
+//! and connected. A client must send a write and its retries to one front end; reads can go
+//! anywhere.
 //!
-//! # What it cannot
-//!
-//! Serve without a majority, or a client whose front end is lost. Compare-and-set, or any write
-//! that depends on what was read: that needs consensus.
+//! It cannot serve without a majority, or offer compare-and-set, which needs consensus.
 
 pub mod shared;
 
@@ -63,11 +53,11 @@ use std::fmt;
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// What do you hold?
+    /// Asks a replica for its value and timestamp.
     Query { round: Round, key: u8 },
-    /// The replica holds this.
+    /// The response to `Query`.
     Answer { round: Round, ts: Ts, value: u32 },
-    /// Hold this, unless you hold something newer.
+    /// Asks a replica to store a value, unless it has a newer one.
     Store { round: Round, key: u8, ts: Ts, value: u32 },
     /// The replica holds this or something newer.
     Ack { round: Round },
@@ -84,16 +74,16 @@ pub enum Record {
     Stored { key: u8, ts: Ts, value: u32 },
 }
 
-/// A resend timer.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// A majority, for the operation of this client.
+    /// This client's operation has no majority yet.
     Resend(NodeId),
     /// The next heartbeat.
     Heartbeat,
 }
 
-/// The name of a round of one front end. The number starts again with every life.
+/// Identifies one round of a front end. Numbers restart with each incarnation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Round {
     incarnation: Incarnation,
@@ -106,7 +96,7 @@ impl fmt::Debug for Round {
     }
 }
 
-/// Who has answered a round.
+/// The replicas that have answered a round.
 #[derive(Debug)]
 struct Tally {
     round: Round,
@@ -114,7 +104,7 @@ struct Tally {
 }
 
 impl Tally {
-    /// 17.5: whether an answer counts; if so, it has been counted.
+    /// Counts an answer if it is the replica's first in this round, and returns whether it did.
     fn counts(&mut self, from: NodeId, round: Round) -> bool {
         let this_round = round == self.round;
         let first = !self.heard.contains(&from);
@@ -125,12 +115,12 @@ impl Tally {
     }
 }
 
-/// What an operation waits for.
+/// The state of an operation.
 #[derive(Debug)]
 enum Phase {
-    /// A majority's answers.
+    /// Waiting for a majority's values.
     Query { op: Op, answers: Vec<Cell> },
-    /// A majority's acks, to reply this.
+    /// Waiting for a majority's acks before replying `ret`.
     Store { key: u8, cell: Cell, ret: Ret },
 }
 
@@ -162,11 +152,11 @@ impl Running {
 #[derive(Debug)]
 pub struct QuorumRegister {
     config: Config,
-    /// What the log says. Nothing of it is told to anyone before it has been forced.
+    /// The state in the log. Nothing in it is revealed before it is forced.
     durable: Durable,
     /// How many records the log has taken since it was compacted.
     appended: usize,
-    /// How many rounds this life has begun.
+    /// The number of rounds begun in this incarnation.
     rounds: u32,
     /// What runs here, by client: a newer request ends the older one.
     running: Map<NodeId, Running>,
@@ -201,18 +191,18 @@ impl Node for QuorumRegister {
         let running = self.running.get(&request.client).map(|run| run.request.call);
         let recorded = self.durable.recorded.get(&request.client).copied();
         if running > call || recorded.map(|write| write.request.call) > call {
-            // 17.2: a client's older requests are refused.
+            // A client's older requests are refused.
             cx.mark("older request refused");
         } else if running == call {
-            // 17.2: a request of an operation that still runs joins it: one reply answers both.
+            // A request of an operation that still runs joins it: one reply answers both.
         } else if let Some(write) = recorded.filter(|write| write.request == request) {
-            // 17.2: one whose record exists goes on with the recorded ts. A new one would write an
-            // old value a second time, over newer ones.
+            // A logged write resumes with its timestamp. A new one would put the old value over
+            // newer ones.
             cx.mark("recorded write resumed");
             let cell = Cell { ts: write.ts, value: write.value };
             self.begin(request, Phase::Store { key: write.key, cell, ret: Ret::Written }, cx);
         } else {
-            // 17.2, 17.4: one without a record starts afresh, and ends the client's older one.
+            // One without a record starts afresh, and ends the client's older one.
             self.begin(request, Phase::Query { op, answers: Vec::new() }, cx);
         }
     }
@@ -251,7 +241,7 @@ impl Node for QuorumRegister {
 }
 
 impl QuorumRegister {
-    /// 17.3: upon a store.
+    /// Stores a value if its timestamp is higher, and acknowledges either way.
     fn on_store(
         &mut self,
         from: NodeId,
@@ -273,7 +263,7 @@ impl QuorumRegister {
         cx.send(from, Msg::Ack { round });
     }
 
-    /// 17.2, 17.4: upon a replica's answer to a query.
+    /// Counts a replica's answer to a query.
     fn on_answer(&mut self, from: NodeId, round: Round, cell: Cell, cx: &mut Cx<Self>) {
         let counted = self.running.values_mut().find_map(|run| match &mut run.phase {
             Phase::Query { op, answers } if run.tally.counts(from, round) => {
@@ -294,7 +284,7 @@ impl QuorumRegister {
         }
     }
 
-    /// 17.2: a majority has told its timestamps to a write.
+    /// Chooses and logs a write's timestamp, once a majority has answered.
     fn choose(
         &mut self,
         request: RequestId,
@@ -314,7 +304,7 @@ impl QuorumRegister {
         self.begin(request, Phase::Store { key, cell, ret: Ret::Written }, cx);
     }
 
-    /// 17.4: a majority has answered a read.
+    /// Finishes a read once a majority has answered, writing back if they disagree.
     fn conclude(&mut self, request: RequestId, key: u8, answers: &[Cell], cx: &mut Cx<Self>) {
         let highest = answers.iter().copied().max_by_key(|answer| answer.ts);
         let cell = highest.unwrap_or(Cell::INITIAL);
@@ -323,13 +313,13 @@ impl QuorumRegister {
         if agreed {
             self.end(request, ret, cx);
         } else {
-            // Fewer than a majority may hold it. Who reads later must not find less.
+            // It may not be on a majority yet, and a later read must not return an older value.
             cx.mark("write-back");
             self.begin(request, Phase::Store { key, cell, ret }, cx);
         }
     }
 
-    /// 17.2, 17.4: upon a replica's ack of a store.
+    /// Counts a replica's acknowledgement of a store.
     fn on_ack(&mut self, from: NodeId, round: Round, cx: &mut Cx<Self>) {
         let counted = self.running.values_mut().find_map(|run| match run.phase {
             Phase::Store { ret, .. } if run.tally.counts(from, round) => {
@@ -345,14 +335,14 @@ impl QuorumRegister {
         }
     }
 
-    /// 17.5: an answer of a round that has ended, or the second one of a replica, does not count.
+    /// Ignores an answer, emitting a coverage mark if it is for an earlier incarnation.
     fn pass_over(&self, round: Round, cx: &mut Cx<Self>) {
         if round.incarnation < cx.incarnation() {
             cx.mark("answer to an earlier life");
         }
     }
 
-    /// 17.5: a round under a new name, with nobody heard. It ends the client's round before.
+    /// Starts a new round, which replaces the client's previous one.
     fn begin(&mut self, request: RequestId, phase: Phase, cx: &mut Cx<Self>) {
         self.rounds += 1;
         let round = Round { incarnation: cx.incarnation(), number: self.rounds };
@@ -368,12 +358,12 @@ impl QuorumRegister {
         cx.reply(request, ret);
     }
 
-    /// 17.5: any two sets of so many replicas have one in common.
+    /// Returns the size of a majority of the replicas.
     fn majority(&self) -> usize {
         self.config.replicas.len() / 2 + 1
     }
 
-    /// After every force: replaces a log that has grown long by what it still says.
+    /// Compacts the log if it has grown long.
     fn compact(&mut self, cx: &mut Cx<Self>) {
         self.appended += 1;
         let limit = self.config.compact_after as usize;

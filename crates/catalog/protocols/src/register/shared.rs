@@ -1,5 +1,4 @@
-//! What clients and judges share with every quorum register: operations, results, configuration,
-//! and what an invariant may look at.
+//! Quorum registers: the types shared by their protocols, clients and checks.
 
 use macros::Deserialize;
 use node::{Map, NodeId, RequestId};
@@ -10,24 +9,17 @@ use std::time::Duration;
 /// What a register holds before anyone writes. Workloads write unique values above it.
 pub const INITIAL: u32 = 0;
 
-/// What a client asks. Each key is a register of its own; a checker may judge them one by one.
+/// A client request. Each key is an independent register.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// What does the register hold?
-    Read {
-        /// The register.
-        key: u8,
-    },
-    /// Let the register hold this.
-    Write {
-        /// The register.
-        key: u8,
-        value: u32,
-    },
+    /// Reads a register.
+    Read { key: u8 },
+    /// Writes a register.
+    Write { key: u8, value: u32 },
 }
 
 impl Op {
-    /// The register that it is about.
+    /// Returns the register that the operation accesses.
     pub fn key(self) -> u8 {
         match self {
             Self::Read { key } | Self::Write { key, .. } => key,
@@ -38,23 +30,21 @@ impl Op {
 /// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// The register held this: the answer to a read.
+    /// The response to a read.
     Value(u32),
-    /// The register has held what was asked: the answer to a write.
+    /// The response to a write.
     Written,
 }
 
-/// What an operator writes down; the same for every node of a cluster.
+/// A node's configuration, which is the same on all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// The nodes that store, each once. Every node takes requests; one that is not listed here
-    /// stores nothing.
+    /// The replicas, without duplicates. Other nodes are only front ends.
     pub replicas: Vec<NodeId>,
     /// How long a front end waits for a majority before it asks the silent replicas again.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// How often a node greets the replicas, which do nothing with it; zero: never. It gives a run
-    /// the background traffic that real clusters have.
+    /// The heartbeat interval, or zero for none. Heartbeats only add realistic background traffic.
     #[serde(with = "humantime_serde")]
     pub heartbeat: Duration,
     /// How many records a log takes before it is compacted; 0: never.
@@ -84,9 +74,7 @@ impl fmt::Debug for Ts {
 /// What one replica holds under one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Cell {
-    /// When it was written.
     pub ts: Ts,
-    /// What was written.
     pub value: u32,
 }
 
@@ -98,27 +86,24 @@ impl Cell {
 /// A write as its front end recorded it, before any replica heard of it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Recorded {
-    /// Whose write it is.
     pub request: RequestId,
-    /// The register.
     pub key: u8,
-    /// The timestamp that it has for ever.
+    /// The write's timestamp, which retries reuse.
     pub ts: Ts,
-    /// What it writes.
     pub value: u32,
 }
 
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// As a replica: what it holds under each key that was ever stored here.
+    /// Replica: what it holds under each key that was ever stored here.
     pub cells: Map<u8, Cell>,
-    /// As a front end: the last recorded write of each client.
+    /// Front end: the last recorded write of each client.
     pub recorded: Map<NodeId, Recorded>,
 }
 
 impl Durable {
-    /// What it holds under a key.
+    /// Returns this replica's cell for `key`.
     pub fn cell(&self, key: u8) -> Cell {
         self.cells.get(&key).copied().unwrap_or(Cell::INITIAL)
     }
@@ -127,6 +112,6 @@ impl Durable {
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// As a front end: the operations that still run here, at most one for each client.
+    /// Front end: the operations that still run here, at most one for each client.
     pub running: Vec<RequestId>,
 }

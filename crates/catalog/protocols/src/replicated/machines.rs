@@ -13,33 +13,21 @@ pub const INITIAL: u32 = 0;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Registers(Map<u8, u32>);
 
-/// What is asked of a register.
+/// A command to a register.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum RegisterCommand {
-    /// What does it hold?
-    Read {
-        /// The register.
-        key: u8,
-    },
-    /// Let it hold this.
-    Write {
-        /// The register.
-        key: u8,
-        value: u32,
-    },
-    /// Let it hold so much more, modulo 2³².
-    Add {
-        /// The register.
-        key: u8,
-        /// How much.
-        amount: u32,
-    },
+    /// Reads the register.
+    Read { key: u8 },
+    /// Writes the register.
+    Write { key: u8, value: u32 },
+    /// Adds to the register, modulo 2³².
+    Add { key: u8, amount: u32 },
 }
 
-/// What a register answers.
+/// The result of a register command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum RegisterAnswer {
-    /// To a read and to an addition: it holds this now.
+    /// The value after a read or an addition.
     Value(u32),
     /// To a write: it is done.
     Written,
@@ -79,7 +67,7 @@ pub struct Locks(Map<u8, Lock>);
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 struct Lock {
     owner: Option<u8>,
-    /// Of the last grant.
+    /// The fence of the last grant.
     fence: u64,
 }
 
@@ -99,38 +87,25 @@ impl Lock {
     }
 }
 
-/// What is asked of a lock.
+/// A command to a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum LockCommand {
-    /// Who holds it?
-    Holder {
-        /// The lock.
-        lock: u8,
-    },
-    /// Let this owner hold it, if nobody does.
-    Acquire {
-        /// The lock.
-        lock: u8,
-        /// Who asks.
-        owner: u8,
-    },
-    /// Let this owner hold it no longer.
-    Release {
-        /// The lock.
-        lock: u8,
-        /// Whose hold.
-        owner: u8,
-    },
+    /// Returns the lock's holder.
+    Holder { lock: u8 },
+    /// Grants the lock to `owner` if it is free.
+    Acquire { lock: u8, owner: u8 },
+    /// Releases the lock if `owner` holds it.
+    Release { lock: u8, owner: u8 },
 }
 
-/// What a lock answers.
+/// The result of a lock command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum LockAnswer {
-    /// Held so: by who asked for it just now, or by who held it before.
+    /// The current grant, whether new or earlier.
     Held(Grant),
     /// Nobody holds it.
     Free,
-    /// To a release: it was not this owner's.
+    /// The release was not by the holder.
     NotYours,
 }
 
@@ -163,34 +138,29 @@ impl Machine for Locks {
     }
 }
 
-/// What the coordinators of a commit protocol decide on: the first decision on a transaction
-/// stands, whoever asks for another one later.
+/// A log of commit decisions. The first decision on a transaction wins.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct DecisionLog(Map<TxId, Outcome>);
 
-/// What is asked of the log of decisions.
+/// A command to the decision log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum DecisionCommand {
-    /// Has it been decided?
-    Inquire {
-        /// The transaction.
-        transaction: TxId,
-    },
-    /// Let this be the decision, if there is none yet.
+    /// Returns a transaction's decision, if any.
+    Inquire { transaction: TxId },
+    /// Records a decision unless there already is one.
     Decide {
-        /// The transaction.
         transaction: TxId,
-        /// What its coordinator proposes.
+        /// The proposed outcome.
         outcome: Outcome,
     },
 }
 
-/// What the log of decisions answers.
+/// The result of a decision log command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum DecisionAnswer {
-    /// This is the decision, for ever.
+    /// The final decision.
     Decided(Outcome),
-    /// There is none yet.
+    /// The transaction has no outcome yet.
     Undecided,
 }
 

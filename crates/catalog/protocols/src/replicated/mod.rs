@@ -1,5 +1,4 @@
-//! What clients and judges share with every replicated state machine: the machine, operations,
-//! results, configuration, and what an invariant may look at.
+//! Replicated state machines: the types shared by their protocols, clients and checks.
 
 mod machines;
 
@@ -14,50 +13,50 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// What is replicated: a deterministic machine that executes commands one after the other. Equal
-/// commands in an equal order give equal states and equal answers, everywhere.
+/// A deterministic state machine: the same commands in the same order give the same states and
+/// results on every server.
 pub trait Machine: Data + Default {
-    /// What clients ask of it.
+    /// A client's command.
     type Command: Data;
-    /// What it answers.
+    /// The result of a command.
     type Answer: Data;
 
-    /// Whether a command changes nothing, in any state: it need not be in the log.
+    /// Returns whether a command is read-only, and so need not be logged.
     fn is_query(command: &Self::Command) -> bool;
 
     /// Executes a command.
     fn apply(&mut self, command: &Self::Command) -> Self::Answer;
 }
 
-/// What a client asks of the cluster.
+/// A client request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op<C> {
-    /// Execute this, once, however often the request arrives.
+    /// Executes a command once, however often the request arrives.
     Command(C),
-    /// Let this server be a member.
+    /// Adds a server to the cluster.
     Add(NodeId),
-    /// Let this server be no member.
+    /// Removes a server from the cluster.
     Remove(NodeId),
 }
 
-/// What a client is told.
+/// The response to a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret<A> {
     /// The machine's answer.
     Answer(A),
-    /// The configuration is as asked.
+    /// The membership change is committed.
     Changed,
 }
 
-/// What an operator writes down; the same for every server of a cluster.
+/// A server's configuration, which is the same on all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     /// The first configuration, known to all servers; others wait to be added.
     pub members: Vec<NodeId>,
-    /// The shortest election timeout; each is drawn from it up to twice as long.
+    /// The minimum election timeout. Each is drawn between this and twice this.
     #[serde(with = "humantime_serde")]
     pub election: Duration,
-    /// How often a leader lets its followers hear from it: a fraction of `election`.
+    /// The heartbeat interval, which should be a fraction of `election`.
     #[serde(with = "humantime_serde")]
     pub heartbeat: Duration,
     /// The most entries in one message; at least 1.
@@ -89,7 +88,7 @@ impl Members {
         self.without(server) != self
     }
 
-    /// Whether these are more than half of the set: any two such parts have a server in common.
+    /// Returns whether `of_them` includes a majority of this set.
     pub fn majority(self, of_them: Self) -> bool {
         (self.0 & of_them.0).count_ones() * 2 > self.0.count_ones()
     }
@@ -117,17 +116,15 @@ impl fmt::Debug for Members {
     }
 }
 
-/// The number of a leader's time in office; 0 before the first election.
+/// A Raft term; 0 before the first election.
 pub type Term = u64;
 
 /// The number of an entry in the log; 0 before the first one.
 pub type Index = u64;
 
-/// An entry's place in the log and the term in which a leader made it: two logs that have an entry
-/// of one position in common are the same up to it.
+/// An entry's index and term. Two logs that share a position are equal up to it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 pub struct Position {
-    /// The place.
     pub index: Index,
     pub term: Term,
 }
@@ -138,18 +135,13 @@ impl fmt::Debug for Position {
     }
 }
 
-/// What an entry holds.
+/// The content of a log entry.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Payload<C> {
     /// Nothing: the entry with which a leader begins its term.
     NoOp,
     /// A client's command.
-    Command {
-        /// Whose.
-        request: RequestId,
-        /// What.
-        command: C,
-    },
+    Command { request: RequestId, command: C },
     /// The configuration that holds from this entry on.
     Configuration {
         /// Who asked for the change.
@@ -159,13 +151,13 @@ pub enum Payload<C> {
     },
 }
 
-/// Something that a server's log says.
+/// A log record, as seen by the checks.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Fact<C> {
     /// The server is in this term, and has voted in it or not yet.
     Term {
         term: Term,
-        /// For whom.
+        /// The candidate that it voted for, if any.
         voted_for: Option<NodeId>,
     },
     /// The next entry.
@@ -188,14 +180,12 @@ pub enum Fact<C> {
     },
 }
 
-/// What a server's log promises: its facts, in order. Those of a part of a log are what that part
-/// adds.
+/// The facts in a server's log, in order. A part of the log gives just that part's facts.
 pub type Durable<C> = Vec<Fact<C>>;
 
-/// What a running server believes.
+/// The volatile state of a running server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Its term.
     pub term: Term,
     /// Whether it leads.
     pub leads: bool,

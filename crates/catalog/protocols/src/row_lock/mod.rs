@@ -1,63 +1,52 @@
-//! A row lock: it belongs to a transaction, and what is done under it to the same one.
+//! Pessimistic row locks (`SELECT … FOR UPDATE`): the lock and the update belong to one
+//! transaction.
 //!
-//! A database's way (`SELECT … FOR UPDATE`). One *store* keeps the rows and runs the statements of
-//! its *connections*. Clients ask *workers*, which know nothing durable. A lock needs no lease and
-//! no fence here: it lies where the data lies, and the two are lost or kept together.
+//! One *store* holds the rows and runs statements on *connections*. Stateless *workers* serve
+//! clients. The lock needs no lease or fence, because it lives with the data and ends with the
+//! transaction.
 //!
 //! # Worker
 //!
-//! Everything of one attempt goes over one connection, and nothing else does.
+//! Each attempt has a connection to itself.
 //!
-//! - Upon a request: open a connection; then `SELECT … FOR UPDATE` the row, and with it this
-//!   operation's answer, if it has one.
-//! - Upon an answer that is there: reply it (**6.3**).
-//! - Else compute what the row becomes and what is answered; then `UPDATE` both, then `COMMIT`.
-//! - Upon `Committed`: reply.
-//! - No answer, or the connection is closed: nobody knows whether it was committed. Retry
-//!   everything on a new connection, which is safe because it first looks up the operation's answer
-//!   (6.3), under the lock; and wait twice as long.
+//! - On a request: open a connection, and `SELECT … FOR UPDATE` the row along with any stored
+//!   result of this operation.
+//! - **6.3** If there is a stored result, reply with it.
+//! - Otherwise compute, `UPDATE` the row and the result, and `COMMIT`. On `Committed`: reply.
+//! - On a timeout or a closed connection the outcome is unknown. Retry on a new connection with
+//!   twice the timeout. This is safe because the result is looked up under the lock.
 //!
 //! # Store
 //!
-//! - Upon `Open`: a connection, under a number that it never gives again.
-//! - A connection numbers its statements: one that comes twice is not run again, and one that is
-//!   missing closes the connection.
-//! - `SELECT … FOR UPDATE`: begin, and wait in line. The first in line has the lock, and is
-//!   answered with the row **as it is then**.
-//! - `UPDATE`: so far it is only this transaction's.
-//! - `COMMIT`: force the row, the operation's id and its answer in one record; **then** leave the
-//!   line, and the next one has the lock.
-//! - A connection that is closed, or from which nothing comes for as long as it has said when it
-//!   was opened, ends: what it has not committed is forgotten, and it leaves the line.
+//! - On `Open`: create a connection with a unique id.
+//! - Statements are numbered. A duplicate is not run again, and a gap closes the connection.
+//! - `SELECT … FOR UPDATE` begins a transaction and queues for the lock. It returns the row **as of
+//!   when the lock is granted**.
+//! - `UPDATE` is buffered in the transaction.
+//! - `COMMIT` forces the row, the operation's id and its result in one record, **then** releases
+//!   the lock.
+//! - A closed or idle connection rolls back and releases its lock.
 //!
-//! # Deadlock
-//!
-//! A transaction locks one row, so nobody waits in a circle. To lock several, take them in a fixed
-//! order; and no worker waits for ever: its patience is the bound.
+//! A transaction locks one row, so there are no deadlocks.
 //!
 //! # Costs
 //!
-//! 9 messages (open, lock, update and commit with their answers; close), 1 force. A look takes no
-//! lock: 5 messages.
+//! An update takes 9 messages and 1 force. A read takes no lock and 5 messages.
 //!
 //! # Deviations
 //!
-//! - Attempts are numbered over the worker's life, and an answer to another one does not count.
-//! - `BEGIN` goes with the statement that locks.
-//! - The store keeps every operation's id for ever. `idempotency` shows how they are thrown
-//!   away.
-//! - A node does not see that a stream has broken or that a machine is gone. What a database learns
-//!   from its sockets the store here learns from a gap in the numbers, and from silence.
+//! - Attempts are numbered, and responses to other attempts are ignored.
+//! - `BEGIN` is part of the locking statement.
+//! - The store keeps operation ids forever. `idempotency` shows how to expire them.
+//! - Nodes have no sockets, so the store detects a broken connection by a gap or an idle timeout.
 //!
-//! # Promises
+//! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
-//! every operation takes effect at most once, and a failed one never does: the lock's holder knows
-//! that no earlier attempt has it, and without it nothing is committed.
+//! every operation takes effect at most once, and a failed one never does.
 //!
-//! **Cannot**: protect what is done on another connection, or in another store
-//! (`naive::row_lock_pooled`); let anybody go on while a silent connection
-//! has the lock and its time is not over; serve while the store is down.
+//! It cannot protect work on another connection or store (`naive::row_lock_pooled`), free a silent
+//! holder's lock before its idle timeout, or serve while the store is down.
 
 mod store;
 #[cfg(test)]
@@ -72,71 +61,70 @@ use std::time::Duration;
 use store::Store;
 use worker::Worker;
 
-/// What a connection can ask for.
+/// A SQL statement.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Statement {
     /// SELECT: the row as it was committed last.
     Select { item: Item },
-    /// BEGIN, and SELECT … FOR UPDATE: the row, once it is nobody else's.
+    /// BEGIN and SELECT … FOR UPDATE: locks the row and returns it.
     SelectForUpdate { item: Item },
-    /// UPDATE: let the locked row be this, and this the operation's answer.
+    /// UPDATE: sets the locked row and the operation's result.
     Update { row: Row, ret: Ret },
     /// COMMIT.
     Commit,
 }
 
-/// What a statement is answered.
+/// The result of a statement.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Answer {
-    /// To a SELECT.
+    /// The result of a SELECT.
     Row(Row),
-    /// To a SELECT … FOR UPDATE: it is locked, and this is what the operation was answered, if it
-    /// is done.
+    /// The result of SELECT … FOR UPDATE. `done` is the operation's stored result, if it has one.
     Locked { row: Row, done: Option<Ret> },
-    /// To an UPDATE.
+    /// The result of an UPDATE.
     Updated,
-    /// To a COMMIT.
+    /// The result of a COMMIT.
     Committed,
 }
 
-/// A connection: the store's life, and which of this life's.
+/// The id of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Conn {
-    /// Of the store.
+    /// The store's incarnation.
     pub life: Incarnation,
-    /// The number.
+    /// The connection's number in that incarnation.
     pub number: u32,
 }
 
-/// One run through all of it.
+/// Identifies one attempt at an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Whose.
+    /// The request that caused it.
     pub operation: RequestId,
-    /// The worker's life, and which of this life's.
+    /// The worker's incarnation, within which `nth` counts attempts.
     pub life: Incarnation,
-    /// The number.
+    /// The sequence number within that incarnation.
     pub nth: u32,
 }
 
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Worker to store: a connection, please; end it when you have waited so long for me.
+    /// Worker to store: open a connection with this idle timeout.
     Open { attempt: Attempt, idle: Duration },
-    /// Store to worker: here it is.
+    /// Store to worker: the new connection.
     Opened { attempt: Attempt, conn: Conn },
     /// Worker to store: run this, after those with smaller numbers.
     Run { conn: Conn, nth: u32, attempt: Attempt, statement: Statement },
     /// Store to worker: its answer.
     Ran { attempt: Attempt, answer: Answer },
-    /// Worker to store: that was all.
+    /// Worker to store: close the connection.
     Close { conn: Conn },
     /// Store to worker: there is no such connection any more.
     Closed { attempt: Attempt },
 }
 
-/// What stands in the store's log.
+/// A record in the store's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// A transaction: the row and the operation's answer, or neither.
@@ -148,16 +136,14 @@ pub enum Record {
 pub enum Timer {
     /// Worker: an operation's next step.
     Next(RequestId),
-    /// Store: nothing has come over this connection.
+    /// Store: a connection's idle timeout.
     Idle(Conn),
 }
 
-/// One node of a stock keeper.
+/// A node of an inventory service.
 #[derive(Debug)]
 pub enum RowLock {
-    /// Keeps the rows.
     Store(Store),
-    /// Locks, reads, computes and writes.
     Worker(Worker),
 }
 

@@ -10,25 +10,25 @@ use std::time::Duration;
 struct Connection {
     worker: NodeId,
     attempt: Attempt,
-    /// It is ended after so much silence.
+    /// The idle timeout.
     idle: Duration,
-    /// The statement that it runs next.
+    /// The number of the next statement expected.
     next: u32,
     /// The row that it has locked, or waits for.
     item: Option<Item>,
-    /// What its transaction has done.
+    /// The uncommitted update of its transaction.
     update: Option<(Row, Ret)>,
 }
 
-/// Rows, and what is done.
+/// Stores the rows, their locks and the results of finished operations.
 #[derive(Debug, Default)]
 pub struct Store {
     rows: Map<Item, Row>,
     done: Map<RequestId, Ret>,
     connections: Map<Conn, Connection>,
-    /// For each row: who has locked it, and behind it who waits.
+    /// Each row's lock queue. The first connection holds the lock.
     lines: Map<Item, VecDeque<Conn>>,
-    /// Connections of this life.
+    /// The number of connections opened in this incarnation.
     opened: u32,
 }
 
@@ -103,7 +103,7 @@ impl Store {
         }
     }
 
-    /// While it waits it is the store that is silent.
+    /// Queues a connection for a row's lock. A waiting connection does not count as idle.
     fn wait_in_line(&mut self, conn: Conn, item: Item, cx: &mut Context) {
         let line = self.lines.entry(item).or_default();
         line.push_back(conn);
@@ -114,7 +114,7 @@ impl Store {
         cx.cancel_timer(Timer::Idle(conn));
     }
 
-    /// The row is this transaction's, and is read only now.
+    /// Grants the lock, and only then reads the row.
     fn lock(&mut self, conn: Conn, item: Item, cx: &mut Context) {
         let Some(connection) = self.connections.get(&conn) else { return };
         let done = self.done.get(&connection.attempt.operation).copied();
@@ -129,7 +129,7 @@ impl Store {
         cx.set_timer(idle, Timer::Idle(conn));
     }
 
-    /// Lock and effects end together.
+    /// Closes a connection, dropping its lock and its uncommitted update together.
     pub(super) fn end(&mut self, conn: Conn, cx: &mut Context) {
         let Some(connection) = self.connections.remove(&conn) else { return };
         cx.cancel_timer(Timer::Idle(conn));
@@ -146,7 +146,7 @@ impl Store {
         View { locked: first.map(|it| it.attempt.operation).collect(), ..View::default() }
     }
 
-    /// The next one has the lock.
+    /// Removes a connection from a row's queue, and passes the lock on.
     fn leave(&mut self, conn: Conn, item: Item, cx: &mut Context) {
         let line = self.lines.entry(item).or_default();
         let first = line.front() == Some(&conn);

@@ -1,4 +1,4 @@
-//! A worker: it takes requests, and sees each through on connections of its own.
+//! The worker, which runs each attempt on its own connection.
 
 use super::{Answer, Attempt, Conn, Context, Msg, Statement, Timer};
 use super::{Config, Op, Ret, Row, View};
@@ -6,24 +6,24 @@ use crate::backoff::doubled;
 use node::{Map, RequestId};
 use std::time::Duration;
 
-/// What an operation waits for.
+/// The state of an operation.
 #[derive(Clone, Copy, Debug)]
 enum Phase {
-    /// For a connection.
+    /// Waiting for a connection.
     Connecting,
-    /// For the row, which it only looks at.
+    /// Waiting for a read without a lock.
     Reading,
-    /// For the row's lock.
+    /// Waiting for the row's lock.
     Locking,
-    /// For its result.
+    /// Computing the new row.
     Computing { row: Row },
-    /// For the store's word on its UPDATE, which answers this.
+    /// Waiting for the response to UPDATE.
     Updating { ret: Ret },
-    /// For the store's word on its COMMIT.
+    /// Waiting for the response to COMMIT.
     Committing { ret: Ret },
 }
 
-/// An operation that it sees to.
+/// An operation in progress.
 #[derive(Clone, Copy, Debug)]
 struct Task {
     op: Op,
@@ -35,12 +35,12 @@ struct Task {
     conn: Option<(Conn, u32)>,
 }
 
-/// Between clients and the store.
+/// Runs client operations against the store.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
     tasks: Map<RequestId, Task>,
-    /// Attempts of this life.
+    /// The number of attempts made in this incarnation.
     attempts: u32,
 }
 
@@ -51,7 +51,7 @@ impl Worker {
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.tasks.contains_key(&request) {
-            return; // a copy: one reply answers both
+            return; // a duplicate: one reply answers both
         }
         let attempt = Attempt { operation: request, life: cx.incarnation(), nth: 0 };
         let task = Task { op, attempt, phase: Phase::Connecting, unanswered: 0, conn: None };
@@ -59,7 +59,7 @@ impl Worker {
         self.connect(request, cx);
     }
 
-    /// The next attempt, on a connection of its own.
+    /// Starts the next attempt on a new connection.
     fn connect(&mut self, request: RequestId, cx: &mut Context) {
         self.close(request, cx);
         let Some(task) = self.tasks.get_mut(&request) else { return };
@@ -72,7 +72,7 @@ impl Worker {
         cx.set_timer(patience, Timer::Next(request));
     }
 
-    /// BEGIN, and SELECT … FOR UPDATE; a look takes no lock.
+    /// Sends the first statement: SELECT … FOR UPDATE, or a plain SELECT for a read.
     pub(super) fn on_opened(&mut self, attempt: Attempt, conn: Conn, cx: &mut Context) {
         let store = self.config.store;
         match self.current(attempt) {
@@ -85,8 +85,8 @@ impl Worker {
                 };
                 self.run(attempt, phase, statement, cx);
             }
-            Some(task) if task.conn.is_some_and(|(own, _)| own == conn) => {} // told twice
-            _ => cx.send(store, Msg::Close { conn }),                         // nobody needs it
+            Some(task) if task.conn.is_some_and(|(own, _)| own == conn) => {} // a duplicate
+            _ => cx.send(store, Msg::Close { conn }),                         // no longer needed
         }
     }
 
@@ -97,7 +97,7 @@ impl Worker {
             (Phase::Reading, Answer::Row(row)) => self.reply(request, Ret::Row(row), cx),
             (Phase::Locking, Answer::Locked { done: Some(ret), .. }) => {
                 cx.mark("a transaction found its operation done");
-                self.reply(request, ret, cx); // 6.3
+                self.reply(request, ret, cx);
             }
             (Phase::Locking, Answer::Locked { row, done: None }) => {
                 task.phase = Phase::Computing { row };
@@ -107,7 +107,7 @@ impl Worker {
                 self.run(attempt, Phase::Committing { ret }, Statement::Commit, cx);
             }
             (Phase::Committing { ret }, Answer::Committed) => self.reply(request, ret, cx),
-            _ => {} // told twice
+            _ => {} // a duplicate
         }
     }
 
@@ -137,10 +137,10 @@ impl Worker {
             Phase::Connecting | Phase::Reading | Phase::Updating { .. } => {}
         }
         task.unanswered += 1;
-        self.connect(request, cx); // 6.3
+        self.connect(request, cx);
     }
 
-    /// A statement over the attempt's connection.
+    /// Sends a statement on the attempt's connection.
     fn run(&mut self, attempt: Attempt, phase: Phase, statement: Statement, cx: &mut Context) {
         let request = attempt.operation;
         let Some(task) = self.tasks.get_mut(&request) else { return };
@@ -152,7 +152,8 @@ impl Worker {
         cx.set_timer(self.patience(request), Timer::Next(request));
     }
 
-    /// Twice as long after each answer that has not come, or a slow network ends every attempt.
+    /// Returns the response timeout. It doubles after each timeout, so that a slow network cannot
+    /// fail every attempt.
     fn patience(&self, request: RequestId) -> Duration {
         let unanswered = self.tasks.get(&request).map_or(0, |task| task.unanswered);
         doubled(self.config.patience, unanswered)
@@ -165,7 +166,7 @@ impl Worker {
         }
     }
 
-    /// The task, if this is what it now tries.
+    /// Returns the task if `attempt` is its current attempt.
     fn current(&mut self, attempt: Attempt) -> Option<&mut Task> {
         self.tasks.get_mut(&attempt.operation).filter(|task| task.attempt == attempt)
     }

@@ -126,7 +126,7 @@ pub enum Record {
     HandedOver { range: Range },
 }
 
-/// A resend timer.
+/// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// Router: a request is unanswered.

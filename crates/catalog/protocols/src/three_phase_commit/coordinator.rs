@@ -97,7 +97,7 @@ impl Coordinator {
     pub(super) fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<ThreePhaseCommit>) {
         match msg {
             Msg::Vote { tx, vote } => self.on_vote(tx, from, vote, cx),
-            // 2.2 All acks.
+            // All acks.
             Msg::PreAck { tx } => {
                 let Some(transaction) = self.txs.get_mut(&tx) else { return };
                 let Phase::PreCommitted { acks, .. } = &mut transaction.phase else { return };
@@ -106,7 +106,7 @@ impl Coordinator {
                     self.commit(tx, cx);
                 }
             }
-            // 2.5 What the others have decided.
+            // What the others have decided.
             Msg::DoCommit { tx } => {
                 let Some(transaction) = self.txs.get_mut(&tx) else { return };
                 if let Phase::Recovering = transaction.phase {

@@ -156,7 +156,6 @@ impl Participant {
     /// Pre-commits, and acknowledges to the sender.
     fn on_pre_commit(&mut self, tx: TxId, from: NodeId, cx: &mut Cx<ThreePhaseCommit>) {
         let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) else { return };
-        // 2.5
         if let Part::Recovers = open.part {
             return;
         }
@@ -170,7 +169,7 @@ impl Participant {
     fn on_ask_state(&mut self, tx: TxId, from: NodeId, round: u32, cx: &mut Cx<ThreePhaseCommit>) {
         if let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) {
             match open.part {
-                // 2.5 For the others it is still down.
+                // For the others it is still down.
                 Part::Recovers => return,
                 // The first in the list is elected: its question is on its way to `from`.
                 Part::Asks(_) | Part::Commits if self.me < from => return,

@@ -1,11 +1,11 @@
-//! The metadata of a file system, in rows of a store of transactions.
+//! File system metadata, stored in the rows of a transactional store.
 //!
-//! There are a few inodes, of which the first are directories, [`ROOT`] among them, and a few
-//! names. Each row has one number:
+//! There are a few inodes, of which the first are directories, including [`ROOT`]. Each row holds
+//! one number:
 //!
-//! - an *entry*, which is a name in a directory: the inode that has it, or [`NOTHING`];
-//! - the *attributes* of a directory: the one that it is in, or [`GONE`];
-//! - the attributes of a file: how many names it has; without any it is gone.
+//! - a directory *entry*: its inode, or [`NOTHING`];
+//! - a directory's *attributes*: its parent, or [`GONE`];
+//! - a file's attributes: its link count, which is 0 once it is deleted.
 
 use super::{Key, Op};
 
@@ -20,14 +20,14 @@ pub const ENTRIES: u8 = DIRECTORIES * NAMES;
 /// How many rows there are.
 pub const ROWS: u8 = ENTRIES + INODES;
 
-/// The directory that is in no other one.
+/// The root directory.
 pub const ROOT: i64 = 0;
-/// An entry that leads nowhere.
+/// The value of an unused entry.
 pub const NOTHING: i64 = 0;
-/// Where a directory is that is not there.
+/// The parent of a directory that does not exist.
 pub const GONE: i64 = -1;
 
-/// What has a name in the beginning: a directory, a name, an inode.
+/// The initial entries, as (directory, name, inode).
 pub const FIRST: [(i64, u8, i64); 5] = [(0, 0, 1), (0, 1, 2), (1, 0, 3), (1, 1, 4), (2, 0, 5)];
 
 /// Whether an inode is a directory.
@@ -50,7 +50,7 @@ pub fn attributes(inode: i64) -> Key {
     Key(ENTRIES + inode as u8)
 }
 
-/// The number in a row, if this is what the row has.
+/// Returns the number that a row holds, or its initial value if `list` is empty.
 pub fn number(row: Key, list: &[i64]) -> i64 {
     let first = || {
         if row.0 < ENTRIES {
@@ -69,7 +69,7 @@ pub fn number(row: Key, list: &[i64]) -> i64 {
     list.last().copied().unwrap_or_else(first)
 }
 
-/// An entry as people write it.
+/// Formats an entry for messages.
 pub(super) fn path(entry: Key) -> String {
     format!("i{}/{}", directory(entry), char::from(b'a' + entry.0 % NAMES))
 }

@@ -14,14 +14,11 @@ pub const ROWS: u8 = PARCELS + WAREHOUSES;
 
 const WAREHOUSES: u8 = 3;
 
-/// What a scanner says of a parcel. Nobody has said anything in the beginning.
+/// A parcel's stage, as reported by a scanner.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Stage {
-    /// It is ready to go.
     Packed = 1,
-    /// It has left.
     Shipped,
-    /// It is there.
     Delivered,
 }
 
@@ -35,7 +32,7 @@ pub struct Parcel {
 }
 
 impl Parcel {
-    /// What a parcel's row says.
+    /// Decodes a parcel from its row.
     pub fn of(parcel: Key, list: &[i64]) -> Self {
         match *list {
             [stage, warehouse] => Self { stage, warehouse: Key(warehouse as u8) },
@@ -43,7 +40,7 @@ impl Parcel {
         }
     }
 
-    /// What its row has to say.
+    /// Encodes the parcel as its row.
     pub fn list(self) -> Vec<i64> {
         vec![self.stage, self.warehouse.0.into()]
     }
@@ -54,8 +51,8 @@ impl Parcel {
     }
 }
 
-/// The parcels that are in a warehouse whose row has this. Their number stands before them: a row
-/// that has nothing was never written.
+/// Decodes the parcels in a warehouse from its row. The row starts with their count, so an empty
+/// one was never written.
 pub fn stock(warehouse: Key, list: &[i64]) -> Vec<i64> {
     let first = |parcel: &u8| Parcel::of(Key(*parcel), &[]).warehouse == warehouse;
     match list {

@@ -1,7 +1,7 @@
-//! Patients' records and the doctors on call, in rows of a store of transactions.
+//! Patient records and on-call doctors, stored in the rows of a transactional store.
 //!
-//! A record is a list of versions, and nobody takes one away. A doctor's row says whether she is on
-//! call; in the beginning all of them are. One must be at any time.
+//! A record is an append-only list. A doctor's row says whether they are on call. All are at first,
+//! and at least one must always be.
 
 use super::Key;
 
@@ -17,7 +17,7 @@ pub fn doctors() -> impl Iterator<Item = Key> {
     (RECORDS..ROWS).map(Key)
 }
 
-/// Whether a doctor is on call whose row has this.
+/// Returns whether a doctor's row says that they are on call.
 pub fn is_on_call(list: &[i64]) -> bool {
     list.last() != Some(&0)
 }

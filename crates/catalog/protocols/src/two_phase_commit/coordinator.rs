@@ -25,7 +25,7 @@ struct Transaction {
 }
 
 enum Phase {
-    /// The execution round (1.18).
+    /// The execution round.
     Working { op: Op, parts: Vec<NodeId>, done: Map<NodeId, (Incarnation, Vec<i64>)> },
     /// Prepare has been sent. Votes are keyed by participant so that duplicates count once.
     Voting { parts: Vec<NodeId>, values: Vec<Reading>, votes: Map<NodeId, Vote> },
@@ -119,7 +119,7 @@ impl Coordinator {
             None => (None, None),
         };
         match (msg, phase) {
-            // 1.18 The first Done of each participant counts, values and incarnation together.
+            // The first Done of each participant counts, values and incarnation together.
             (Msg::Done { incarnation, values, .. }, Some(Phase::Working { parts, done, .. }))
                 if parts.contains(&from) =>
             {
@@ -128,7 +128,7 @@ impl Coordinator {
                     self.prepare(tx, cx);
                 }
             }
-            // 1.18 Refused is handled like a No.
+            // Refused is handled like a No.
             (Msg::Refused { .. }, Some(Phase::Working { .. })) => {
                 self.abort(tx, Some(from), "refused", cx);
             }
@@ -138,7 +138,7 @@ impl Coordinator {
                 self.latch_abort(tx, Some(from), cx);
                 request.into_iter().for_each(|request| cx.reply(request, Ret::Already));
             }
-            // 5.21 A wound, before anything is decided: abort, and begin again at the same age.
+            // A wound, before anything is decided: abort, and begin again at the same age.
             (Msg::Wound { .. }, Some(Phase::Working { op, .. })) => {
                 cx.mark("a wounded transaction began again");
                 let op = op.clone();
@@ -153,7 +153,7 @@ impl Coordinator {
             (Msg::Inquiry { .. }, Some(Phase::Aborting { .. })) => {
                 cx.send(from, Msg::Decision { tx, outcome: Outcome::Abort });
             }
-            // 1.16 END after all acks, as in 1.2.
+            // END is written only after every ack.
             (Msg::Ack { .. }, Some(Phase::Aborting { unacked, .. })) => {
                 unacked.remove(&from);
                 if unacked.is_empty() {
@@ -163,11 +163,11 @@ impl Coordinator {
             (Msg::Wound { .. }, Some(Phase::Aborted)) => {
                 cx.send(from, Msg::Decision { tx, outcome: Outcome::Abort });
             }
-            // 1.3 Any No.
+            // Any No.
             (Msg::Vote { vote: Vote::No, .. }, Some(Phase::Voting { .. })) => {
                 self.abort(tx, Some(from), "voted No", cx);
             }
-            // 1.2 All votes Yes or ReadOnly.
+            // All votes Yes or ReadOnly.
             (Msg::Vote { vote, .. }, Some(Phase::Voting { parts, votes, .. }))
                 if parts.contains(&from) =>
             {

@@ -147,14 +147,14 @@ impl Participant {
 
     pub(super) fn on_timer(&mut self, timer: Timer, cx: &mut Cx<TwoPhaseCommit>) {
         match timer {
-            // 1.6 Timeout before voting: abort unilaterally.
+            // Timeout before voting: abort unilaterally.
             Timer::Work(tx) => {
                 if let Some(State::Working { writes, .. }) = self.txs.get(&tx) {
                     let writer = !writes.is_empty();
                     self.abort(tx, writer, cx);
                 }
             }
-            // 1.7 Timeout after Yes.
+            // Timeout after Yes.
             Timer::Inquire(tx) => {
                 if let Some(State::Prepared { .. }) = self.txs.get(&tx) {
                     cx.mark("in-doubt participant inquired");
@@ -181,7 +181,6 @@ impl Participant {
             Some(State::Aborted(_)) => return cx.send(tx.coordinator, Msg::Refused { tx }),
             Some(_) => return,
         }
-        // 1.20
         if self.applied.contains(&request) {
             return cx.send(tx.coordinator, Msg::Already { tx });
         }
@@ -232,7 +231,7 @@ impl Participant {
             // A duplicate: the participant already knows the outcome or does not need it.
             Some(State::Committed | State::ReadOnly) => return,
             Some(State::Prepared { .. }) => Vote::Yes,
-            // 1.18 The locks have been held ever since Done only if this is the same life.
+            // The locks have been held ever since Done only if this is the same incarnation.
             Some(State::Working { veto: false, writes, request })
                 if incarnation == cx.incarnation() =>
             {
@@ -270,7 +269,6 @@ impl Participant {
             return self.on_recorded_decision(tx, outcome, cx);
         }
         match (outcome, self.txs.get(&tx)) {
-            // 1.8
             (Outcome::Commit, Some(State::Prepared { redo, .. })) => {
                 let request = redo.request;
                 cx.force(Record::Committed { tx, request });
@@ -284,7 +282,6 @@ impl Participant {
                 cx.send(tx.coordinator, Msg::Ack { tx });
             }
             (Outcome::Abort, None) if self.forgotten(tx) => {}
-            // 1.9
             (Outcome::Abort, Some(State::Prepared { .. } | State::Working { .. }) | None) => {
                 self.abort(tx, true, cx);
             }

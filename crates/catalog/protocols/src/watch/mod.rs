@@ -1,57 +1,50 @@
-//! WATCH, MULTI, EXEC: what was read is watched, and the write is dropped if anybody touched it.
+//! Redis transactions (WATCH, MULTI, EXEC): the write is dropped if a watched key has changed.
 //!
-//! Redis's way. One *store* keeps keys and values, and runs the commands of its *connections*.
-//! Clients ask *workers*, which know nothing durable.
+//! One *store* holds keys and runs commands on *connections*. Stateless *workers* serve clients.
 //!
 //! # Worker
 //!
-//! Everything of one attempt goes over one connection, and nothing else does (**6.4**): on a shared
-//! one, another task's EXEC ends the watch.
+//! **6.4** Each attempt has a connection to itself. On a shared one, another task's EXEC would end
+//! the watch.
 //!
-//! - Upon a request: open a connection; then `WATCH` the row and this operation's answer, and `GET`
-//!   both.
-//! - Upon an answer that is there: reply it (**6.3**).
-//! - Else compute what the row becomes and what is answered; then `MULTI`, `SET` both, `EXEC`.
-//! - Upon `Executed`: reply. Upon `Nil`, the conflict: the *whole* again, on a new connection,
-//!   after a random pause that doubles (**6.2**). After so many conflicts, look once more, and fail
-//!   if there is no answer: the last one may have been with an EXEC of one's own that came late.
-//! - No answer, or the connection is closed: nobody knows whether it was executed. Retry
-//!   everything, which is safe because it first looks up the operation's answer (6.3); and wait
-//!   twice as long.
+//! - On a request: open a connection, then `WATCH` and `GET` the row and this operation's stored
+//!   result.
+//! - **6.3** If there is a stored result, reply with it.
+//! - Otherwise compute, then `MULTI`, `SET` both and `EXEC`. On `Executed`: reply.
+//! - **6.2** On `Nil`: back off exponentially and repeat *everything* on a new connection. After
+//!   too many conflicts, read once more before failing, since the last may have been with its own
+//!   delayed EXEC.
+//! - On a timeout or a closed connection the outcome is unknown. Retry with twice the timeout. This
+//!   is safe because the result is looked up first.
 //!
 //! # Store
 //!
-//! - Upon `Open`: a connection, under a number that it never gives again.
-//! - Commands come in pipelines, which a connection numbers: one that comes twice is not run again,
-//!   and one that is missing closes it.
-//! - `WATCH`: remember the keys. A write to a watched key spoils the connection, whatever the value
-//!   (**6.5**).
-//! - `MULTI`, `SET`: queue.
-//! - `EXEC`: forget the watch; `Nil` if the connection is spoiled, and the queue is dropped. Else
-//!   force all of the queue in one record, and say `Executed`.
+//! - On `Open`: create a connection with a unique id.
+//! - Commands come in numbered pipelines. A duplicate is not run again, and a gap closes the
+//!   connection.
+//! - **6.5** `WATCH` remembers keys. Any write to one spoils the watch, even with the same value.
+//! - After `MULTI`, `SET` is queued.
+//! - `EXEC` ends the watch. If it was spoiled, drop the queue and answer `Nil`. Otherwise force the
+//!   queue in one record and answer `Executed`.
 //!
 //! # Costs
 //!
-//! Without conflict: 7 messages (open, read and execute with their answers; close), 1 force. A
-//! look: 5 messages.
+//! An update without conflict takes 7 messages and 1 force. A read takes 5 messages.
 //!
 //! # Deviations
 //!
-//! - Attempts are numbered over the worker's life, and an answer to another one does not count:
-//!   what an earlier connection read is not watched by this one.
-//! - Redis acknowledges before it syncs unless told otherwise (`appendfsync always`); here it is.
-//! - SET is for MULTI alone.
-//! - A connection that its worker has forgotten stays until the store's end, as in Redis, whose
-//!   `timeout` is 0.
+//! - Attempts are numbered, and responses to other attempts are ignored.
+//! - The store syncs before it acknowledges, like `appendfsync always`.
+//! - SET works only inside MULTI.
+//! - Idle connections never time out, as with Redis's default `timeout 0`.
 //!
-//! # Promises
+//! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
-//! every operation takes effect at most once, and a failed one never does: the write that spoiled
-//! its last connection has spoiled all before it.
+//! every operation takes effect at most once, and a failed one never does.
 //!
-//! **Cannot**: end in a given time where many write one row; protect a task that shares its
-//! connection; serve while the store is down.
+//! It cannot bound latency under contention, protect a task that shares its connection, or serve
+//! while the store is down.
 
 mod store;
 #[cfg(test)]
@@ -65,47 +58,45 @@ use serde::Serialize;
 use store::Store;
 use worker::Worker;
 
-/// Names what is kept.
+/// A key in the store.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Key {
-    /// The books of an item.
+    /// The key of an item's row.
     Row(Item),
-    /// What an operation that is done was answered.
+    /// The key of a finished operation's result.
     Answer(RequestId),
 }
 
-/// What is kept.
+/// A value in the store.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Value {
-    /// Under a `Row`.
     Row(Row),
-    /// Under an `Answer`.
     Answer(Ret),
 }
 
-/// What a connection can ask for.
+/// A Redis command.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// Tell me at EXEC if anybody writes one of these.
+    /// Makes the next EXEC fail if any of these keys is written.
     Watch(Vec<Key>),
-    /// What is under this key?
+    /// Reads a key.
     Get(Key),
-    /// What follows is to be done at EXEC.
+    /// Starts queueing commands for EXEC.
     Multi,
-    /// Let this be under that key.
+    /// Queues a write.
     Set(Key, Value),
-    /// Do it all now, or nothing.
+    /// Applies the queued writes atomically, unless a watched key has changed.
     Exec,
 }
 
-/// What a command is answered.
+/// The reply to a command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Reply {
-    /// To WATCH and MULTI.
+    /// The reply to WATCH and MULTI.
     Ok,
-    /// To GET.
+    /// The reply to GET.
     Value(Option<Value>),
-    /// To SET.
+    /// The reply to SET.
     Queued,
     /// To EXEC: all is done.
     Executed,
@@ -113,63 +104,61 @@ pub enum Reply {
     Nil,
 }
 
-/// A connection: the store's life, and which of this life's.
+/// The id of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Conn {
-    /// Of the store.
+    /// The store's incarnation.
     pub life: Incarnation,
-    /// The number.
+    /// The connection's number in that incarnation.
     pub number: u32,
 }
 
-/// One run through all of it.
+/// Identifies one attempt at an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Whose.
+    /// The request that caused it.
     pub operation: RequestId,
-    /// The worker's life, and which of this life's.
+    /// The worker's incarnation, within which `nth` counts attempts.
     pub life: Incarnation,
-    /// The number.
+    /// The sequence number within that incarnation.
     pub nth: u32,
 }
 
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Worker to store: a connection, please.
+    /// Worker to store: open a connection.
     Open { attempt: Attempt },
-    /// Store to worker: here it is.
+    /// Store to worker: the new connection.
     Opened { attempt: Attempt, conn: Conn },
     /// Worker to store: run these, in order.
     Pipeline { conn: Conn, nth: u32, attempt: Attempt, commands: Vec<Command> },
     /// Store to worker: their answers.
     Replies { attempt: Attempt, replies: Vec<Reply> },
-    /// Worker to store: that was all.
+    /// Worker to store: close the connection.
     Close { conn: Conn },
     /// Store to worker: there is no such connection any more.
     Closed { attempt: Attempt },
 }
 
-/// What stands in the store's log.
+/// A record in the store's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// An EXEC: all or nothing.
     Executed { sets: Vec<(Key, Value)> },
 }
 
-/// What workers wait for.
+/// A worker's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
     /// An operation's next step.
     Next(RequestId),
 }
 
-/// One node of a stock keeper.
+/// A node of an inventory service.
 #[derive(Debug)]
 pub enum Watch {
-    /// Keeps keys and values.
     Store(Store),
-    /// Reads, computes and writes.
     Worker(Worker),
 }
 

@@ -6,12 +6,12 @@ use node::{Map, NodeId, Set};
 /// What the store knows of a connection.
 #[derive(Debug, Default)]
 struct Connection {
-    /// The pipeline that it runs next.
+    /// The number of the next pipeline expected.
     next: u32,
     watched: Set<Key>,
     /// Something watched has been written.
     spoiled: bool,
-    /// What EXEC is to do.
+    /// The writes queued for EXEC.
     queue: Vec<(Key, Value)>,
 }
 
@@ -20,7 +20,7 @@ struct Connection {
 pub struct Store {
     values: Map<Key, Value>,
     connections: Map<Conn, Connection>,
-    /// Connections of this life.
+    /// The number of connections opened in this incarnation.
     opened: u32,
 }
 
@@ -91,7 +91,7 @@ impl Store {
         }
     }
 
-    /// All or nothing; and whoever watches what is written is spoiled, whatever the value (6.5).
+    /// Applies writes atomically, and spoils every watch on their keys.
     fn execute(&mut self, sets: Vec<(Key, Value)>, cx: &mut Context) {
         for connection in self.connections.values_mut() {
             connection.spoiled |= sets.iter().any(|(key, _)| connection.watched.contains(key));

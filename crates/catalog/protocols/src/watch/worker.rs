@@ -1,44 +1,44 @@
-//! A worker: it takes requests, and sees each through on connections of its own.
+//! The worker, which runs each attempt on its own connection.
 
 use super::{Attempt, Command, Conn, Context, Key, Msg, Reply, Timer, Value};
 use super::{Config, Op, Ret, Row, View};
 use crate::backoff::{doubled, jittered};
 use node::{Map, RequestId};
 
-/// What an operation waits for.
+/// The state of an operation.
 #[derive(Clone, Copy, Debug)]
 enum Phase {
-    /// For a connection.
+    /// Waiting for a connection.
     Connecting,
-    /// For what it watches.
+    /// Waiting for the watched values.
     Reading,
-    /// For its result.
+    /// Computing the new row.
     Computing { row: Row },
-    /// For the store's word on its EXEC, which answers this.
+    /// Waiting for the response to EXEC.
     Executing { ret: Ret },
-    /// For others to be done.
+    /// Backing off after a conflict.
     Pausing,
 }
 
-/// An operation that it sees to.
+/// An operation in progress.
 #[derive(Clone, Copy, Debug)]
 struct Task {
     op: Op,
     attempt: Attempt,
     phase: Phase,
-    /// How many attempts have ended with a conflict, and how many without an answer.
+    /// The number of conflicts so far. `unanswered` counts timeouts.
     conflicts: u32,
     unanswered: u32,
     /// The attempt's connection, and how many pipelines have gone over it.
     conn: Option<(Conn, u32)>,
 }
 
-/// Between clients and the store.
+/// Runs client operations against the store.
 #[derive(Debug)]
 pub struct Worker {
     config: Config,
     tasks: Map<RequestId, Task>,
-    /// Attempts of this life.
+    /// The number of attempts made in this incarnation.
     attempts: u32,
 }
 
@@ -49,7 +49,7 @@ impl Worker {
 
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.tasks.contains_key(&request) {
-            return; // a copy: one reply answers both
+            return; // a duplicate: one reply answers both
         }
         let attempt = Attempt { operation: request, life: cx.incarnation(), nth: 0 };
         let phase = Phase::Connecting;
@@ -58,7 +58,7 @@ impl Worker {
         self.connect(request, cx);
     }
 
-    /// The next attempt, on a connection of its own (6.4).
+    /// Starts the next attempt on a new connection.
     fn connect(&mut self, request: RequestId, cx: &mut Context) {
         self.close(request, cx);
         let Some(task) = self.tasks.get_mut(&request) else { return };
@@ -69,7 +69,7 @@ impl Worker {
         self.wait(request, cx);
     }
 
-    /// WATCH, and read what is watched.
+    /// Sends WATCH, and reads the watched keys.
     pub(super) fn on_opened(&mut self, attempt: Attempt, conn: Conn, cx: &mut Context) {
         let store = self.config.store;
         match self.current(attempt) {
@@ -81,8 +81,8 @@ impl Worker {
                 let watch = Command::Watch(vec![row, answer]);
                 self.send(attempt, vec![watch, Command::Get(answer), Command::Get(row)], cx);
             }
-            Some(task) if task.conn.is_some_and(|(own, _)| own == conn) => {} // told twice
-            _ => cx.send(store, Msg::Close { conn }),                         // nobody needs it
+            Some(task) if task.conn.is_some_and(|(own, _)| own == conn) => {} // a duplicate
+            _ => cx.send(store, Msg::Close { conn }),                         // no longer needed
         }
     }
 
@@ -93,7 +93,7 @@ impl Worker {
         match (task.phase, replies) {
             (Phase::Reading, [Reply::Ok, Reply::Value(Some(Value::Answer(ret))), _]) => {
                 cx.mark("a read found its operation done");
-                self.reply(request, *ret, cx); // 6.3
+                self.reply(request, *ret, cx);
             }
             (Phase::Reading, [Reply::Ok, Reply::Value(None), Reply::Value(row)]) => {
                 let row = match row {
@@ -103,8 +103,8 @@ impl Worker {
                 if task.op.only_reads() {
                     return self.reply(request, Ret::Row(row), cx);
                 }
-                // The last conflict was not with an EXEC of its own that was not answered, and so
-                // it has spoiled those.
+                // There is no stored result, so the last conflict was another writer's. That also
+                // spoiled this operation's unanswered EXECs.
                 if task.conflicts >= most {
                     cx.mark("given up after conflicts");
                     return self.fail(request, "too many conflicts", cx);
@@ -114,11 +114,11 @@ impl Worker {
             }
             (Phase::Executing { ret }, [.., Reply::Executed]) => self.reply(request, ret, cx),
             (Phase::Executing { .. }, [.., Reply::Nil]) => self.on_conflict(request, cx),
-            _ => {} // told twice
+            _ => {} // a duplicate
         }
     }
 
-    /// MULTI, both writes, EXEC.
+    /// Sends MULTI, both writes and EXEC.
     fn execute(&mut self, request: RequestId, row: Row, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         let Some((row, ret)) = row.after(task.op) else {
@@ -132,7 +132,7 @@ impl Worker {
         self.send(attempt, vec![Command::Multi, write, answer, Command::Exec], cx);
     }
 
-    /// 6.2: the whole again, though not for ever.
+    /// Backs off before the next attempt.
     fn on_conflict(&mut self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         task.conflicts += 1;
@@ -160,12 +160,12 @@ impl Worker {
             Phase::Executing { .. } => {
                 cx.mark("an EXEC was not answered");
                 task.unanswered += 1;
-                self.connect(request, cx); // 6.3
+                self.connect(request, cx);
             }
         }
     }
 
-    /// A pipeline over the attempt's connection.
+    /// Sends a pipeline on the attempt's connection.
     fn send(&mut self, attempt: Attempt, commands: Vec<Command>, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&attempt.operation) else { return };
         let Some((conn, sent)) = &mut task.conn else { return };
@@ -175,7 +175,8 @@ impl Worker {
         self.wait(attempt.operation, cx);
     }
 
-    /// Twice as long after each answer that has not come, or a slow network ends every attempt.
+    /// Sets the response timeout. It doubles after each timeout, so that a slow network cannot fail
+    /// every attempt.
     fn wait(&self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get(&request) else { return };
         let patience = doubled(self.config.patience, task.unanswered);
@@ -189,7 +190,7 @@ impl Worker {
         }
     }
 
-    /// The task, if this is what it now tries.
+    /// Returns the task if `attempt` is its current attempt.
     fn current(&mut self, attempt: Attempt) -> Option<&mut Task> {
         self.tasks.get_mut(&attempt.operation).filter(|task| task.attempt == attempt)
     }

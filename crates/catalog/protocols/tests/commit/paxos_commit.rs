@@ -48,7 +48,7 @@ fn accepted_by(net: &mut Agreed, from: NodeId, acceptors: &[NodeId]) {
     net.wire.retain(|(sender, _, _)| *sender != from);
 }
 
-/// Nothing is under way, and these are down for good.
+/// Nothing is under way, and these are down permanently.
 fn lose(net: &mut Agreed, lost: &[NodeId]) {
     net.wire.clear();
     for id in lost {
@@ -156,7 +156,7 @@ fn lose_acceptors_and_vote(net: &mut Agreed, lost: &[NodeId]) {
     net.settle();
 }
 
-/// Non-blocking: the coordinator and F acceptors are lost for good.
+/// Non-blocking: the coordinator and F acceptors are lost permanently.
 #[test]
 fn those_who_live_commit_what_a_majority_has_accepted() {
     for lost in [A1, A2, A3] {

@@ -159,7 +159,7 @@ fn copies_do_no_harm(scenario: &dyn AnyScenario) {
     assert!(report.findings.is_empty(), "{}", report.verdict());
 }
 
-/// The right protocols hold where machines begin their clocks anew, too, and their judges go by the
+/// The right protocols hold where machines begin their clocks anew, too, and their checks go by the
 /// clock that ran when something was said.
 #[test]
 fn reboots_do_no_harm() {

@@ -173,7 +173,7 @@ fn a_refused_charge_under_a_lock_costs_15_messages_and_7_forces() {
 
 const BRANCHES: [NodeId; 3] = [STOCK, PAYMENT, SHIPPING];
 
-/// What the coordinator has on record first, and what it then tells every branch.
+/// What the coordinator has logged first, and what it then tells every branch.
 fn told(record: &'static str) -> Vec<(NodeId, Happening, &'static str)> {
     let calls = BRANCHES.map(|_| (ORCHESTRATOR, Happening::Send, "Call"));
     [vec![(ORCHESTRATOR, Happening::Force, record)], calls.to_vec()].concat()

@@ -102,7 +102,7 @@ fn the_bank_holds_over_it() {
 }
 
 /// What two-phase commit cannot: a commit of two over three acceptors, and the coordinator and any
-/// other node lost for good, each before any of its first effects. Those who live end it.
+/// other node lost permanently, each before any of its first effects. Those who live end it.
 #[test]
 fn nobody_waits_for_the_coordinator_and_another_one_wherever_they_are_lost() {
     let all_yes = calm(&[Action::Add(1); 2], 3);

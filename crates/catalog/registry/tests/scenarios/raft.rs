@@ -1,4 +1,4 @@
-//! Raft: what calm runs cost, small campaigns, what must be found, and what its judges must say.
+//! Raft: what calm runs cost, small campaigns, what must be found, and what its checks must say.
 
 use crate::{
     breaks, calls, copies_do_no_harm, costs, finds, holds, jittery_case, ms, paid, run_ok,

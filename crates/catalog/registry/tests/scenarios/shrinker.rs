@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use std::time::Duration;
 use world::parts::STEP_LIMIT;
 
-/// A node that winds a clock of its own, for ever, once it is asked for so much.
+/// A node that winds a clock of its own, forever, once it is asked for so much.
 struct Restless;
 
 const TOO_MUCH: u8 = 7;

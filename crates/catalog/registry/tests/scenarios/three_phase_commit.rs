@@ -102,7 +102,7 @@ fn it_holds_whichever_two_nodes_are_lost_wherever() {
     }
 }
 
-/// 2.5 Outside of the profile, and not for ever: two may start again, soon or when all is over.
+/// 2.5 Outside of the profile, and not forever: two may start again, soon or when all is over.
 #[test]
 fn it_holds_whichever_two_nodes_start_again_wherever() {
     for down in [1, 150, 400, 1_000].map(Duration::from_millis) {

@@ -19,7 +19,6 @@ impl Participant {
                 self.release(tx, cx);
                 self.apply(tx);
             }
-            // 1.16
             (Outcome::Abort, Some(State::Prepared { .. })) => {
                 self.release(tx, cx);
                 cx.force(Record::Aborted { tx });

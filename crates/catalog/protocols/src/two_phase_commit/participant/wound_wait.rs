@@ -94,7 +94,7 @@ impl Participant {
                 if *age > holder {
                     cx.mark("a younger transaction waited");
                 } else if prepared {
-                    cx.mark("an older transaction waited for a prepared one"); // 5.22
+                    cx.mark("an older transaction waited for a prepared one");
                 } else if waiting.wounded.insert(holder.tx) {
                     cx.mark("an older transaction wounded a younger one");
                     cx.send(holder.tx.coordinator, Msg::Wound { tx: holder.tx });
