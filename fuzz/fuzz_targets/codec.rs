@@ -31,9 +31,9 @@ fuzz_target!(|bytes: &[u8]| {
     }
 });
 
-/// With the codec's version and checksum around them.
+/// Adds a checksum, and one of the codec's two versions, chosen by the length.
 fn sealed(content: &[u8]) -> Vec<u8> {
-    let mut bytes = [&[codec::VERSION], content].concat();
+    let mut bytes = [&[codec::VERSION - content.len() as u8 % 2], content].concat();
     bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
     bytes
 }

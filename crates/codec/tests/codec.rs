@@ -1,9 +1,11 @@
 //! What goes in comes out; whatever else comes in is refused.
 
-use codec::{Error, MAX_LEN, VERSION, decode, encode, encode_into};
+use codec::{Error, MAX_LEN, decode, encode, encode_into, encode_positional};
 use proptest::prelude::*;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -25,9 +27,9 @@ fn message() -> impl Strategy<Value = Message> {
     ]
 }
 
-/// Bytes of this version whose checksum is right.
-fn sealed(payload: &[u8]) -> Vec<u8> {
-    let mut bytes = vec![VERSION];
+/// Adds a version and a correct checksum.
+fn sealed(version: u8, payload: &[u8]) -> Vec<u8> {
+    let mut bytes = vec![version];
     bytes.extend_from_slice(payload);
     let checksum = crc32c::crc32c(&bytes);
     bytes.extend_from_slice(&checksum.to_le_bytes());
@@ -36,8 +38,55 @@ fn sealed(payload: &[u8]) -> Vec<u8> {
 
 #[test]
 fn layout_is_fixed() {
-    // Logs and captures outlive a build: this text changes only together with `VERSION`.
-    assert_eq!(encode(&(300_u16, true)), [1, 0xac, 0x02, 0x01, 0x1a, 0x44, 0xe0, 0x8c]);
+    // Logs outlive a build, so these bytes never change. All but the last two examples are from
+    // appendix A of RFC 8949.
+    fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: T, cbor: &[u8]) {
+        assert_eq!(encode(&value), sealed(2, cbor), "{value:?}");
+        assert_eq!(decode(&sealed(2, cbor)), Ok(value));
+    }
+    check(1000, b"\x19\x03\xe8");
+    check(-1000, b"\x39\x03\xe7");
+    check(1_u128 << 64, b"\xc2\x49\x01\0\0\0\0\0\0\0\0");
+    check(-(1_i128 << 64), b"\x3b\xff\xff\xff\xff\xff\xff\xff\xff");
+    check(-(1_i128 << 64) - 1, b"\xc3\x49\x01\0\0\0\0\0\0\0\0");
+    check(1.1, b"\xfb\x3f\xf1\x99\x99\x99\x99\x99\x9a");
+    check(None::<u8>, b"\xf6");
+    check((), b"\xf7");
+    check('ü', b"\x62\xc3\xbc");
+    check(BTreeMap::from([(1, 2), (3, 4)]), b"\xa2\x01\x02\x03\x04");
+    check(vec![1_u8, 255], b"\xd8\x40\x42\x01\xff");
+    check(Some(None::<u8>), b"\xdaSome\xf6");
+}
+
+#[test]
+fn version_1_is_still_read_and_written() {
+    let old = [1, 0xac, 0x02, 0x01, 0x1a, 0x44, 0xe0, 0x8c];
+    assert_eq!(decode(&old), Ok((300_u16, true)));
+    assert_eq!(encode_positional(&(300_u16, true)), Some(old.to_vec()));
+}
+
+#[test]
+fn attributes_that_need_a_self_describing_format_work() {
+    #[derive(PartialEq, Debug, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Key {
+        Bytes(Vec<u8>),
+        Peer(SocketAddr),
+    }
+    #[derive(PartialEq, Debug, Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Record {
+        Put {
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            lease: Option<u8>,
+            keys: Vec<Key>,
+            #[serde(flatten)]
+            rest: BTreeMap<String, u64>,
+        },
+    }
+    let keys = vec![Key::Bytes(vec![0, 200]), Key::Peer(([10, 0, 0, 1], 80).into())];
+    let record = Record::Put { lease: None, keys, rest: [("term".to_owned(), u64::MAX)].into() };
+    assert_eq!(decode(&encode(&record)), Ok(record));
 }
 
 #[test]
@@ -47,20 +96,29 @@ fn each_kind_of_damage_has_its_error() {
     }
     check(&[], &Error::Truncated { len: 0 });
     check(&[1, 2, 3, 4], &Error::Truncated { len: 4 });
-    check(&[2, 7, 0, 0, 0, 0], &Error::Version(2));
+    check(&[3, 7, 0, 0, 0, 0], &Error::Version(3));
     check(&[1, 7, 0, 0, 0, 0], &Error::Checksum { found: 0, computed: crc32c::crc32c(&[1, 7]) });
-    check(&sealed(&[7, 8, 9]), &Error::TrailingBytes { len: 2 });
-    check(&sealed(&[]), &Error::Malformed(postcard::Error::DeserializeUnexpectedEnd));
-    check(&sealed(&[0xff, 0xff, 0x7f]), &Error::Malformed(postcard::Error::DeserializeBadVarint));
+    for version in [1, 2] {
+        check(&sealed(version, &[7, 8, 9]), &Error::TrailingBytes { len: 2 });
+        for payload in [&[][..], &[0xff, 0xff, 0x7f]] {
+            assert!(matches!(decode::<u16>(&sealed(version, payload)), Err(Error::Malformed(_))));
+        }
+    }
     check(&vec![1; MAX_LEN + 1], &Error::TooLarge { len: MAX_LEN + 1 });
 }
 
 #[test]
-fn a_length_that_lies_takes_no_memory() {
-    // A vector of 2^40 integers, of which none follows.
-    let lie = sealed(&[0x80, 0x80, 0x80, 0x80, 0x80, 0x20]);
-    let error = decode::<Vec<u64>>(&lie).unwrap_err();
-    assert_eq!(error, Error::Malformed(postcard::Error::DeserializeUnexpectedEnd));
+fn bad_input_exhausts_neither_memory_nor_stack() {
+    for lie in [
+        // Vectors of 2^40 integers, of which none follows.
+        sealed(1, &[0x80, 0x80, 0x80, 0x80, 0x80, 0x20]),
+        sealed(2, &[0x9b, 0, 0, 1, 0, 0, 0, 0, 0]),
+        sealed(2, &[0xd8, 0x40, 0x5b, 0, 0, 1, 0, 0, 0, 0, 0]),
+        // Arrays in arrays.
+        sealed(2, &vec![0x81; 1 << 20]),
+    ] {
+        assert!(matches!(decode::<Vec<u64>>(&lie), Err(Error::Malformed(_))));
+    }
 }
 
 proptest! {
@@ -68,6 +126,8 @@ proptest! {
 
     #[test]
     fn round_trip(message in message()) {
+        let old = encode_positional(&message).expect("postcard can write it");
+        prop_assert_eq!(&decode(&old), &Ok(message.clone()));
         prop_assert_eq!(decode(&encode(&message)), Ok(message));
     }
 
@@ -100,7 +160,7 @@ proptest! {
     #[test]
     fn no_bytes_make_it_panic(bytes in any::<Vec<u8>>()) {
         let _refused = decode::<Message>(&bytes);
-        // The checksum keeps nearly all of them away from postcard: give them the right one too.
-        let _perhaps = decode::<Message>(&sealed(&bytes));
+        // The checksum keeps nearly all of them away from the decoders: give them the right one too.
+        let _perhaps = [1, 2].map(|version| decode::<Message>(&sealed(version, &bytes)));
     }
 }

@@ -9,7 +9,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::marker::PhantomData;
 use std::path::Path;
-use world::{Call, Case, Seed};
+use world::Seed;
 
 /// A node that answers at once, with a configuration of type `C`.
 struct Echo<C>(PhantomData<C>);
@@ -118,33 +118,4 @@ fn errors_name_their_line() {
         let error = repro::parse(&scenario, Path::new("it"), &wrong).map(|_| ()).expect_err(to);
         assert!(error.to_string().starts_with(&format!("it: line {line}: ")), "{error}");
     }
-}
-
-/// A value that TOML cannot represent is rejected with advice.
-#[test]
-fn an_unserializable_operation_gets_advice() {
-    #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-    struct Take;
-    let case = case_of_seed(&Echoes(7u8), Seed(0), &Narrow::default());
-    let calls = case.calls.into_iter();
-    let calls = calls.map(|Call { id, at, client, to, .. }| Call { id, at, client, to, op: Take });
-    let Case { version, scenario, mutant, seed, heal_at, end_at, sync, .. } = case;
-    let Case { clients, network, nodes, faults, .. } = case;
-    let calls = calls.collect();
-    let case = Case {
-        version,
-        scenario,
-        mutant,
-        seed,
-        heal_at,
-        end_at,
-        sync,
-        clients,
-        network,
-        nodes,
-        calls,
-        faults,
-    };
-    let refused = repro::survives(&case).expect_err("a unit");
-    assert!(refused.contains("use an enum variant"), "{refused}");
 }

@@ -19,7 +19,6 @@
 //!
 //! The body sees the API in [`trial`]. Its operations are typed there, and untyped in cases.
 
-pub mod data;
 mod engine;
 pub mod roles;
 pub mod scenario;
@@ -34,6 +33,11 @@ mod stage;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 mod stage;
 pub mod trial;
+
+/// Operations whose type only the test knows.
+pub mod data {
+    pub use explorer::Data;
+}
 
 pub use engine::{Limits, Service, answer, campaign};
 pub use trial::{Client, Ending, Failure, Judgement, Machine, Trial};

@@ -197,7 +197,7 @@ impl Trial {
         assert!((1..=MAX_CLIENTS).contains(&count), "{count} clients: expected 1 to {MAX_CLIENTS}");
         let data = |op: Op| match Data::of(&op) {
             Ok(data) => data,
-            Err(why) => panic!("operation {op:?} cannot be saved in a case file: {why}"),
+            Err(why) => panic!("an operation cannot be saved in a case file: {why}"),
         };
         let asked = move |client: Client, op: &Data| -> Task<Answered> {
             match op.to::<Op>() {

@@ -5,11 +5,11 @@
 mod memory;
 
 use memory::{Failure, Memory, now};
-use node::{Dice, NodeId};
+use node::{Answer, Dice, NodeId};
 use proptest::prelude::*;
-use shell::Identity;
 use shell::log::format::{self, Damage};
 use shell::log::{BESIDE, Boot, Error, LOG, Log};
+use shell::{Identity, Wire};
 use std::collections::{BTreeMap, BTreeSet};
 
 fn identity() -> Identity {
@@ -502,4 +502,27 @@ fn maps_are_written_as_trees_are() {
     let (set, tree) = (node::Set::from([9_u8, 2]), BTreeSet::from([9_u8, 2]));
     assert_eq!(codec::encode(&set), codec::encode(&tree));
     assert_eq!(codec::decode::<node::Set<u8>>(&codec::encode(&tree)), Ok(set));
+}
+
+/// These bytes were written by the release fe1f18b, whose codec has version 1.
+#[test]
+fn a_log_and_frames_of_codec_version_1_are_read() {
+    let disk = Memory::new();
+    disk.put(
+        LOG,
+        b"TRIBLOG\0\x01\0\x0f\0\0\0\x01\x04bank\x03\x01\x01\x01\0SHM\x16\
+          \t\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x003\x81\xb1U\xdd\t2\xdd\x01\x03one3\x81\xb1U\
+          \t\0\0\0\x01\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0y\x80\xfd-\x0c\xcf\x0cK\x01\x03twoy\x80\xfd-",
+    );
+    for incarnation in [2, 3] {
+        let (_, boot) = open(&disk).expect("an undamaged log");
+        assert_eq!(boot, Boot { incarnation, records: vec!["one".into(), "two".into()], cut: 0 });
+    }
+
+    let decode = Wire::<(u16, String), Option<u64>, Answer<bool>>::decode;
+    assert_eq!(decode(b"\x01\0\xac\x02\x01x\x8a^u\x17"), Ok(Wire::Peer((300, "x".into()))));
+    let request = b"\x01\x01\x07\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\xe2\xaa\xe5\xf6";
+    assert_eq!(decode(request), Ok(Wire::Request { call: 7, op: Some(u64::MAX) }));
+    let answer = Wire::Answer { call: 7, answer: Answer::Ok(true), life: 2, nth: 1 };
+    assert_eq!(decode(b"\x01\x02\x07\0\x01\x02\x01\xb1\xc9\xa8\xd0"), Ok(answer));
 }

@@ -3,7 +3,8 @@
 //! [`Rolling`] runs the old version in a node's first incarnation, the new one in its second, the
 //! old one again in its third, and so on. So each crash upgrades or rolls back one node, on the log
 //! that the other version left, while the other nodes keep their versions. Messages and records
-//! pass between the versions as encoded bytes.
+//! pass between the versions as encoded bytes. Fields and variants are matched by position, as in
+//! postcard, unless the type needs a self-describing format. Then they are matched by name.
 //!
 //! ```text
 //! type Node = tribunal::rolling::Rolling<my_protocol_1::Server, my_protocol::Server>;
@@ -31,8 +32,13 @@ impl Debug for Written {
 }
 
 impl Written {
-    fn of<T: Serialize + Debug>(value: &T) -> Self {
-        Self { bytes: codec::encode(value), text: format!("{value:?}") }
+    fn of<T: node::Data>(value: &T) -> Self {
+        let positional = codec::encode_positional(value)
+            .filter(|bytes| codec::decode::<T>(bytes).is_ok_and(|back| back == *value));
+        Self {
+            bytes: positional.unwrap_or_else(|| codec::encode(value)),
+            text: format!("{value:?}"),
+        }
     }
 
     fn read<T: DeserializeOwned>(&self) -> Result<T, codec::Error> {

@@ -239,7 +239,8 @@ impl Workers<'_> {
         if !index.is_multiple_of(RERUN_EVERY) || !self.runner.is_deterministic() {
             return Ok(());
         }
-        let again = self.runner.monitor(case);
+        let lossy = |reason| Broken::File { seed: case.seed, reason };
+        let again = self.runner.monitor(case).map_err(lossy)?;
         if again.digest != outcome.digest {
             let event = first_difference(&self.runner, case);
             return Err(Broken::Nondeterminism { seed: case.seed, event });

@@ -60,7 +60,7 @@ pub enum Broken {
         /// The first event that differs.
         event: String,
     },
-    /// A case cannot be saved and read back unchanged.
+    /// A case, or a message, record or reply in its run, cannot be saved and read back unchanged.
     File {
         /// The seed of the case.
         seed: Seed,
@@ -78,7 +78,7 @@ impl fmt::Display for Broken {
                  HashMap, and take time and random numbers from `cx`"
             ),
             Self::File { seed, reason } => {
-                write!(f, "seed {seed}: the case cannot be saved and read back unchanged: {reason}")
+                write!(f, "seed {seed}: a value cannot be saved and read back unchanged: {reason}")
             }
         }
     }

@@ -9,7 +9,7 @@
 //! With the feature `real`, [`Erased`] names one trait of that higher layer. The public functions
 //! of `real` take an erased scenario, so this is their only way back to the node type.
 
-use super::value;
+use super::value::{self, Lossy};
 #[cfg(all(feature = "real", unix))]
 use crate::real::Deployable;
 use crate::run::judge::judge_with;
@@ -20,7 +20,8 @@ use crate::run::watch::Watch;
 use node::{Data, NodeId, mix};
 use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::{Config, Reason, RngAlgorithm, TestRng, TestRunner};
-use std::any::Any;
+use serde::{Serialize, de::DeserializeOwned};
+use std::any::{Any, TypeId};
 use std::borrow::Cow;
 use std::fmt::{self, Debug};
 use std::rc::Rc;
@@ -39,7 +40,7 @@ trait DynOp {
     fn any(&self) -> &dyn Any;
     fn equals(&self, other: &dyn Any) -> bool;
     fn debug(&self) -> &dyn Debug;
-    fn to_value(&self) -> Result<Value, toml::ser::Error>;
+    fn encode(&self) -> Result<Value, Lossy>;
 }
 
 impl<T: Data> DynOp for T {
@@ -55,8 +56,10 @@ impl<T: Data> DynOp for T {
         self
     }
 
-    fn to_value(&self) -> Result<Value, toml::ser::Error> {
-        Value::try_from(self)
+    fn encode(&self) -> Result<Value, Lossy> {
+        // A service's operation is encoded already.
+        let encoded = self.any().downcast_ref::<value::Data>();
+        encoded.map_or_else(|| value::encode(self), |op| Ok(op.value()))
     }
 }
 
@@ -69,9 +72,14 @@ impl AnyOp {
         self.0.any().downcast_ref().expect("an operation of this scenario")
     }
 
-    /// Converts it to a TOML value.
-    pub(crate) fn to_value(&self) -> Result<Value, toml::ser::Error> {
-        self.0.to_value()
+    /// Converts it to a TOML value that is read back unchanged.
+    pub(crate) fn encode(&self) -> Result<Value, Lossy> {
+        self.0.encode()
+    }
+
+    /// Converts it to a TOML value, without any parts that its `Serialize` leaves out.
+    pub(crate) fn to_value(&self) -> Result<Value, String> {
+        self.encode().or_else(Lossy::into_partial)
     }
 }
 
@@ -99,29 +107,29 @@ trait DynConfigs {
     fn any(&self) -> &dyn Any;
     fn equals(&self, at: usize, other: &AnyConfig) -> bool;
     fn debug(&self, at: usize) -> &dyn Debug;
-    fn to_value(&self, at: usize) -> Result<Value, toml::ser::Error>;
+    fn encode(&self, at: usize) -> Result<Value, Lossy>;
     fn is_unit(&self) -> bool;
 }
 
-impl<C: Clone + PartialEq + Debug + serde::Serialize + 'static> DynConfigs for Vec<C> {
+impl<C: Clone + PartialEq + Debug + Serialize + DeserializeOwned + 'static> DynConfigs for Vec<C> {
     fn any(&self) -> &dyn Any {
         self
     }
 
     fn equals(&self, at: usize, other: &AnyConfig) -> bool {
-        *other.get::<C>() == self[at]
+        value::same(&self[at], other.get::<C>())
     }
 
     fn debug(&self, at: usize) -> &dyn Debug {
         &self[at]
     }
 
-    fn to_value(&self, at: usize) -> Result<Value, toml::ser::Error> {
-        Value::try_from(&self[at])
+    fn encode(&self, at: usize) -> Result<Value, Lossy> {
+        value::encode(&self[at])
     }
 
     fn is_unit(&self) -> bool {
-        size_of::<C>() == 0
+        world::case::plain::<C>().is_some()
     }
 }
 
@@ -134,9 +142,14 @@ impl AnyConfig {
         self.all.any().downcast_ref().expect("a configuration of this scenario")
     }
 
-    /// Converts it to a TOML value.
-    pub(crate) fn to_value(&self) -> Result<Value, toml::ser::Error> {
-        self.all.to_value(self.at)
+    /// Like [`AnyOp::encode`].
+    pub(crate) fn encode(&self) -> Result<Value, Lossy> {
+        self.all.encode(self.at)
+    }
+
+    /// Like [`AnyOp::to_value`].
+    pub(crate) fn to_value(&self) -> Result<Value, String> {
+        self.encode().or_else(Lossy::into_partial)
     }
 
     /// Returns whether the configuration type is empty.
@@ -160,7 +173,7 @@ impl Debug for AnyConfig {
 /// Erases the type of a cluster's configurations.
 fn erase_nodes<C>(nodes: Vec<C>) -> Vec<AnyConfig>
 where
-    C: Clone + PartialEq + Debug + serde::Serialize + 'static,
+    C: Clone + PartialEq + Debug + Serialize + DeserializeOwned + 'static,
 {
     let count = nodes.len();
     let all: Rc<dyn DynConfigs> = Rc::new(nodes);
@@ -380,11 +393,12 @@ impl<S: Scenario> Erased for S {
     }
 
     fn read_op(&self, op: Value) -> Result<AnyOp, value::Error> {
-        value::read::<OpOf<S>>(op).map(AnyOp::new)
+        let is_encoded = TypeId::of::<OpOf<S>>() == TypeId::of::<value::Data>();
+        if is_encoded { value::read(op) } else { value::decode(op) }.map(AnyOp::new::<OpOf<S>>)
     }
 
     fn read_nodes(&self, nodes: Vec<Value>) -> Result<Vec<AnyConfig>, (usize, value::Error)> {
-        let read = |(at, node)| value::read(node).map_err(|error| (at, error));
+        let read = |(at, node)| value::decode(node).map_err(|error| (at, error));
         let nodes: Result<Vec<ConfigOf<S>>, _> = nodes.into_iter().enumerate().map(read).collect();
         nodes.map(erase_nodes)
     }

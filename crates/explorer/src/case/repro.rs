@@ -353,10 +353,7 @@ where
     Op: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug,
     Config: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug,
 {
-    let text = toml::to_string(case).map_err(text::write_error)?;
-    let back: Case<Op, Config> = toml::from_str(&text)
-        .map_err(|error| format!("cannot be read back: {}", error.message()))?;
-    text::compare(case, &back)
+    text::survives(case)
 }
 
 #[cfg(test)]

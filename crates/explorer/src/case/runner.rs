@@ -70,9 +70,15 @@ impl<'a> Runner<'a> {
     }
 
     /// Like [`Runner::judge`], but also samples pending work on the heap engine.
-    pub(crate) fn monitor(&self, case: &AnyCase) -> Outcome {
-        let watch = Watch { monitor: true, ..self.watch(false) };
-        self.engine.map_or_else(|| self.scenario.run(case, watch).0, |_| self.judge(case))
+    ///
+    /// # Errors
+    /// If a message, record or reply does not survive serialization. The message names its type.
+    pub(crate) fn monitor(&self, case: &AnyCase) -> Result<Outcome, String> {
+        let loss = Arc::default();
+        let watch = Watch { monitor: true, loss: Some(&loss), ..self.watch(false) };
+        let again =
+            self.engine.map_or_else(|| self.scenario.run(case, watch).0, |_| self.judge(case));
+        loss.get().cloned().map_or(Ok(again), Err)
     }
 
     /// Like [`Runner::judge`], but also returns the outline. Heap engine only.

@@ -1,10 +1,11 @@
 //! Converts cases to and from TOML. Operations and configurations pass through `toml::Value`, so no
 //! scenario needs its own parser.
 
-use super::erased::{AnyCase, Erased, with_values};
+use super::erased::{AnyCase, AnyConfig, AnyOp, Erased, with_values};
 use super::migrate;
-use super::value::{self, Error, Step};
+use super::value::{self, Error, Lossy, Step};
 use serde::{Serialize, de::DeserializeOwned};
+use std::fmt::Debug;
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
 use world::{Call, Case};
@@ -21,37 +22,29 @@ impl CaseFile {
     /// Converts a case.
     ///
     /// # Errors
-    /// If TOML cannot represent an operation or a configuration.
+    /// If the `Serialize` of an operation or a configuration fails.
     pub(crate) fn new(case: &AnyCase) -> Result<Self, String> {
         let ops = case.calls.iter().map(|call| call.op.to_value());
-        let ops = ops.collect::<Result<Vec<_>, _>>().map_err(write_error)?;
+        let ops = ops.collect::<Result<Vec<_>, _>>()?;
         if case.nodes.iter().all(|node| node.is_unit()) {
             return Ok(Self::Unit(with_values(case, vec![(); case.nodes.len()], ops)));
         }
         let nodes = case.nodes.iter().map(|node| node.to_value());
-        let nodes = nodes.collect::<Result<_, _>>().map_err(write_error)?;
+        let nodes = nodes.collect::<Result<_, _>>()?;
         Ok(Self::Configured(with_values(case, nodes, ops)))
     }
 }
 
 /// Serializes a case as TOML.
 ///
-/// Compares a case with the result of its round trip.
-///
 /// # Errors
-/// If TOML cannot represent an operation or a configuration.
+/// If the `Serialize` of an operation or a configuration fails.
 pub(crate) fn to_toml(case: &AnyCase) -> Result<String, String> {
     toml::to_string(&CaseFile::new(case)?).map_err(write_error)
 }
 
-/// Explains why a user's value cannot be serialized, and what to use instead.
-pub(crate) fn write_error(error: toml::ser::Error) -> String {
-    let error = error.to_string();
-    let instead = match error.starts_with("unsupported ") {
-        true => "; TOML cannot represent `()` or `None`: use an enum variant",
-        false => "",
-    };
-    format!("cannot be written: {error}{instead}")
+fn write_error(error: toml::ser::Error) -> String {
+    format!("cannot be written: {error}")
 }
 
 /// A parse error, with its byte offset if known.
@@ -170,35 +163,50 @@ fn from_value(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> 
 /// Serializes a case, and checks that parsing the text gives the same case.
 ///
 /// # Errors
-/// If it does not. The message names the field that changed.
-pub(crate) fn round_trip(scenario: &dyn Erased, here: &AnyCase) -> Result<String, String> {
-    let text = to_toml(here)?;
-    let there = parse_case(scenario, &text)
-        .map_err(|error| format!("cannot be read back: {}", error.message))?;
-    compare(here, &there).map(|()| text)
+/// If it does not. The message names the field that changed, and its type.
+pub(crate) fn round_trip(scenario: &dyn Erased, case: &AnyCase) -> Result<String, String> {
+    let text = to_toml(case).and_then(|text| {
+        let back = parse_case(scenario, &text)
+            .map_err(|error| format!("cannot be read back: {}", error.message))?;
+        compare(case, &back).map(|()| text)
+    });
+    text.map_err(|reason| {
+        check_values(case, AnyOp::encode, AnyConfig::encode).err().unwrap_or(reason)
+    })
 }
 
-/// # Errors
-/// If they differ. The message names the first differing field.
-pub(super) fn compare<Op, Config>(
+/// Like [`round_trip`], for a typed case.
+pub(super) fn survives<Op, Config>(case: &Case<Op, Config>) -> Result<(), String>
+where
+    Op: Serialize + DeserializeOwned + PartialEq + Debug,
+    Config: Serialize + DeserializeOwned + PartialEq + Debug,
+{
+    check_values(case, value::encode, value::encode)?;
+    let rest = with_values(case, vec![0_u8; case.nodes.len()], vec![0_u8; case.calls.len()]);
+    let back = read(&toml::to_string(&rest).map_err(write_error)?);
+    compare(&rest, &back.map_err(|error| format!("cannot be read back: {}", error.message))?)
+}
+
+/// Checks that every operation and configuration can be written without loss.
+fn check_values<Op, Config>(
+    case: &Case<Op, Config>,
+    encode_op: fn(&Op) -> Result<Value, Lossy>,
+    encode_node: fn(&Config) -> Result<Value, Lossy>,
+) -> Result<(), String> {
+    for Call { id, op, .. } in &case.calls {
+        encode_op(op).map_err(|lossy| format!("calls: id {id}: {}", lossy.reason))?;
+    }
+    for (index, node) in case.nodes.iter().enumerate() {
+        encode_node(node).map_err(|lossy| format!("nodes: number {index}: {}", lossy.reason))?;
+    }
+    Ok(())
+}
+
+/// Compares a case with the result of its round trip.
+fn compare<Op: PartialEq, Config: PartialEq>(
     case: &Case<Op, Config>,
     back: &Case<Op, Config>,
-) -> Result<(), String>
-where
-    Op: PartialEq + std::fmt::Debug,
-    Config: PartialEq + std::fmt::Debug,
-{
-    for (here, there) in case.calls.iter().zip(&back.calls) {
-        if here != there {
-            let (id, was, is) = (here.id, &here.op, &there.op);
-            return Err(format!("calls: id {id}: op {was:?} is read back as {is:?}"));
-        }
-    }
-    for (node, (here, there)) in case.nodes.iter().zip(&back.nodes).enumerate() {
-        if here != there {
-            return Err(format!("nodes: number {node}: {here:?} is read back as {there:?}"));
-        }
-    }
+) -> Result<(), String> {
     for (here, there) in case.faults.iter().zip(&back.faults) {
         if here != there {
             return Err(format!("faults: id {}: {here:?} is read back as {there:?}", here.id));

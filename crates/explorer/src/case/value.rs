@@ -1,312 +1,236 @@
-//! Deserializes cases, operations and configurations from TOML values.
+//! Converts operations and configurations to and from TOML values.
 //!
-//! This deserializer calls only the visitor method that a type asks for. The one in `toml` may call
-//! any of them, and all that code would be compiled for each type of each protocol.
+//! Values that TOML lacks are written with markers that start with `$`:
+//!
+//! | value | TOML |
+//! |---|---|
+//! | `None`, `()` | `"$none"`, `"$unit"` |
+//! | `Some(None)` | `{ "$some" = "$none" }` |
+//! | an integer outside `i64` | `{ "$int" = "18446744073709551615" }` |
+//! | a map with other keys than strings and integers | `{ "$map" = [[key, value]] }` |
+//! | bytes, where an array would be ambiguous | `{ "$bytes" = [0, 255] }` |
+//! | a string that equals a marker | `{ "$str" = "$none" }` |
+//!
+//! The writer tries each [`Style`] in turn, and takes the first that is read back unchanged.
 
-use serde::de::{
-    DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, Error as _, Expected, MapAccess,
-    SeqAccess, Unexpected, VariantAccess, Visitor,
-};
-use std::fmt::Display;
+mod data;
+#[cfg(test)]
+mod tests;
+
+pub use codec::value::{Error, Step};
+pub use data::Data;
+
+use crate::run::round_trip::{describe_change, is_permutation};
+use codec::value::{Sort, Value as Tree, from_value, to_value};
+use serde::{Serialize, de::DeserializeOwned};
+use std::any::type_name;
+use std::fmt::Debug;
 use toml::{Table, Value};
 
-/// A deserialization error, with the path to the offending value.
-#[derive(Debug, thiserror::Error)]
-#[error("{message}")]
-pub struct Error {
-    /// What was found, and what was expected.
-    pub message: String,
-    /// The path to the value, innermost step first.
-    pub place: Vec<Step>,
-}
+const NONE: &str = "$none";
+const UNIT: &str = "$unit";
+const SOME: &str = "$some";
+const INT: &str = "$int";
+const MAP: &str = "$map";
+const BYTES: &str = "$bytes";
+const STR: &str = "$str";
 
-/// One component of a path into a value.
-#[derive(Debug)]
-pub enum Step {
-    /// A key of a table.
-    Key(String),
-    /// An index into an array.
-    Item(usize),
-}
-
-impl From<&str> for Step {
-    fn from(key: &str) -> Self {
-        Self::Key(key.to_owned())
-    }
-}
-
-impl Error {
-    /// Adds the parent key or index to the error's path.
-    pub(crate) fn within(mut self, step: impl Into<Step>) -> Self {
-        self.place.push(step.into());
-        self
-    }
-}
-
-impl serde::de::Error for Error {
-    fn custom<T: Display>(message: T) -> Self {
-        Self { message: message.to_string(), place: Vec::new() }
-    }
-}
-
-/// Deserializes a value.
+/// Deserializes a value without interpreting markers, as needed for the frame of a file.
 ///
 /// # Errors
 /// If the value does not match `T`.
 pub(crate) fn read<T: DeserializeOwned>(value: Value) -> Result<T, Error> {
-    T::deserialize(ValueDeserializer(value))
+    from_value(to_tree(value, false)?)
 }
 
-struct ValueDeserializer(Value);
+/// Deserializes an operation or a configuration.
+///
+/// # Errors
+/// If the value does not match `T`.
+pub(crate) fn decode<T: DeserializeOwned>(value: Value) -> Result<T, Error> {
+    from_value(to_tree(value, true)?)
+}
 
-fn invalid_type(value: &Value, expected: &dyn Expected) -> Error {
-    let found = match value {
-        Value::Boolean(is) => Unexpected::Bool(*is),
-        Value::Integer(number) => Unexpected::Signed(*number),
-        Value::Float(number) => Unexpected::Float(*number),
-        Value::String(text) => Unexpected::Str(text),
-        Value::Datetime(_) => Unexpected::Other("a date"),
-        Value::Array(_) => Unexpected::Seq,
-        Value::Table(_) => Unexpected::Map,
+/// A value that no TOML is read back as.
+#[derive(Debug)]
+pub(crate) struct Lossy {
+    /// Names the type, and says what changed.
+    pub(crate) reason: String,
+    /// The value as far as it can be written.
+    partial: Option<Value>,
+}
+
+impl Lossy {
+    /// Returns the part of the value that can be written, if there is one.
+    pub(crate) fn into_partial(self) -> Result<Value, String> {
+        self.partial.ok_or(self.reason)
+    }
+}
+
+/// Serializes an operation or a configuration.
+///
+/// # Errors
+/// If it would not be read back unchanged.
+pub(crate) fn encode<T>(value: &T) -> Result<Value, Lossy>
+where
+    T: Serialize + DeserializeOwned + PartialEq + Debug,
+{
+    let check = |written| match decode::<T>(written) {
+        Ok(back) if same(value, &back) => Ok(()),
+        back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|it| it as _))),
     };
-    Error::invalid_type(found, expected)
+    first_lossless(type_name::<T>(), &|sort| to_value(value, sort), &check)
 }
 
-/// Defines the methods for types that accept only one kind of value.
-macro_rules! of_one_kind {
-    ($($Kind:ident, $visit:ident: $($method:ident)*;)*) => {$($(
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            match self.0 {
-                Value::$Kind(value) => visitor.$visit(value),
-                other => Err(invalid_type(&other, &visitor)),
-            }
-        }
-    )*)*};
+/// Like `==`, but a value that contains NaN equals itself.
+pub(crate) fn same<T: Serialize + PartialEq + Debug>(a: &T, b: &T) -> bool {
+    a == b || a.ne(a) && looks_same(a, b)
 }
 
-impl<'de> Deserializer<'de> for ValueDeserializer {
-    type Error = Error;
+/// Compares two values without `PartialEq`. `Debug` shows the fields that serde skips.
+fn looks_same<T: Serialize + Debug>(a: &T, b: &T) -> bool {
+    let tree = |value| to_value(value, Sort::HashedAndUnknown).ok();
+    tree(a) == tree(b) && is_permutation(&format!("{a:?}"), &format!("{b:?}"))
+}
 
-    of_one_kind! {
-        Boolean, visit_bool: deserialize_bool;
-        Integer, visit_i64: deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
-            deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64;
-        String, visit_string: deserialize_char deserialize_str deserialize_string
-            deserialize_identifier;
+/// How explicitly a value is written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Style {
+    /// Leaves out entries that are `None`, and writes integer and boolean keys as text and bytes as
+    /// an array. Reading these needs the type, which serde hides in tagged and untagged enums.
+    Plain,
+    /// Uses markers for all of these.
+    Explicit,
+    /// Also preserves the order of every map but a `HashMap`.
+    Ordered,
+}
+
+fn first_lossless(
+    name: &str,
+    serialize: &dyn Fn(Sort) -> Result<Tree, Error>,
+    check: &dyn Fn(Value) -> Result<(), String>,
+) -> Result<Value, Lossy> {
+    let mut lossy = Lossy { reason: String::new(), partial: None };
+    for style in [Style::Plain, Style::Explicit, Style::Ordered] {
+        let sort = if style == Style::Ordered { Sort::Hashed } else { Sort::HashedAndUnknown };
+        let written = style.write(serialize(sort).map_err(|error| Lossy {
+            reason: format!("`{name}` cannot be serialized: {error}"),
+            partial: None,
+        })?);
+        match check(written.clone()) {
+            Ok(()) => return Ok(written),
+            Err(reason) => lossy = Lossy { reason, partial: lossy.partial.or(Some(written)) },
+        }
     }
+    Err(lossy)
+}
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.0 {
-            Value::Boolean(is) => visitor.visit_bool(is),
-            Value::Integer(number) => visitor.visit_i64(number),
-            Value::Float(number) => visitor.visit_f64(number),
-            Value::String(text) => visitor.visit_string(text),
-            Value::Datetime(date) => visitor.visit_string(date.to_string()),
-            Value::Array(_) => self.deserialize_seq(visitor),
-            Value::Table(_) => self.deserialize_map(visitor),
+fn marked(marker: &str, content: impl Into<Value>) -> Value {
+    Value::Table(Table::from_iter([(marker.to_owned(), content.into())]))
+}
+
+fn integer(number: impl TryInto<i64> + ToString + Copy) -> Value {
+    number.try_into().map_or_else(|_| marked(INT, number.to_string()), Value::Integer)
+}
+
+impl Style {
+    fn write(self, tree: Tree) -> Value {
+        match tree {
+            Tree::None => NONE.into(),
+            Tree::Unit => UNIT.into(),
+            Tree::Some(content) => marked(SOME, self.write(*content)),
+            Tree::Bool(is) => is.into(),
+            Tree::Negative(number) => integer(number),
+            Tree::Unsigned(number) => integer(number),
+            Tree::Float(bits) => f64::from_bits(bits).into(),
+            Tree::Text(text) if text == NONE || text == UNIT => marked(STR, &*text),
+            Tree::Text(text) => text.into_owned().into(),
+            Tree::Bytes(bytes) if self == Self::Plain => bytes.into(),
+            Tree::Bytes(bytes) => marked(BYTES, bytes),
+            Tree::Seq(items) => Value::Array(items.into_iter().map(|it| self.write(it)).collect()),
+            Tree::Map(entries) => self.write_map(entries),
         }
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_some(self)
-    }
-
-    fn deserialize_newtype_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        visitor.visit_newtype_struct(self)
-    }
-
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let values = match self.0 {
-            Value::Array(values) => values,
-            other => return Err(invalid_type(&other, &visitor)),
+    fn write_map(self, mut entries: Vec<(Tree, Tree)>) -> Value {
+        if self == Self::Plain {
+            entries.retain(|(_, value)| *value != Tree::None);
+        }
+        let keys: Option<Vec<String>> = entries.iter().map(|(key, _)| self.key(key)).collect();
+        let is_marker = |key: &String| [SOME, INT, MAP, BYTES, STR].contains(&key.as_str());
+        let fits = |keys: &Vec<String>| match &keys[..] {
+            [only] => !is_marker(only),
+            _ => self != Self::Ordered || keys.is_sorted_by(|a, b| a < b),
         };
-        let length = values.len();
-        let mut rest = values.into_iter();
-        let read = visitor.visit_seq(Items { rest: &mut rest, length })?;
-        match rest.len() {
-            0 => Ok(read),
-            _ => Err(Error::invalid_length(length, &"fewer elements in array")),
-        }
-    }
-
-    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
-        self.deserialize_seq(visitor)
-    }
-
-    fn deserialize_tuple_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        _: usize,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        self.deserialize_seq(visitor)
-    }
-
-    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.0 {
-            Value::Table(table) => {
-                visitor.visit_map(Entries { rest: table.into_iter(), entry: None })
+        match keys.filter(fits) {
+            Some(keys) => {
+                let values = entries.into_iter().map(|(_, value)| self.write(value));
+                Value::Table(keys.into_iter().zip(values).collect())
             }
-            other => Err(invalid_type(&other, &visitor)),
-        }
-    }
-
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        _: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        self.deserialize_map(visitor)
-    }
-
-    fn deserialize_enum<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        _: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        visitor.visit_enum(variant(self.0)?)
-    }
-
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_unit()
-    }
-
-    serde::forward_to_deserialize_any! { f32 f64 bytes byte_buf unit unit_struct }
-}
-
-struct Items<'a> {
-    rest: &'a mut std::vec::IntoIter<Value>,
-    length: usize,
-}
-
-impl<'de> SeqAccess<'de> for Items<'_> {
-    type Error = Error;
-
-    fn next_element_seed<T: DeserializeSeed<'de>>(
-        &mut self,
-        seed: T,
-    ) -> Result<Option<T::Value>, Error> {
-        let Some(value) = self.rest.next() else { return Ok(None) };
-        let nth = self.length - self.rest.len() - 1;
-        seed.deserialize(ValueDeserializer(value))
-            .map(Some)
-            .map_err(|error| error.within(Step::Item(nth)))
-    }
-
-    fn size_hint(&self) -> Option<usize> {
-        Some(self.rest.len())
-    }
-}
-
-struct Entries {
-    rest: <Table as IntoIterator>::IntoIter,
-    /// The entry whose key was just read.
-    entry: Option<(String, Value)>,
-}
-
-impl<'de> MapAccess<'de> for Entries {
-    type Error = Error;
-
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, Error> {
-        let Some((key, value)) = self.rest.next() else { return Ok(None) };
-        let read = seed.deserialize(ValueDeserializer(Value::String(key.clone())));
-        match read {
-            Ok(read) => {
-                self.entry = Some((key, value));
-                Ok(Some(read))
+            None => {
+                let pair = |(key, value)| Value::Array(vec![self.write(key), self.write(value)]);
+                marked(MAP, Value::Array(entries.into_iter().map(pair).collect()))
             }
-            Err(error) => Err(error.within(Step::Key(key))),
         }
     }
 
-    fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, Error> {
-        let entry = self.entry.take();
-        let (key, value) = entry.ok_or_else(|| Error::custom("a value without a key"))?;
-        seed.deserialize(ValueDeserializer(value)).map_err(|error| error.within(Step::Key(key)))
+    fn key(self, key: &Tree) -> Option<String> {
+        match key {
+            Tree::Text(text) => Some(text.to_string()),
+            Tree::Bool(is) if self == Self::Plain => Some(is.to_string()),
+            Tree::Negative(number) if self == Self::Plain => Some(number.to_string()),
+            Tree::Unsigned(number) if self == Self::Plain => Some(number.to_string()),
+            _ => None,
+        }
     }
 }
 
-/// An enum variant, written as its name or as a table with that single key.
-struct Variant {
-    name: String,
-    content: Option<Value>,
-}
-
-fn variant(value: Value) -> Result<Variant, Error> {
-    match value {
-        Value::String(name) => Ok(Variant { name, content: None }),
-        Value::Table(table) if table.len() == 1 => {
-            let only = table.into_iter().next();
-            let (name, content) = only.ok_or_else(|| Error::custom("an empty table"))?;
-            Ok(Variant { name, content: Some(content) })
+fn to_tree(value: Value, markers: bool) -> Result<Tree, Error> {
+    Ok(match value {
+        Value::Boolean(is) => Tree::Bool(is),
+        Value::Integer(number) => Tree::signed(number.into()),
+        Value::Float(number) => Tree::float(number),
+        Value::String(text) if markers && text == NONE => Tree::None,
+        Value::String(text) if markers && text == UNIT => Tree::Unit,
+        Value::String(text) => Tree::Text(text.into()),
+        Value::Datetime(date) => Tree::Text(date.to_string().into()),
+        Value::Array(items) => {
+            let item = |(at, item)| to_tree(item, markers).map_err(|e| e.within(Step::Item(at)));
+            Tree::Seq(items.into_iter().enumerate().map(item).collect::<Result<_, _>>()?)
         }
         Value::Table(table) => {
-            let found = table.len();
-            Err(Error::custom(format!("wanted exactly 1 element, found {found} elements")))
+            let only = table.iter().next().filter(|_| markers && table.len() == 1);
+            if let Some(tree) = only.and_then(|(key, content)| unmark(key, content)) {
+                return tree;
+            }
+            let entry = |(key, value): (String, Value)| match to_tree(value, markers) {
+                Ok(value) => Ok((Tree::Text(key.into()), value)),
+                Err(error) => Err(error.within(Step::Key(key))),
+            };
+            Tree::Map(table.into_iter().map(entry).collect::<Result<_, _>>()?)
         }
-        other => Err(invalid_type(&other, &"a variant")),
-    }
+    })
 }
 
-impl<'de> EnumAccess<'de> for Variant {
-    type Error = Error;
-    type Variant = VariantContent;
-
-    fn variant_seed<V: DeserializeSeed<'de>>(
-        self,
-        seed: V,
-    ) -> Result<(V::Value, VariantContent), Error> {
-        let name = seed.deserialize(ValueDeserializer(Value::String(self.name)))?;
-        Ok((name, VariantContent(self.content)))
-    }
+/// Reads the table `{ key = content }`, or returns `None` if `key` is not a marker.
+fn unmark(key: &str, content: &Value) -> Option<Result<Tree, Error>> {
+    let tree = |value: &Value| to_tree(value.clone(), true);
+    let pairs = |pairs| {
+        let pairs: Vec<(Value, Value)> = read(pairs)?;
+        pairs.iter().map(|(key, value)| Ok((tree(key)?, tree(value)?))).collect::<Result<_, _>>()
+    };
+    let parse = |digits: String| {
+        let number =
+            digits.parse().map(Tree::Unsigned).or_else(|_| digits.parse().map(Tree::signed));
+        number.map_err(|_| Error::new(format!("{digits:?}: expected an integer of 128 bits")))
+    };
+    let unmarked = match key {
+        SOME => tree(content).map(|content| Tree::Some(Box::new(content))),
+        INT => read(content.clone()).and_then(parse),
+        MAP => pairs(content.clone()).map(Tree::Map),
+        BYTES => read(content.clone()).map(Tree::Bytes),
+        STR => read(content.clone()).map(|text: String| Tree::Text(text.into())),
+        _ => return None,
+    };
+    Some(unmarked.map_err(|error| error.within(key)))
 }
-
-struct VariantContent(Option<Value>);
-
-impl VariantContent {
-    fn expect(self, what: &'static str) -> Result<ValueDeserializer, Error> {
-        let missing = || Error::invalid_type(Unexpected::UnitVariant, &what);
-        self.0.map(ValueDeserializer).ok_or_else(missing)
-    }
-}
-
-impl<'de> VariantAccess<'de> for VariantContent {
-    type Error = Error;
-
-    fn unit_variant(self) -> Result<(), Error> {
-        match self.0 {
-            None => Ok(()),
-            Some(Value::Table(table)) if table.is_empty() => Ok(()),
-            Some(Value::Array(values)) if values.is_empty() => Ok(()),
-            Some(other) => Err(invalid_type(&other, &"nothing but the variant's name")),
-        }
-    }
-
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
-        seed.deserialize(self.expect("newtype variant")?)
-    }
-
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
-        self.expect("tuple variant")?.deserialize_seq(visitor)
-    }
-
-    fn struct_variant<V: Visitor<'de>>(
-        self,
-        _: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        self.expect("struct variant")?.deserialize_map(visitor)
-    }
-}
-
-#[cfg(test)]
-mod tests;

@@ -75,7 +75,7 @@ impl<S: Scenario> Deployable for S {
         operation: Value,
     ) -> Result<Answered, AskError> {
         let deployment = deployment::load(self, file)?;
-        let op = match value::read::<OpOf<S>>(operation) {
+        let op = match value::decode::<OpOf<S>>(operation) {
             Ok(op) => op,
             Err(error) => {
                 let (reason, example) = (error.message, Deployable::example(self, file)?);
@@ -94,7 +94,7 @@ impl<S: Scenario> Deployable for S {
         let examples = (0..32).filter_map(|_| {
             let mut op = strategy.new_tree(&mut runner).ok()?.current();
             self.fit(&mut op, &nodes);
-            Some(Value::try_from(&op).ok()?.to_string())
+            Some(value::encode(&op).ok()?.to_string())
         });
         Ok(examples.min_by_key(String::len).unwrap_or_default())
     }

@@ -2,14 +2,17 @@
 
 use super::error::{Error, FileError};
 use crate::case::repro::{self, ReproError};
+use crate::case::value;
 use crate::generate::{Narrow, case_of_seed};
 use crate::run::scenario::{ConfigOf, Scenario};
 use node::{Mutation, Node, NodeId};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use shell::Identity;
+use std::fmt::Debug;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
+use toml::Value;
 use world::{Faults, Seed};
 
 /// A cluster as one of its nodes sees it. It is stored as TOML.
@@ -48,7 +51,7 @@ fn is_zero(n: &u64) -> bool {
 /// The deployment type of node `N`.
 pub(crate) type DeploymentOf<N> = Deployment<<N as Node>::Config>;
 
-impl<Config: Serialize + for<'de> Deserialize<'de>> Deployment<Config> {
+impl<Config: Serialize + DeserializeOwned + PartialEq + Debug> Deployment<Config> {
     /// Reads a file.
     ///
     /// # Errors
@@ -57,7 +60,7 @@ impl<Config: Serialize + for<'de> Deserialize<'de>> Deployment<Config> {
         let io = |source| FileError::Io { path: path.to_owned(), source };
         let wrong = |reason| FileError::Text { path: path.to_owned(), reason };
         let text = fs::read_to_string(path).map_err(io)?;
-        let mut deployment: Self = toml::from_str(&text).map_err(|e| wrong(e.to_string()))?;
+        let mut deployment = Self::parse(&text).map_err(wrong)?;
         deployment.data = resolve_data_dir(path, &deployment.data);
         let (nodes, addresses) = (deployment.nodes.len(), deployment.addresses.len());
         if nodes != addresses || nodes == 0 || nodes > world::case::MAX_NODES {
@@ -69,12 +72,29 @@ impl<Config: Serialize + for<'de> Deserialize<'de>> Deployment<Config> {
         Ok(deployment)
     }
 
+    fn parse(text: &str) -> Result<Self, String> {
+        // `toml` reads a count of nodes, and the integers beyond `i64` that earlier releases wrote.
+        let direct = || toml::from_str::<Self>(text).map_err(|error| error.to_string());
+        let Ok(file) = toml::from_str::<Deployment<Value>>(text) else { return direct() };
+        let nodes: Result<_, _> = file.nodes.iter().cloned().map(value::decode).collect();
+        nodes.map(|nodes| file.with_nodes(nodes)).or_else(|_| direct())
+    }
+
+    fn to_text(&self) -> Result<String, String> {
+        if world::case::plain::<Config>().is_some() {
+            return toml::to_string(self).map_err(|error| error.to_string());
+        }
+        let nodes: Result<_, _> = self.nodes.iter().map(value::encode).collect();
+        let file = self.with_nodes(nodes.map_err(|lossy| lossy.reason)?);
+        toml::to_string(&file).map_err(|error| error.to_string())
+    }
+
     /// Writes a file.
     ///
     /// # Errors
-    /// If TOML cannot represent the configuration, or the file cannot be written.
+    /// If the configuration would not be read back unchanged, or the file cannot be written.
     pub(crate) fn write(&self, path: &Path) -> Result<(), FileError> {
-        let text = toml::to_string(self).map_err(|error| FileError::Text {
+        let text = self.to_text().map_err(|error| FileError::Text {
             path: path.to_owned(),
             reason: format!("the configuration cannot be written: {error}"),
         })?;
@@ -126,6 +146,19 @@ pub(crate) fn exists(file: &Path) -> bool {
 }
 
 impl<Config> Deployment<Config> {
+    fn with_nodes<Other>(&self, nodes: Vec<Other>) -> Deployment<Other> {
+        Deployment {
+            scenario: self.scenario.clone(),
+            cluster: self.cluster,
+            seed: self.seed,
+            mutant: self.mutant.clone(),
+            start: self.start,
+            data: self.data.clone(),
+            addresses: self.addresses.clone(),
+            nodes,
+        }
+    }
+
     /// Returns the identity of a machine in this cluster.
     pub(crate) fn identity(&self, machine: NodeId) -> Identity {
         let (scenario, cluster) = (self.scenario.clone(), self.cluster.0);

@@ -44,7 +44,11 @@ pub(crate) fn judge_with<S: Scenario>(
     watch: Watch<'_>,
 ) -> (Outcome, Record) {
     let Some(Mutant::Own(id)) = &case.mutant else {
-        return run(scenario, World::new(case), case, watch);
+        let mut world = World::new(case);
+        if let Some(loss) = watch.loss {
+            world.inspect_effects(super::round_trip::inspector(case.seed.0, loss.clone()));
+        }
+        return run(scenario, world, case, watch);
     };
     match scenario.mutants().iter().find(|planted| planted.id == id) {
         Some(planted) => planted.run(case, watch),

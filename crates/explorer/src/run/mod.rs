@@ -9,6 +9,7 @@ pub(crate) mod monitor;
 pub(crate) mod outcome;
 pub(crate) mod panic;
 pub mod planted;
+pub(crate) mod round_trip;
 pub mod scenario;
 pub(crate) mod shape;
 pub(crate) mod watch;

@@ -1,6 +1,7 @@
 //! Options for one run on the heap engine: what to collect, and how to steer it.
 
 use super::look::Seen;
+use super::round_trip::FirstLoss;
 use std::fmt;
 use std::sync::Mutex;
 use world::{Fault, Network, Outline, Went};
@@ -21,6 +22,8 @@ pub struct Watch<'a> {
     pub(crate) turn: Option<&'a Turn>,
     /// Whether to sample [`Scenario::pending`](crate::Scenario::pending).
     pub(crate) monitor: bool,
+    /// Receives the first message, record or reply that does not survive serialization.
+    pub(crate) loss: Option<&'a FirstLoss>,
     /// A strategy that steers the run.
     pub(crate) live: Option<&'a Mutex<Live>>,
     /// Receives the nodes' states and logs. Requires `record`.

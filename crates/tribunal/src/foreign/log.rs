@@ -192,7 +192,7 @@ impl fmt::Debug for Command {
 impl Command {
     /// Encodes the command, for crates whose log holds bytes.
     pub fn to_bytes(&self) -> Vec<u8> {
-        codec::encode(self)
+        codec::encode_positional(self).unwrap_or_else(|| codec::encode(self))
     }
 
     /// Decodes a command. Returns `None` if the bytes are invalid.

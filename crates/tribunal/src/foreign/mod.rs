@@ -89,6 +89,11 @@ impl Stray {
 pub trait Codec<M: Debug>: 'static {
     /// Encodes `value` deterministically: equal values must give equal bytes.
     fn encode(value: &M) -> Vec<u8>;
+    /// Encodes `value` for a real socket or log, in a form that [`Codec::decode`] reads. The
+    /// default is [`Codec::encode`], whose bytes are also used to compare and hash values.
+    fn store(value: &M) -> Vec<u8> {
+        Self::encode(value)
+    }
     /// Decodes a value. Returns `None` if the bytes are invalid.
     fn decode(bytes: &[u8]) -> Option<M>;
     /// Describes a value for stories. Faults are placed by its first word, as in `Send(Prepare)`.
@@ -135,11 +140,16 @@ fn envelopes_are_left_out() {
     }
 }
 
-/// The [`Codec`] for types that implement serde's traits. It uses postcard.
+/// The [`Codec`] for types that implement serde's traits. It compares and hashes values as
+/// postcard, which is fast, and stores them as CBOR, which every serde attribute works with.
 pub struct Serde;
 
 impl<M: Debug + Serialize + DeserializeOwned> Codec<M> for Serde {
     fn encode(value: &M) -> Vec<u8> {
+        codec::encode_positional(value).unwrap_or_else(|| codec::encode(value))
+    }
+
+    fn store(value: &M) -> Vec<u8> {
         codec::encode(value)
     }
 
@@ -187,7 +197,7 @@ impl<M: Debug, C: Codec<M>> Debug for Foreign<M, C> {
 
 impl<M: Debug, C: Codec<M>> Serialize for Foreign<M, C> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        C::encode(&self.0).serialize(serializer)
+        C::store(&self.0).serialize(serializer)
     }
 }
 

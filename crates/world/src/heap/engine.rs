@@ -13,7 +13,7 @@ use crate::model::origin::OriginId;
 use crate::model::queue::Queue;
 use crate::trace::{Recorder, last_asked};
 use history::What;
-use node::{Cx, Node};
+use node::{Cx, Effect, Node};
 
 impl<N: Node> World<N> {
     /// Creates the cluster of a case, at time zero.
@@ -60,12 +60,19 @@ impl<N: Node> World<N> {
             running: None,
             timers: 0,
             cx: Cx::default(),
+            inspector: None,
         }
     }
 
     /// Records every trace event and message fault from now on. This does not change the digest.
     pub fn record(&mut self) {
         self.env.record();
+    }
+
+    /// Calls `inspector` with every effect that a handler requests from now on.
+    #[doc(hidden)]
+    pub fn inspect_effects(&mut self, inspector: impl FnMut(&Effect<N>) + Send + Sync + 'static) {
+        self.inspector = Some(Box::new(inspector));
     }
 
     /// Continues the run with different random choices.

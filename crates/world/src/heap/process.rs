@@ -63,6 +63,9 @@ impl<N: Node> World<N> {
         let machine = &mut self.machines[id.index()];
         machine.steps = self.cx.context.next_step;
         self.env.count_clock_reads(&machine.host, &self.cx.context);
+        if let Some(inspector) = &mut self.inspector {
+            self.cx.buffer().iter().for_each(|(effect, _)| inspector(effect));
+        }
         // Reverse the buffer, so that `pop` yields the effects in order.
         if self.cx.buffer().len() > 1 {
             self.cx.buffer().reverse();

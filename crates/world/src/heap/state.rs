@@ -43,7 +43,11 @@ pub struct World<N: Node> {
     /// The number of timers set so far.
     pub(super) timers: u64,
     pub(super) cx: Cx<N>,
+    pub(super) inspector: Option<Box<Inspector<N>>>,
 }
+
+/// A callback that sees each effect before it is applied.
+pub(super) type Inspector<N> = dyn FnMut(&node::Effect<N>) + Send + Sync;
 
 /// A scheduled event.
 pub(super) enum Event<N: Node> {

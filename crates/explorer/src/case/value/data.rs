@@ -1,0 +1,103 @@
+//! Operations whose type only a service's test knows.
+
+use super::{INT, decode, first_lossless, looks_same, marked, read};
+use crate::run::round_trip::describe_change;
+use codec::value::to_value;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::any::type_name;
+use std::collections::BTreeMap;
+use std::fmt::{self, Debug};
+use toml::Value;
+
+/// An operation in the form that its case file has, markers included.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Data {
+    /// `true`
+    Bool(bool),
+    /// `7`
+    Integer(i64),
+    /// `"a"`, or the name of a unit variant
+    Text(String),
+    /// `[1, 2]`
+    List(Vec<Data>),
+    /// `{ put = [1, 2] }`
+    Table(BTreeMap<String, Data>),
+    /// `0.5`
+    Float(Float),
+}
+
+/// A float that is compared and hashed by its bits.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(from = "f64", into = "f64")]
+pub struct Float(u64);
+
+impl From<f64> for Float {
+    fn from(number: f64) -> Self {
+        Self(number.to_bits())
+    }
+}
+
+impl From<Float> for f64 {
+    fn from(Float(bits): Float) -> Self {
+        Self::from_bits(bits)
+    }
+}
+
+impl Debug for Float {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f64::from(*self).fmt(f)
+    }
+}
+
+/// The marker that earlier releases wrote in place of [`INT`].
+const OLD_INT: &str = "u64";
+
+impl Data {
+    /// Serializes an operation.
+    ///
+    /// # Errors
+    /// If it would not be read back unchanged. The message names the type.
+    pub fn of<T: Serialize + DeserializeOwned + Debug>(value: &T) -> Result<Self, String> {
+        let check = |written| match read::<Self>(written).and_then(|it| decode(it.value())) {
+            Ok(back) if looks_same(value, &back) => Ok(()),
+            back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|it| it as _))),
+        };
+        let written = first_lossless(type_name::<T>(), &|sort| to_value(value, sort), &check);
+        read(written.map_err(|lossy| lossy.reason)?).map_err(|error| error.message)
+    }
+
+    /// Deserializes the operation.
+    ///
+    /// # Errors
+    /// If it does not match `T`.
+    pub fn to<T: DeserializeOwned>(&self) -> Result<T, String> {
+        decode(self.value()).or_else(|error| decode(upgrade(self.value())).or(Err(error.message)))
+    }
+
+    pub(crate) fn value(&self) -> Value {
+        match self {
+            Self::Bool(is) => Value::from(*is),
+            Self::Integer(number) => Value::from(*number),
+            Self::Float(number) => Value::from(f64::from(*number)),
+            Self::Text(text) => Value::from(text.as_str()),
+            Self::List(items) => Value::Array(items.iter().map(Self::value).collect()),
+            Self::Table(table) => {
+                Value::Table(table.iter().map(|(key, it)| (key.clone(), it.value())).collect())
+            }
+        }
+    }
+}
+
+/// Replaces [`OLD_INT`] with today's marker.
+fn upgrade(value: Value) -> Value {
+    match value {
+        Value::Array(items) => Value::Array(items.into_iter().map(upgrade).collect()),
+        Value::Table(table) => match table.get(OLD_INT) {
+            Some(digits) if table.len() == 1 && digits.is_str() => marked(INT, digits.clone()),
+            _ => Value::Table(table.into_iter().map(|(key, it)| (key, upgrade(it))).collect()),
+        },
+        other => other,
+    }
+}
