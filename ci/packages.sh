@@ -12,6 +12,7 @@ trap 'rm -rf "$room"' EXIT
 cargo run -- init "$room/my-protocol"
 cp Cargo.lock "$room/my-protocol" # the versions that are built here
 (cd "$room/my-protocol" && time cargo test)
+(cd "$room/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
 
 # The examples share one target folder, so that dependencies are built once.
 export CARGO_TARGET_DIR="$room/target"

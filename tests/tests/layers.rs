@@ -44,10 +44,24 @@ fn world_is_layered() {
 #[test]
 fn explorer_is_layered() {
     let layers = [
-        "run", "case", "generate", "search", "shrink", "campaign", "report", "any", "page", "real",
+        "run",
+        "case",
+        "generate",
+        "search",
+        "shrink",
+        "campaign",
+        "report",
+        "any",
+        "page",
+        "real",
+        "simulated",
     ];
-    let forced =
-        [("campaign/shard.rs", "any"), ("case/erased.rs", "real"), ("run/engine.rs", "any")];
+    let forced = [
+        ("campaign/shard.rs", "any"),
+        ("case/erased.rs", "real"),
+        ("case/erased.rs", "simulated"),
+        ("run/engine.rs", "any"),
+    ];
     assert_layered("explorer", &layers, &forced);
 }
 

@@ -158,7 +158,15 @@ fn repros_travel() -> Result<(), Failed> {
 /// The worker's side is compiled by nothing but its own build.
 fn passes(verb: &str, arguments: &[&str]) -> Result<(), Failed> {
     let mut cargo = Command::new("cargo");
-    cargo.args([verb, "--locked", "--quiet", "--package", "engine-madsim"]);
+    cargo.args([
+        verb,
+        "--locked",
+        "--quiet",
+        "--package",
+        "engine-madsim",
+        "--package",
+        "explorer",
+    ]);
     let target = worker::build::target_directory().ok_or("no target directory")?;
     worker::build::with_madsim(&mut cargo, &target)?;
     let output = cargo.args(arguments).output()?;

@@ -41,7 +41,7 @@ const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
 /// Other people's simulators, and who names them: the benchmark, the shell, which compiles for one
 /// in tokio's place, and the engine that runs it there.
 const PEERS: [&str; 2] = ["madsim", "turmoil"];
-const PEERS_NAMED_BY: [&str; 3] = ["benches", "engine-madsim", "shell"];
+const PEERS_NAMED_BY: [&str; 3] = ["benches", "explorer", "shell"];
 
 /// The crates that print: the command line, the benchmark whose product is a table, and a user's
 /// test, which tells what its trial has shown.

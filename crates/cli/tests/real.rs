@@ -138,8 +138,11 @@ struct Cluster {
 
 impl Cluster {
     fn start(scenario: &str, data: &Path) -> Self {
-        let mut serve = tribunal(&["serve", scenario, "--data"]);
-        let mut command = serve.arg(data).stdout(Stdio::piped()).spawn().expect("it starts");
+        Self::spawn(tribunal(&["serve", scenario, "--data"]).arg(data))
+    }
+
+    fn spawn(serve: &mut Command) -> Self {
+        let mut command = serve.stdout(Stdio::piped()).spawn().expect("it starts");
         let mut lines = BufReader::new(command.stdout.take().expect("a pipe")).lines();
         let mut pids = Vec::new();
         loop {
@@ -201,6 +204,25 @@ fn serve_runs_a_cluster_and_leaves_nothing_behind() {
     let cluster = Cluster::start("bank", &data);
     cluster.signal("-KILL");
     assert_eq!(cluster.exits(), -1);
+}
+
+#[test]
+fn serve_prints_the_warnings_of_its_nodes() {
+    let data = scratch_dir("serve-logs");
+    run_once(&data, "{ Read = { key = 0 } }");
+    for (filter, warns) in [("", true), ("error", false)] {
+        let log = data.join("n0/log");
+        let torn = [fs::read(&log).expect("a log"), b"torn".to_vec()].concat();
+        fs::write(&log, torn).expect("it is writable");
+        let mut serve = tribunal(&["serve", "register", "--data"]);
+        serve.arg(&data).env("RUST_LOG", filter);
+        let mut cluster = Cluster::spawn(serve.stderr(Stdio::piped()));
+        let errors = cluster.command.stderr.take().expect("a pipe");
+        cluster.signal("-TERM");
+        let errors = std::io::read_to_string(errors).expect("text");
+        assert_eq!(errors.contains("WARN") && errors.contains("torn tail"), warns, "{errors}");
+        assert_eq!(cluster.exits(), 0);
+    }
 }
 
 #[test]

@@ -15,6 +15,17 @@ use world::Faults;
 /// How long a case may take in real time. Most take a few milliseconds.
 const DEADLINE: Duration = Duration::from_secs(60);
 
+/// The variable that tells a user's program to act as a worker.
+const ROLE: &str = "TRIBUNAL_MADSIM_WORKER";
+
+/// How many lines a user's program may print before it reaches Tribunal's command line.
+const MAX_PREAMBLE: usize = 1_000;
+
+/// Returns whether this process was started as a worker.
+pub fn is_worker() -> bool {
+    std::env::var_os(ROLE).is_some()
+}
+
 /// Describes the worker of the built-in scenarios: all, or those in a comma-separated list.
 pub fn program(scenarios: Option<&str>) -> Program<'_> {
     Program { package: WORKER, bin: WORKER, features: &["on-demand"], madsim: true, scenarios }
@@ -35,6 +46,8 @@ pub struct StartError {
 pub struct Madsim {
     profile: Profile,
     program: PathBuf,
+    /// Whether `program` is another build of this process's own program.
+    is_own: bool,
     /// How long a case may take in real time.
     pub deadline: Duration,
     idle: Mutex<Vec<Worker>>,
@@ -46,9 +59,21 @@ impl Madsim {
     /// # Errors
     /// If the program is not a worker of this version that was built with `--cfg madsim`.
     pub fn start(profile: Profile, program: PathBuf) -> Result<Self, StartError> {
-        match start(&program) {
+        Self::new(profile, program, false)
+    }
+
+    /// Like [`Madsim::start`], for a build of this process's own program.
+    ///
+    /// # Errors
+    /// See [`Madsim::start`].
+    pub fn start_own(profile: Profile, program: PathBuf) -> Result<Self, StartError> {
+        Self::new(profile, program, true)
+    }
+
+    fn new(profile: Profile, program: PathBuf, is_own: bool) -> Result<Self, StartError> {
+        match start(&program, is_own) {
             Ok(first) => {
-                Ok(Self { profile, program, deadline: DEADLINE, idle: vec![first].into() })
+                Ok(Self { profile, program, is_own, deadline: DEADLINE, idle: vec![first].into() })
             }
             Err(reason) => Err(StartError { program, reason }),
         }
@@ -74,7 +99,7 @@ impl Engine for Madsim {
 
     fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record) {
         let idle = self.idle().pop();
-        let mut worker = match idle.map_or_else(|| start(&self.program), Ok) {
+        let mut worker = match idle.map_or_else(|| start(&self.program, self.is_own), Ok) {
             Ok(worker) => worker,
             Err(reason) => {
                 let verdict = Verdict::Unknown(format!("no worker can be started: {reason}"));
@@ -99,8 +124,11 @@ impl Engine for Madsim {
 }
 
 /// Starts a worker and lets it say who it is.
-fn start(program: &Path) -> Result<Worker, String> {
-    let mut worker =
-        Worker::start(&mut Command::new(program)).map_err(|error| error.to_string())?;
-    worker.greet(WORKER, true, 0).map(|()| worker)
+fn start(program: &Path, is_own: bool) -> Result<Worker, String> {
+    let mut command = Command::new(program);
+    // A user's `main` may need its arguments to reach Tribunal's command line.
+    command.args(std::env::args_os().skip(1)).env(ROLE, "1");
+    let mut worker = Worker::start(&mut command).map_err(|error| error.to_string())?;
+    let skip = if is_own { MAX_PREAMBLE } else { 0 };
+    worker.greet(WORKER, true, skip).map(|()| worker)
 }

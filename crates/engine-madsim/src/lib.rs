@@ -8,7 +8,8 @@
 //!
 //! madsim needs `--cfg madsim` for a whole program. So this crate is two things: the program
 //! `engine-madsim`, a worker that is compiled with the flag, and a library without it that builds
-//! the worker, hands it cases ([`Request`]) and judges its silence.
+//! the worker, hands it cases ([`Request`]) and judges its silence. For a user's scenarios, the
+//! worker is the user's own program, compiled again with the flag.
 //!
 //! # What is the same as on the heap engine, and what is not
 //!
@@ -46,14 +47,12 @@
 //! its place, and it may only be refused where a fault has damaged the log: anything else is a
 //! finding of the checker `log`.
 
-#[cfg(not(madsim))]
 mod host;
 mod profile;
 mod request;
 #[cfg(madsim)]
 pub mod worker;
 
-#[cfg(not(madsim))]
-pub use host::{Madsim, StartError, program};
+pub use host::{Madsim, StartError, is_worker, program};
 pub use profile::Profile;
 pub use request::Request;

@@ -12,14 +12,5 @@ fn main() -> std::process::ExitCode {
 
 #[cfg(madsim)]
 fn main() -> std::io::Result<()> {
-    use engine_madsim::worker::{Scenarios, main};
-    struct Collect(Scenarios);
-    impl registry::Visitor for Collect {
-        fn visit<S: explorer::Scenario>(&mut self, scenario: S) {
-            self.0.add(scenario);
-        }
-    }
-    let mut all = Collect(Scenarios::default());
-    registry::each(&mut all);
-    main(&all.0)
+    engine_madsim::worker::main(&registry::all())
 }

@@ -35,7 +35,7 @@ impl Arguments {
     }
 }
 
-#[cfg(not(feature = "real"))]
+#[cfg(any(not(feature = "real"), madsim))]
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let scenario = find(registry, &arguments.scenario)?;
     // Report a missing file now, not after a build that takes minutes.
@@ -46,7 +46,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         .map(|never| match never {})
 }
 
-#[cfg(feature = "real")]
+#[cfg(all(feature = "real", not(madsim)))]
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     use crate::exit;
     use crate::terminal::print::print_line;
@@ -76,7 +76,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 }
 
 /// Parses an operation as TOML or JSON. Anything else is taken as the name of a unit variant.
-#[cfg(feature = "real")]
+#[cfg(all(feature = "real", not(madsim)))]
 fn parse_operation(text: &str) -> toml::Value {
     let table = format!("op = {text}").parse::<toml::Table>().ok();
     let toml = table.and_then(|mut table| table.remove("op"));

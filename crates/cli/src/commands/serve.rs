@@ -1,8 +1,10 @@
 //! `tribunal serve`: runs a scenario's nodes as local processes, over TCP and files.
 
-#[cfg(feature = "real")]
+#[cfg(all(feature = "real", not(madsim)))]
 pub(crate) mod cluster;
-#[cfg(feature = "real")]
+#[cfg(all(feature = "real", not(madsim)))]
+mod logging;
+#[cfg(all(feature = "real", not(madsim)))]
 mod processes;
 
 use crate::exit::Failure;
@@ -45,9 +47,9 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let scenario = find(registry, &arguments.scenario)?;
-    #[cfg(feature = "real")]
+    #[cfg(all(feature = "real", not(madsim)))]
     return processes::run(scenario, arguments);
-    #[cfg(not(feature = "real"))]
+    #[cfg(any(not(feature = "real"), madsim))]
     crate::resolve::rebuild::reexec_with(crate::resolve::rebuild::Part::Real, &[scenario])
         .map(|never| match never {})
 }

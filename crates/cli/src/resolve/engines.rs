@@ -1,17 +1,18 @@
-//! Starts the engine that `--engine` or a repro names. madsim runs only the built-in scenarios.
+//! Starts the engine that `--engine` or a repro names.
 
 use crate::exit::{self, Failure};
 use crate::resolve::rebuild::{self, Part};
 use crate::resolve::repros;
+use crate::terminal::progress;
 use crate::terminal::suggest::suggestion;
-#[cfg(feature = "built-in")]
 use engine_madsim::{Madsim, Profile};
 use explorer::engine::{REAL, REAL_KINDS};
-#[cfg(feature = "real")]
+#[cfg(all(feature = "real", not(madsim)))]
 use explorer::real::Real;
 use explorer::repro::Header;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use std::sync::{Arc, Mutex, PoisonError};
+use worker::build::OwnProgram;
 use world::{Faults, Mutant};
 
 /// The engine for scenarios that cannot run on the heap engine, such as services.
@@ -99,7 +100,7 @@ pub(crate) fn prepare(
             rebuild::reexec_with(Part::Copies, scenarios)?;
         }
     }
-    if engine == Some(REAL) && !cfg!(feature = "real") {
+    if engine == Some(REAL) && !cfg!(all(feature = "real", not(madsim))) {
         rebuild::reexec_with(Part::Real, scenarios)?;
     }
     Ok(())
@@ -132,10 +133,7 @@ impl Engine for Unstarted {
 
 /// Lists the engines other than `heap`, including `real` even if it is not built yet.
 fn non_heap() -> Vec<Entry> {
-    #[cfg(feature = "built-in")]
     let simulated = Profile::ALL.map(|profile| (profile.name(), profile.about(), profile.kinds()));
-    #[cfg(not(feature = "built-in"))]
-    let simulated = [];
     let real = (REAL, "processes over TCP and files, on this machine", REAL_KINDS);
     simulated.into_iter().chain([real]).collect()
 }
@@ -144,32 +142,47 @@ fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>
     if let Some(engine) = default().filter(|engine| engine.name() == name) {
         return Ok(Some(engine));
     }
-    #[cfg(feature = "real")]
+    #[cfg(all(feature = "real", not(madsim)))]
     if name == REAL {
         return Ok(Some(Arc::new(Real::new(this_program()?, std::env::temp_dir()))));
     }
-    #[cfg(feature = "built-in")]
-    if let Some(profile) = Profile::ALL.into_iter().find(|profile| profile.name() == name) {
-        let engine = Madsim::start(profile, madsim_worker(only)?);
-        return Ok(Some(Arc::new(engine.map_err(|error| Failure::internal(error.to_string()))?)));
+    let Some(profile) = Profile::ALL.into_iter().find(|profile| profile.name() == name) else {
+        return Ok(None);
+    };
+    if cfg!(not(unix)) {
+        return Err(Failure::usage(format!("madsim: unsupported on {}", std::env::consts::OS)));
     }
-    let _ = (name, only);
-    Ok(None)
+    if default().is_some() {
+        return Err(Failure::usage(format!("{name} runs state machines, not async services")));
+    }
+    let engine = match cfg!(feature = "built-in") {
+        true => Madsim::start(profile, madsim_worker(only)?),
+        false => Madsim::start_own(profile, own_madsim_worker()?),
+    };
+    Ok(Some(Arc::new(engine.map_err(|error| Failure::internal(error.to_string()))?)))
 }
 
-#[cfg(any(feature = "built-in", feature = "real"))]
+/// Builds a user's program again with `--cfg madsim`, unless it has that flag already.
+fn own_madsim_worker() -> Result<std::path::PathBuf, Failure> {
+    if cfg!(madsim) {
+        return this_program();
+    }
+    let program = OwnProgram::find().map_err(|reason| {
+        Failure::file(format!("madsim must build this program again: {reason}"))
+    })?;
+    let about = format!("{} with `--cfg madsim`", program.name);
+    let built = program.build_with_madsim(&mut progress::build_logger(&about));
+    built.map_err(|error| rebuild::failure(&about, &error))
+}
+
 fn this_program() -> Result<std::path::PathBuf, Failure> {
     let program = std::env::current_exe();
     program.map_err(|error| Failure::internal(format!("cannot find this program: {error}")))
 }
 
 /// Builds madsim's worker or, if the sources are gone, finds one installed beside this program.
-#[cfg(feature = "built-in")]
 fn madsim_worker(only: &[&dyn AnyScenario]) -> Result<std::path::PathBuf, Failure> {
     const ABOUT: &str = "the madsim worker";
-    if cfg!(not(unix)) {
-        return Err(Failure::usage(format!("madsim: unsupported on {}", std::env::consts::OS)));
-    }
     let only = rebuild::names(only);
     let program = engine_madsim::program(only.as_deref());
     let installed = this_program()?.with_file_name(program.bin);

@@ -1,31 +1,21 @@
 //! Tests the engine's own checks: each finds a planted bug, and passes without it.
 
-use super::files::DiskBug;
-use super::port::FrameKind;
-use super::run::{run, run_after};
-use super::sim::Sim;
 use checkers::Verdict;
+use explorer::simulated::planted::{DiskBug, is_rejection_reported, run};
 use explorer::{CaseFor, Narrow, Run, Scenario, case_of_seed, seed_of};
-use madsim::runtime::Runtime;
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::*;
 use scenarios::two_phase_commit::two_phase_commit;
 use std::collections::BTreeSet;
-use world::parts::OriginId;
 
 fn case<S: Scenario>(scenario: &S, index: u64) -> CaseFor<S> {
     case_of_seed(scenario, seed_of(3, index), &Narrow::default())
 }
 
-/// Returns the signatures found when `prepare` is applied to every case.
-fn signatures<S: Scenario>(scenario: &S, prepare: impl Fn(&mut Sim<S::Node>)) -> BTreeSet<String> {
-    let outcomes = (0..1_000)
-        .map(|index| run_after(scenario, &case(scenario, index), false, false, &prepare).0);
-    outcomes.filter_map(|outcome| Some(outcome.verdict.anomaly()?.signature())).collect()
-}
-
+/// Returns the signatures found on disks that have this bug.
 fn lying<S: Scenario>(scenario: &S, bug: Option<DiskBug>) -> BTreeSet<String> {
-    signatures(scenario, |sim| sim.machines.iter_mut().for_each(|m| m.files.bug = bug))
+    let outcomes = (0..1_000).map(|index| run(scenario, &case(scenario, index), false, bug));
+    outcomes.filter_map(|outcome| Some(outcome.verdict.anomaly()?.signature())).collect()
 }
 
 #[test]
@@ -40,23 +30,15 @@ fn a_disk_that_lies_is_found_and_an_honest_one_is_not() {
 
 #[test]
 fn a_frame_that_nobody_has_damaged_must_not_be_refused() {
-    let scenario = BadScenario(Mistake::Panics);
-    for (corrupt, violation) in [(true, false), (false, true)] {
-        let runtime = Runtime::new();
-        let sim = Sim::<BadNode>::new(&case(&scenario, 1), false, runtime.handle().clone());
-        let mut sim = sim.borrow_mut();
-        let (mut header, _) = sim.env.draw_fate(NodeId(1), NodeId(0), OriginId(0));
-        header.corrupt = corrupt;
-        sim.ports[0].last = Some((header, FrameKind::Peer));
-        sim.reject_frame(NodeId(0), NodeId(1));
-        assert_eq!(sim.violation.is_some(), violation);
-    }
+    let case = case(&BadScenario(Mistake::Panics), 1);
+    assert!(!is_rejection_reported::<BadNode>(&case, true));
+    assert!(is_rejection_reported::<BadNode>(&case, false));
 }
 
 #[test]
 fn a_case_runs_the_same_in_any_order_and_when_recorded() {
     let scenario = two_phase_commit();
-    let digest = |index, recording| run(&scenario, &case(&scenario, index), false, recording).0;
+    let digest = |index, recording| run(&scenario, &case(&scenario, index), recording, None);
     let first: Vec<_> = (0..30).map(|index| digest(index, false)).collect();
     for index in (0..30).rev() {
         assert_eq!(digest(index, true), first[index as usize], "case {index}");
@@ -135,10 +117,10 @@ fn fatal_mistakes_are_violations_and_leave_no_state() {
         let scenario = BadScenario(mistake);
         let calm = Narrow { faults: Some(world::Faults::NONE), ..Narrow::default() };
         let case = case_of_seed(&scenario, seed_of(1, 1), &calm);
-        let outcome = run(&scenario, &case, false, false).0;
+        let outcome = run(&scenario, &case, false, None);
         let signature = outcome.verdict.anomaly().map(checkers::Anomaly::signature);
         let signature = signature.unwrap_or_default();
         assert!(signature.starts_with(expected), "{mistake:?}: {signature}");
-        assert_eq!(run(&scenario, &case, false, false).0.digest, outcome.digest);
+        assert_eq!(run(&scenario, &case, false, None).digest, outcome.digest);
     }
 }

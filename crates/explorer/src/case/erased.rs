@@ -7,10 +7,11 @@
 //! This is the only module that downcasts. An [`AnyCase`] belongs to the scenario that created it.
 //!
 //! With the feature `real`, [`Erased`] names one trait of that higher layer. The public functions
-//! of `real` take an erased scenario, so this is their only way back to the node type.
+//! of `real` take an erased scenario, so this is their only way back to the node type. The same
+//! holds for `simulated`.
 
 use super::value::{self, Lossy};
-#[cfg(all(feature = "real", unix))]
+#[cfg(all(feature = "real", unix, not(madsim)))]
 use crate::real::Deployable;
 use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
@@ -273,8 +274,11 @@ pub trait Erased: Send + Sync {
     fn read_nodes(&self, nodes: Vec<Value>) -> Result<Vec<AnyConfig>, (usize, value::Error)>;
     /// Creates a cluster of `count` nodes, if the configuration type is empty.
     fn unit_nodes(&self, count: usize) -> Option<Vec<AnyConfig>>;
+    /// Runs a case through the shell on madsim, and checks it.
+    #[cfg(all(feature = "madsim", madsim))]
+    fn run_on_madsim(&self, case: &AnyCase, streams: bool, recording: bool) -> (Outcome, Record);
     /// Returns the scenario's interface for running as real processes.
-    #[cfg(all(feature = "real", unix))]
+    #[cfg(all(feature = "real", unix, not(madsim)))]
     fn deployable(&self) -> &dyn Deployable;
 }
 
@@ -392,6 +396,11 @@ impl<S: Scenario> Erased for S {
         judge_with(self, &typed::<S>(case), watch)
     }
 
+    #[cfg(all(feature = "madsim", madsim))]
+    fn run_on_madsim(&self, case: &AnyCase, streams: bool, recording: bool) -> (Outcome, Record) {
+        crate::simulated::run(self, &typed::<S>(case), streams, recording)
+    }
+
     fn read_op(&self, op: Value) -> Result<AnyOp, value::Error> {
         let is_encoded = TypeId::of::<OpOf<S>>() == TypeId::of::<value::Data>();
         if is_encoded { value::read(op) } else { value::decode(op) }.map(AnyOp::new::<OpOf<S>>)
@@ -407,7 +416,7 @@ impl<S: Scenario> Erased for S {
         world::case::plain::<ConfigOf<S>>().map(|plain| erase_nodes(vec![plain; count]))
     }
 
-    #[cfg(all(feature = "real", unix))]
+    #[cfg(all(feature = "real", unix, not(madsim)))]
     fn deployable(&self) -> &dyn Deployable {
         self
     }

@@ -5,9 +5,11 @@
 //! commit or version, below `~/.cache/tribunal`.
 
 pub mod cargo;
+mod own;
 mod source;
 
 pub use cargo::{Error, Progress};
+pub use own::{FEATURES, OwnProgram};
 pub use source::{Source, executable};
 
 use explorer::repro;
@@ -58,11 +60,8 @@ impl Program<'_> {
             return Ok(kept);
         }
 
-        // Another build for other scenarios would overwrite cargo's output before it is copied.
         let failed = |error| Error::File(directory.clone(), error);
-        fs::create_dir_all(&directory).map_err(failed)?;
-        let lock = File::create(target.join("on-demand.lock")).map_err(failed)?;
-        fs4::FileExt::lock(&lock).map_err(failed)?;
+        let _lock = lock(&target, &directory)?;
 
         let mut cargo = match &source {
             None => self.build_command()?,
@@ -135,6 +134,15 @@ pub fn with_madsim(cargo: &mut Command, target: &Path) -> Result<(), Error> {
 pub fn target_directory() -> Option<PathBuf> {
     let program = std::env::current_exe().ok()?;
     program.ancestors().find(|path| path.join("CACHEDIR.TAG").is_file()).map(Path::to_owned)
+}
+
+/// Creates the directory of kept builds, and locks it. Another build could otherwise overwrite
+/// cargo's output before it is copied.
+fn lock(target: &Path, directory: &Path) -> Result<File, Error> {
+    let file =
+        fs::create_dir_all(directory).and_then(|()| File::create(target.join("on-demand.lock")));
+    let locked = file.and_then(|file| fs4::FileExt::lock(&file).map(|()| file));
+    locked.map_err(|error| Error::File(directory.to_owned(), error))
 }
 
 fn checkout() -> Result<PathBuf, Error> {

@@ -1,6 +1,7 @@
 //! Runs one node in this process, or a whole cluster as child processes.
 
 use super::cluster::Cluster;
+use super::logging::{self, Follower};
 use super::{Arguments, FILE};
 use crate::exit::{self, Failure};
 use crate::terminal::paste;
@@ -38,6 +39,7 @@ impl From<StartError> for Failure {
 }
 
 pub(super) fn run(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8, Failure> {
+    logging::install();
     match (arguments.node, &arguments.config) {
         (Some(node), Some(config)) => serve_node(scenario, NodeId(node), config, arguments),
         _ => serve_cluster(scenario, arguments),
@@ -104,15 +106,17 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
         let directory = data.directory.join(node.to_string());
         let pid = process.id();
         print_line(format!("{role:<16} {address:<22} process {pid:<8} {}", directory.display()))?;
-        processes.push((role, process, errors));
+        let follower = Follower::new(&errors.file, errors.before);
+        processes.push((role, process, errors, follower));
     }
     let mut is_up = false;
     while let Err(mpsc::RecvTimeoutError::Timeout) = interrupted.recv_timeout(POLL_INTERVAL) {
-        for (role, process, errors) in &mut processes {
+        for (role, process, errors, follower) in &mut processes {
             if let Some(status) = process.ended() {
                 let message = format!("{role} exited ({status}): {}", errors.tail());
                 return Err(Failure { code: exit_code(process), message });
             }
+            follower.forward(role);
         }
         // A node listens before it has read its log, which may turn out to be corrupt.
         if !is_up && cluster.is_up_since(&before) {
@@ -127,10 +131,11 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             ))?;
         }
     }
-    for (_, process, _) in &mut processes {
+    for (role, process, _, follower) in &mut processes {
+        follower.forward(role);
         process.terminate();
     }
-    for (role, mut process, _) in processes {
+    for (role, mut process, ..) in processes {
         let status = process.wait();
         print_line(format!("{role:<16} {status}"))?;
     }

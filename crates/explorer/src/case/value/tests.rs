@@ -173,10 +173,10 @@ fn any_value() -> BoxedStrategy<Any> {
     let hashed = (hash_map(any::<u64>(), any::<Option<u8>>(), 0..6), hash_set(text(), 0..6));
     let put = (any::<(u64, IpAddr, Option<()>)>(), btree_map(0..9_u8, any::<Option<bool>>(), 0..3));
     let leaves = vec![
-        any::<(_, _, _, _)>().prop_map(|(a, b, c, d)| Any::Integers(a, b, c, d)).boxed(),
+        any::<(u64, i64, u128, i128)>().prop_map(|(a, b, c, d)| Any::Integers(a, b, c, d)).boxed(),
         (float(), float()).prop_map(|(a, b)| Any::Floats(a as f32, b)).boxed(),
         (text(), any::<char>(), bytes).prop_map(|(a, b, c)| Any::Text(a, b, c)).boxed(),
-        (any::<(_, _)>(), proptest::option::of(text()))
+        (any::<(Option<Option<Option<u8>>>, Option<()>)>(), proptest::option::of(text()))
             .prop_map(|((a, b), c)| Any::Options(a, b, c))
             .boxed(),
         prop_oneof![Just(Ok(())), Just(Err(Nothing))].prop_map(Any::Outcome).boxed(),

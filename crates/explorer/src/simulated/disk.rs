@@ -1,6 +1,5 @@
 //! The shell's `Disk`, on simulated files and with the disk faults of the case.
 
-#[cfg(test)]
 use super::files::DiskBug;
 use super::sim::{Shared, Sim};
 use super::wire::sleep_until;
@@ -68,11 +67,9 @@ impl<N: Node> Sim<N> {
             self.machine(me).disk_fault = Some((fault, down));
             Some((permanent, bit))
         });
-        #[cfg(test)]
         let bug = self.machine(me).files.bug;
         let Ok(inode) = self.machine(me).files.inode(name) else { return Ok(None) };
         let read = inode.bytes.clone();
-        #[cfg(test)]
         if bug == Some(DiskBug::Read) {
             return Ok(Some(read.iter().map(|byte| !byte).collect()));
         }

@@ -10,10 +10,11 @@ use super::scene::View;
 use super::sim::{Event, Shared, Sim};
 use super::tcp::{activity, config, ip};
 use super::wire::Wire;
+use crate::generate::time_to_end;
+use crate::run::judge::{catch, conclude, ended};
+use crate::run::outcome::{Outcome, Record};
+use crate::run::scenario::{CaseFor, Run, Scenario};
 use checkers::Verdict;
-use explorer::generate::time_to_end;
-use explorer::judge::{catch, conclude, ended};
-use explorer::{CaseFor, Outcome, Record, Run, Scenario};
 use madsim::runtime::Runtime;
 use madsim::time::{Instant, Sleep, TimeHandle};
 use node::{Node, NodeId};
@@ -33,7 +34,7 @@ const TURN: Duration = Duration::from_nanos(100);
 const NO_TASKS: Vec<Ready<()>> = Vec::new();
 
 /// Runs a case and checks it. A panic in a node or in the scenario is reported as a violation.
-pub(super) fn run<S: Scenario>(
+pub(crate) fn run<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
     streams: bool,

@@ -43,14 +43,12 @@ pub(super) struct Files {
     older: Vec<Names>,
     created: u32,
     /// A planted bug.
-    #[cfg(test)]
     pub(super) bug: Option<DiskBug>,
 }
 
 /// A deliberate bug in the disk, for tests.
-#[cfg(test)]
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum DiskBug {
+pub enum DiskBug {
     /// Syncs succeed without syncing.
     Sync,
     /// Reads return wrong bytes.
@@ -92,7 +90,6 @@ impl Files {
     }
 
     pub(super) fn sync(&mut self, name: &str) -> io::Result<()> {
-        #[cfg(test)]
         if self.bug == Some(DiskBug::Sync) {
             return Ok(());
         }

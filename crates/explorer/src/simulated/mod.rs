@@ -1,0 +1,84 @@
+//! Runs a case through the shell, on madsim's executor. It is compiled only with `--cfg madsim`.
+//!
+//! This is the worker's half of the crate `engine-madsim`. It is here, like `real`, because it is
+//! generic over the node type, and only this crate can recover that type from an erased scenario.
+//!
+//! - `sim`: the state of a run, built on `world`'s `Environment`, with `port` and `files`
+//! - `wire`, `frames`, `disk`: the shell's transport, clock and disk, simulated
+//! - `tcp`: madsim's own TCP, as an alternative transport
+//! - `process`, `observer`, `clients`: the shell's servers and clients, as madsim tasks
+//! - `adversary`, `scene`: the interfaces for faults and for checks
+//! - `run`: the event loop and the verdict
+
+mod adversary;
+mod clients;
+mod disk;
+mod files;
+mod frames;
+mod observer;
+mod port;
+mod process;
+mod run;
+mod scene;
+mod sim;
+mod tcp;
+mod wire;
+
+pub(crate) use run::run;
+pub use run::{carry, serve};
+pub use wire::Wire;
+
+use crate::any::AnyScenario;
+use crate::case::text::parse_case;
+use crate::run::outcome::{Outcome, Record};
+
+/// Runs and checks a case, given as TOML. With `streams`, frames go over madsim's TCP.
+pub fn judge(
+    scenario: &dyn AnyScenario,
+    case: &str,
+    streams: bool,
+    recording: bool,
+) -> (Outcome, Record) {
+    let case = parse_case(scenario.erased(), case).map_err(|error| error.with_line(case));
+    match case.and_then(|case| case.check().map(|()| case)) {
+        Ok(case) => scenario.erased().run_on_madsim(&case, streams, recording),
+        Err(reason) => (Outcome::violated("engine", "no such case", reason), Record::default()),
+    }
+}
+
+/// Planted bugs for the tests of the engine's own checks, which need the catalog's protocols.
+pub mod planted {
+    pub use super::files::DiskBug;
+
+    use super::port::FrameKind;
+    use super::sim::Sim;
+    use crate::run::outcome::Outcome;
+    use crate::run::scenario::{CaseFor, Scenario};
+    use madsim::runtime::Runtime;
+    use node::{Node, NodeId};
+    use world::CaseOf;
+    use world::parts::OriginId;
+
+    /// Runs a case on disks that have this bug.
+    pub fn run<S: Scenario>(
+        scenario: &S,
+        case: &CaseFor<S>,
+        recording: bool,
+        bug: Option<DiskBug>,
+    ) -> Outcome {
+        let plant = |sim: &mut Sim<_>| sim.machines.iter_mut().for_each(|it| it.files.bug = bug);
+        super::run::run_after(scenario, case, false, recording, plant).0
+    }
+
+    /// Makes a node reject a frame, and returns whether the engine reports that.
+    pub fn is_rejection_reported<N: Node>(case: &CaseOf<N>, corrupt: bool) -> bool {
+        let runtime = Runtime::new();
+        let sim = Sim::<N>::new(case, false, runtime.handle().clone());
+        let mut sim = sim.borrow_mut();
+        let (mut header, _) = sim.env.draw_fate(NodeId(1), NodeId(0), OriginId(0));
+        header.corrupt = corrupt;
+        sim.ports[0].last = Some((header, FrameKind::Peer));
+        sim.reject_frame(NodeId(0), NodeId(1));
+        sim.violation.is_some()
+    }
+}
