@@ -371,7 +371,7 @@ fn frames_that_say_nothing_here_are_refused() {
     net.arrive(5, 2, flipped);
     // A first frame, where a later one is expected.
     let mut hello = b"TRIB\x01\x00".to_vec();
-    codec::encode_into(&(identity(), NodeId(0)), &mut hello);
+    hello.extend(codec::encode_positional(&(identity(), NodeId(0))).expect("plain fields"));
     net.arrive(6, 2, hello);
     live(server(&net, Memory::new(), diary.clone()), 10).expect("no failure");
     let lines = diary.lines.borrow();

@@ -53,7 +53,7 @@ fn framed(content: &[u8]) -> Vec<u8> {
 fn hello(from: Identity, to: NodeId) -> Vec<u8> {
     let mut content = b"TRIB".to_vec();
     content.extend_from_slice(&VERSION.to_le_bytes());
-    codec::encode_into(&(from, to), &mut content);
+    content.extend(codec::encode_positional(&(from, to)).expect("plain fields"));
     framed(&content)
 }
 
