@@ -160,7 +160,7 @@ proptest! {
     #[test]
     fn no_bytes_make_it_panic(bytes in any::<Vec<u8>>()) {
         let _refused = decode::<Message>(&bytes);
-        // The checksum keeps nearly all of them away from the decoders: give them the right one too.
+        // The checksum keeps nearly all of them from the decoders, so also try a correct one.
         let _perhaps = [1, 2].map(|version| decode::<Message>(&sealed(version, &bytes)));
     }
 }

@@ -101,13 +101,14 @@ fn what_is_wrong_is_refused_alike() {
     }
 }
 
-/// As messages travel: fields in order, without a name.
+/// Covers both versions of the codec: fields by name, and fields in order.
 #[test]
 fn bytes_are_read_alike() {
     let all: ours::All = serde_json::from_str(RIGHT).expect("it is right");
-    let bytes = codec::encode(&all);
-    let theirs: theirs::All = codec::decode(&bytes).expect("the same bytes");
-    let again: ours::All = codec::decode(&bytes).expect("the same bytes");
-    assert_eq!((format!("{theirs:?}"), &again), (format!("{all:?}"), &all));
-    assert!(codec::decode::<ours::All>(&bytes[..bytes.len() - 1]).is_err());
+    for bytes in [codec::encode(&all), codec::encode_positional(&all).expect("plain fields")] {
+        let theirs: theirs::All = codec::decode(&bytes).expect("the same bytes");
+        let again: ours::All = codec::decode(&bytes).expect("the same bytes");
+        assert_eq!((format!("{theirs:?}"), &again), (format!("{all:?}"), &all));
+        assert!(codec::decode::<ours::All>(&bytes[..bytes.len() - 1]).is_err());
+    }
 }

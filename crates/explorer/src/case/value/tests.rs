@@ -248,7 +248,10 @@ fn markers_are_stable() {
     let maps = (BTreeMap::from([(1, 2)]), BTreeMap::from([((1, 2), 3)]));
     assert_eq!(
         encode(&(value, maps)).expect("it survives").to_string(),
-        r#"[["$none", "$unit", { "$some" = "$none" }, { "$int" = "18446744073709551615" }, { "$str" = "$none" }], [{ 1 = 2 }, { "$map" = [[[1, 2], 3]] }]]"#
+        concat!(
+            r#"[["$none", "$unit", { "$some" = "$none" }, { "$int" = "18446744073709551615" }, "#,
+            r#"{ "$str" = "$none" }], [{ 1 = 2 }, { "$map" = [[[1, 2], 3]] }]]"#
+        )
     );
 }
 
