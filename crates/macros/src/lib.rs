@@ -13,7 +13,8 @@ use syn::{DeriveInput, Error, ItemFn, LitBool, LitInt, LitStr, parse_macro_input
 /// simulation that crashes, cuts and pauses its nodes. See `tribunal::service`.
 ///
 /// - `seeds = 200`: how many cases to run (default: 200)
-/// - `faults = "crash,cut,pause"`: the kinds of faults (default: all supported ones but `reboot`)
+/// - `faults = "crash,cut,pause"`: the kinds of faults (default: all supported ones but `retry`,
+///   `duplicate_request` and `reboot`)
 /// - `calls = 20`: the most calls per case (default: 20)
 /// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)
 /// - `expected = "violated"`: passes if a violation is found, and fails if not

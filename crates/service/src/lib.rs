@@ -20,6 +20,7 @@
 //! The body sees the API in [`trial`]. Its operations are typed there, and untyped in cases.
 
 mod engine;
+mod request;
 pub mod roles;
 pub mod scenario;
 #[cfg(not(all(
@@ -40,6 +41,7 @@ pub mod data {
 }
 
 pub use engine::{Limits, Service, answer, campaign};
+pub use request::Request;
 pub use trial::{Client, Ending, Failure, Judgement, Machine, Trial};
 
 use world::{FaultKind, Faults};
@@ -65,9 +67,15 @@ pub const KINDS: Faults = Faults::of(&[
     FaultKind::WallDrift,
     FaultKind::WallJump,
     FaultKind::Rate,
+    FaultKind::Retry,
+    FaultKind::DuplicateRequest,
     FaultKind::ClientCrash,
     FaultKind::Reboot,
 ]);
+
+/// The kinds that a trial gets only if it names them. A correct service need not be idempotent.
+const OPT_IN: Faults =
+    Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::Reboot]);
 
 /// The things that a service's trial never tests, as text for its report.
 pub const NOT_EXERCISED: [&str; 4] = [
@@ -88,8 +96,8 @@ pub fn supported() -> Result<(), String> {
     }
 }
 
-/// Parses a list such as `crash,cut,pause`. An empty list means every kind but `reboot`, because
-/// adding that would change the case of every seed.
+/// Parses a list such as `crash,cut,pause`. An empty list means every kind but `retry`,
+/// `duplicate_request` and `reboot`.
 ///
 /// # Errors
 /// If a kind is unknown or not available for services. The message lists the available ones.
@@ -108,8 +116,7 @@ pub fn kinds(list: &str) -> Result<Faults, String> {
         }
         kinds.add(kind);
     }
-    let all = KINDS.without(Faults::of(&[FaultKind::Reboot]));
-    Ok(if kinds.is_empty() { all } else { kinds })
+    Ok(if kinds.is_empty() { KINDS.without(OPT_IN) } else { kinds })
 }
 
 #[cfg(test)]
@@ -120,11 +127,11 @@ mod tests {
     fn kinds_are_named_or_refused() {
         let two = Faults::of(&[FaultKind::Crash, FaultKind::Pause]);
         assert_eq!(kinds("crash, pause"), Ok(two));
-        assert_eq!(kinds("").map(|all| all.has(FaultKind::Reboot)), Ok(false));
-        assert_eq!(kinds("reboot"), Ok(Faults::of(&[FaultKind::Reboot])));
+        assert_eq!(kinds("").map(|all| all.only(OPT_IN)), Ok(Faults::NONE));
+        assert_eq!(kinds("retry,duplicate_request,reboot"), Ok(OPT_IN));
         let refused = kinds("crash,bit_rot").expect_err("no disk rots");
         assert!(refused.contains("\"bit_rot\" is not available"), "{refused}");
-        assert!(refused.ends_with("rate, client_crash, reboot"), "{refused}");
+        assert!(refused.ends_with("client_crash, reboot"), "{refused}");
         assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
     }
 }

@@ -1,6 +1,7 @@
 //! One run of a service, as its test's body sees it.
 
 use crate::data::Data;
+use crate::request::Request;
 use crate::stage::Stage;
 use checkers::Verdict;
 use history::{Event, History, What};
@@ -132,7 +133,7 @@ pub(crate) type Lines = Vec<Event<Data, Box<dyn Any + Send>>>;
 type Show = Arc<dyn Fn(&Data) -> Result<String, String> + Send + Sync>;
 
 /// Asks for an operation.
-type Ask = Arc<dyn Fn(Client, &Data) -> Task<Answered> + Send + Sync>;
+type Ask = Arc<dyn Fn(Request, &Data) -> Task<Answered> + Send + Sync>;
 
 /// What clients do, its types erased.
 #[derive(Clone)]
@@ -178,6 +179,8 @@ impl Trial {
     /// case files, so they must not contain floats or unit types. `ask` performs one operation. Its
     /// answer is recorded as ok; an error or a time-out is recorded as info.
     ///
+    /// Use [`requests`](Self::requests) if `ask` needs a request id.
+    ///
     /// # Panics
     /// If it was called before, if there is no node or no client, or if an operation cannot be
     /// saved in a file.
@@ -194,15 +197,41 @@ impl Trial {
         F: Fn(Client, Op) -> Fut + Send + Sync + 'static,
         Fut: Future<Output = Result<Ret, Failure>> + 'static,
     {
+        self.requests(count, ops, move |request: Request, op| ask(request.client, op)).await
+    }
+
+    /// Like [`clients`](Self::clients), but `ask` also gets the request id, to send as an
+    /// idempotency key. Call one of the two, once.
+    ///
+    /// If the trial names the faults `retry` or `duplicate_request`, `ask` may be called several
+    /// times for one operation, with the same [`Request::id`] and possibly another server. The
+    /// history has one operation for all attempts. Its result is the first answer; without one, it
+    /// is a failure if every attempt returned [`Failure::Fail`], and otherwise unknown.
+    ///
+    /// # Panics
+    /// As [`clients`](Self::clients) does.
+    pub async fn requests<Op, Ret, S, F, Fut>(
+        &self,
+        count: u16,
+        ops: impl Fn() -> S + Send + Sync + 'static,
+        ask: F,
+    ) -> History<Op, Ret>
+    where
+        Op: Serialize + DeserializeOwned + Debug + 'static,
+        Ret: Debug + Send + 'static,
+        S: Strategy<Value = Op> + 'static,
+        F: Fn(Request, Op) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = Result<Ret, Failure>> + 'static,
+    {
         assert!((1..=MAX_CLIENTS).contains(&count), "{count} clients: expected 1 to {MAX_CLIENTS}");
         let data = |op: Op| match Data::of(&op) {
             Ok(data) => data,
             Err(why) => panic!("an operation cannot be saved in a case file: {why}"),
         };
-        let asked = move |client: Client, op: &Data| -> Task<Answered> {
+        let asked = move |request: Request, op: &Data| -> Task<Answered> {
             match op.to::<Op>() {
                 Ok(op) => {
-                    let asking = ask(client, op);
+                    let asking = ask(request, op);
                     Box::pin(async move {
                         let ret = asking.await?;
                         let text = format!("{ret:?}");

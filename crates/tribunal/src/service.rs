@@ -50,6 +50,7 @@
 //!
 //! Below each verdict, the trial prints what it did not test.
 
+pub use service::Request;
 pub use service::roles::Target;
 pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
 

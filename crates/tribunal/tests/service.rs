@@ -14,6 +14,9 @@ pub use server::*;
 #[path = "../../../examples/own-service/tests/trial.rs"]
 mod trial;
 
+#[path = "service/duplicates.rs"]
+mod duplicates;
+
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write as _;
@@ -146,9 +149,10 @@ where
 /// Every kind meets calls, in a service that holds whatever happens.
 #[test]
 fn every_kind_of_fault_meets_calls() {
-    // All of them, `reboot` too, which must be named.
+    // All of them, including those that must be named.
     let faults = "delay,loss,cut,slow_link,crash,restart,crash_loop,pause,power_loss,failed_sync,\
-                  full_disk,slow_sync,wall_offset,wall_drift,wall_jump,rate,client_crash,reboot";
+                  full_disk,slow_sync,wall_offset,wall_drift,wall_jump,rate,client_crash,reboot,\
+                  retry,duplicate_request";
     let test = Test { seeds: 60, faults, ..named("service::every_kind_of_fault_meets_calls") };
     let text = told(&test, async |trial: Trial| {
         for machine in trial.nodes("counter", 2..=3) {

@@ -1,11 +1,11 @@
 //! The clients: each on a machine of its own, with the calls that the case has for it.
 
+use super::attempts::{Attempts, Stragglers};
 use super::block_on;
 use super::state::{Stage, happening};
 use crate::data::Data;
-use crate::trial::{Client, Failure, Lines, Workload};
+use crate::trial::{Failure, Lines, Workload};
 use history::{Actor, Event, What};
-use node::NodeId;
 use std::any::Any;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -44,27 +44,29 @@ impl Stage {
                 case.calls.iter().filter(|call| call.client == id).cloned().collect();
             (calls, case.clients.give_up, workload.clone())
         };
-        let nodes = 0..self.state().names.len() as u16;
-        let servers: Vec<_> = nodes.map(|node| self.address(NodeId(node))).collect();
         let mut process = u32::from(id);
+        let mut stragglers = Stragglers::default();
         for call in calls {
             let left = nanos(call.at).saturating_sub(kernel::now());
-            sleep(Duration::from_nanos(left)).await;
-            let client = Client { id, server: self.address(call.to), servers: servers.clone() };
-            let crash = self.crash_in(call.id);
-            let patience = crash.map_or(give_up, |after| after.min(give_up));
+            stragglers.beside(sleep(Duration::from_nanos(left))).await;
+            let crash = self.crash_in(call.id).filter(|after| *after < give_up);
             let number = self.begin(&call, process, &workload);
-            let told = match timeout(patience, (workload.ask)(client, &call.op)).await {
-                Ok(told) => told,
-                Err(_) => {
-                    if crash.is_some_and(|after| after < give_up) {
-                        self.state().plan.count(Faults::of(&[FaultKind::ClientCrash]));
-                    }
-                    Err(Failure::Info("no answer in time".into()))
+            let mut attempts = Attempts::start(&self, &workload, &call);
+            let outcome = timeout(crash.unwrap_or(give_up), attempts.outcome());
+            let result = if let Ok(result) = stragglers.beside(outcome).await {
+                stragglers.adopt(attempts, give_up);
+                result
+            } else {
+                drop(attempts);
+                if crash.is_some() {
+                    stragglers = Stragglers::default();
+                    self.state().plan.count(Faults::of(&[FaultKind::ClientCrash]));
                 }
+                Err(Failure::Info("no answer in time".into()))
             };
-            process = self.end(&call, process, number, told);
+            process = self.end(&call, process, number, result);
         }
+        stragglers.join().await;
         let mut state = self.state();
         state.working -= 1;
         state.stir();

@@ -4,9 +4,11 @@
 //! - `state`: all that a run has in common; its machines, and what is noted
 //! - `adversary`: what each fault does, and the heal that ends them all
 //! - `clients`: who asks, and the history
+//! - `attempts`: retries and duplicates of a request
 //! - `brief`: a trace that people can read
 
 mod adversary;
+mod attempts;
 mod brief;
 mod clients;
 mod run;

@@ -1,0 +1,206 @@
+//! The attempts at one operation: the first, and those that `retry` and `duplicate_request` add.
+
+use super::state::Stage;
+use crate::data::Data;
+use crate::request::Request;
+use crate::trial::{Answered, Client, Failure, Task, Workload};
+use node::{Dice, NodeId, mix};
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::time::timeout;
+use world::parts::nanos;
+use world::{Call, Happening, Kind, Origin};
+
+/// Separates the choice of a server from other uses of the case's seed.
+const SERVER_KEY: u64 = u64::from_be_bytes(*b"attempts");
+
+/// An attempt that has not ended.
+struct Attempt {
+    number: u32,
+    task: Task<Answered>,
+}
+
+/// The attempts at one operation, which together have one outcome.
+pub(super) struct Attempts<'a> {
+    stage: &'a Stage,
+    workload: &'a Workload,
+    call: &'a Call<Data>,
+    /// The server of the latest attempt.
+    server: NodeId,
+    started: u32,
+    running: Vec<Attempt>,
+    /// The time and index of each fault that has yet to repeat the request, latest first.
+    repeats: Vec<(u64, usize)>,
+    /// The reason of the last attempt that ended with [`Failure::Fail`].
+    refused: Option<String>,
+    /// The reason of the last attempt whose outcome is unknown.
+    unknown: Option<String>,
+}
+
+impl<'a> Attempts<'a> {
+    /// Starts the first attempt, and schedules the others.
+    pub(super) fn start(stage: &'a Stage, workload: &'a Workload, call: &'a Call<Data>) -> Self {
+        let mut attempts = Self {
+            stage,
+            workload,
+            call,
+            server: call.to,
+            started: 0,
+            running: Vec::new(),
+            repeats: stage.schedule_repeats(call.id),
+            refused: None,
+            unknown: None,
+        };
+        attempts.send();
+        attempts
+    }
+
+    /// Waits for the operation's outcome: the first answer, or a failure once every attempt has
+    /// ended. The operation has failed for certain only if every attempt has.
+    pub(super) async fn outcome(&mut self) -> Answered {
+        poll_fn(|cx| self.poll_outcome(cx)).await
+    }
+
+    fn poll_outcome(&mut self, cx: &mut Context<'_>) -> Poll<Answered> {
+        while let Some((_, fault)) = self.repeats.pop_if(|(at, _)| *at <= kernel::now()) {
+            self.repeat(fault);
+        }
+        while let Some((number, result)) = self.poll_running(cx) {
+            let why = match result {
+                Ok(answer) => return Poll::Ready(Ok(answer)),
+                Err(Failure::Fail(why)) => self.refused.insert(why).clone(),
+                Err(Failure::Info(why)) => self.unknown.insert(why).clone(),
+            };
+            if !self.is_over() {
+                self.stage.note_attempt(self.call, format!("attempt {number} failed: {why}"));
+            }
+        }
+        if self.is_over() {
+            let refused = Failure::Fail(self.refused.take().unwrap_or_default());
+            return Poll::Ready(Err(self.unknown.take().map_or(refused, Failure::Info)));
+        }
+        if self.repeats.is_empty() { Poll::Pending } else { self.stage.wait(cx) }
+    }
+
+    /// Returns whether no attempt runs or will start. A refusal is an answer, so a client does not
+    /// try again after one.
+    fn is_over(&self) -> bool {
+        self.running.is_empty() && (self.repeats.is_empty() || self.refused.is_some())
+    }
+
+    /// Removes an attempt that has ended, and returns its number and result.
+    fn poll_running(&mut self, cx: &mut Context<'_>) -> Option<(u32, Answered)> {
+        for index in 0..self.running.len() {
+            if let Poll::Ready(result) = self.running[index].task.as_mut().poll(cx) {
+                return Some((self.running.remove(index).number, result));
+            }
+        }
+        None
+    }
+
+    fn send(&mut self) {
+        self.started += 1;
+        let nodes = 0..self.stage.state().names.len() as u16;
+        let servers = nodes.map(|node| self.stage.address(NodeId(node))).collect();
+        let server = self.stage.address(self.server);
+        let client = Client { id: self.call.client, server, servers };
+        let request = Request { id: self.call.id, attempt: self.started, client };
+        let task = (self.workload.ask)(request, &self.call.op);
+        self.running.push(Attempt { number: self.started, task });
+    }
+
+    /// Starts another attempt because of a fault. Half of them go to the next machine of the same
+    /// name; machines of other names may run another service.
+    fn repeat(&mut self, index: usize) {
+        let (is_retry, name) = {
+            let mut state = self.stage.state();
+            state.plan.effective(index);
+            let (fault, names) = (state.plan.fault(index), &state.names);
+            let seed = state.case.as_ref().map_or(0, |case| case.seed.0);
+            if Dice::new(mix(seed ^ SERVER_KEY, fault.id.into())).below(2) == 0 {
+                let last = self.server.index();
+                let mut next = (last + 1..names.len()).chain(0..last);
+                let peer = next.find(|node| names[*node] == names[last]);
+                self.server = peer.map_or(self.server, |node| NodeId(node as u16));
+            }
+            (matches!(fault.kind, Kind::Retry { .. }), crate::scenario::role(names, self.server))
+        };
+        // A timeout drops the request's future, which usually closes its connection.
+        if is_retry && self.running.pop().is_some() {
+            self.unknown = Some("an attempt timed out".into());
+        }
+        let (id, number) = (self.call.id, self.started + 1);
+        self.stage.note_attempt(self.call, format!("request {id}, attempt {number} ─▶ {name}"));
+        self.send();
+    }
+}
+
+/// Attempts that still run after another one has answered their operation. They continue beside the
+/// client's later operations, and their results are ignored.
+#[derive(Default)]
+pub(super) struct Stragglers(Vec<Task<()>>);
+
+impl Stragglers {
+    /// Takes over the running attempts of an operation, for at most `limit`.
+    pub(super) fn adopt(&mut self, attempts: Attempts<'_>, limit: Duration) {
+        for attempt in attempts.running {
+            let task = timeout(limit, attempt.task);
+            self.0.push(Box::pin(async { drop(task.await) }));
+        }
+    }
+
+    /// Awaits `future`, and drives the stragglers meanwhile.
+    pub(super) async fn beside<T>(&mut self, future: impl Future<Output = T>) -> T {
+        let mut future = pin!(future);
+        poll_fn(|cx| {
+            self.0.retain_mut(|task| task.as_mut().poll(cx).is_pending());
+            future.as_mut().poll(cx)
+        })
+        .await
+    }
+
+    /// Waits until all have ended.
+    pub(super) async fn join(mut self) {
+        while let Some(task) = self.0.pop() {
+            self.beside(task).await;
+        }
+    }
+}
+
+impl Stage {
+    /// Injects the faults that repeat a call which starts now. Returns their times and indices,
+    /// latest first.
+    fn schedule_repeats(&self, call: u32) -> Vec<(u64, usize)> {
+        let mut repeats = Vec::new();
+        let mut state = self.state();
+        for index in state.plan.of_call(call) {
+            let kind = &state.plan.fault(index).kind;
+            if let Kind::Retry { after } | Kind::DuplicateRequest { after } = *kind
+                && !state.healed
+            {
+                state.plan.strike(index);
+                repeats.push((kernel::now().saturating_add(nanos(after)), index));
+            }
+        }
+        drop(state);
+        repeats.sort_unstable_by(|a, b| b.cmp(a));
+        // tokio's timers round up to a millisecond, which would step over shorter races.
+        for &(at, _) in &repeats {
+            let stage = self.clone();
+            kernel::start(kernel::Id(0), move || {
+                kernel::sleep_until(at);
+                stage.state().stir();
+            });
+        }
+        repeats
+    }
+
+    /// Adds a line about an attempt to the story.
+    fn note_attempt(&self, call: &Call<Data>, text: String) {
+        let mut state = self.state();
+        let node = state.client(call.client);
+        state.note(Happening::Mark, node, Some(Origin::Call(call.id)), &text, || text.clone());
+    }
+}

@@ -1,0 +1,206 @@
+//! Retries and duplicates of a request: what they find, and how the history records them.
+
+use super::{Ask, asks, failure, forget, named, told};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
+use tribunal::prelude::{Outcome, Verdict};
+use tribunal::service::Test;
+use tribunal::{Failure, Request, Trial};
+
+/// The key of each charge. The servers share it, as they would a database.
+type Charges = Arc<Mutex<Vec<u32>>>;
+
+/// Charges each key once if `atomic`. Otherwise it checks the key, waits, and then charges.
+async fn serve(address: SocketAddr, charges: Charges, atomic: bool) -> io::Result<()> {
+    let listener = TcpListener::bind(address).await?;
+    loop {
+        let (mut stream, _) = listener.accept().await?;
+        let charges = charges.clone();
+        tokio::spawn(async move {
+            let key = stream.read_u32().await?;
+            let is_new = || !charges.lock().expect("no panic").contains(&key);
+            let was_new = is_new();
+            sleep(Duration::from_millis(50)).await;
+            if was_new && (!atomic || is_new()) {
+                charges.lock().expect("no panic").push(key);
+            }
+            stream.write_u32(key).await
+        });
+    }
+}
+
+async fn pay(request: Request, _: Ask) -> Result<u32, Failure> {
+    let mut stream = TcpStream::connect(request.client.server).await?;
+    stream.write_u32(request.id).await?;
+    Ok(stream.read_u32().await?)
+}
+
+/// Checks that no key is charged twice. Unless `shared`, each server has its own keys.
+async fn charged_once(trial: Trial, atomic: bool, shared: bool) -> Verdict {
+    let mut databases = vec![Charges::default()];
+    for machine in trial.nodes("api", 1..=2) {
+        if !shared {
+            databases.push(Charges::default());
+        }
+        let charges = databases[databases.len() - 1].clone();
+        machine.serve(move |address| serve(address, charges.clone(), atomic));
+    }
+    let history = trial.requests(2, asks, pay).await;
+    trial.heal().await;
+    let all = databases.iter().flat_map(|charges| charges.lock().expect("no panic").clone());
+    let keys: Vec<u32> = all.collect();
+    for operation in history.operations() {
+        match (keys.iter().filter(|key| **key == operation.call).count(), operation.outcome) {
+            (0, Outcome::Ok(_)) => return Verdict::violated("payments", "lost", "no charge"),
+            (0 | 1, _) => {}
+            _ => return Verdict::violated("payments", "charged twice", "one key"),
+        }
+    }
+    Verdict::Holds
+}
+
+fn finds(name: &'static str, faults: &'static str, atomic: bool, shared: bool) -> String {
+    let test = Test { faults, shrink: true, ..named(name) };
+    let text = failure(&test, |trial| charged_once(trial, atomic, shared));
+    assert!(text.contains("VIOLATED   charged twice"), "{text}");
+    text
+}
+
+#[test]
+fn a_duplicate_finds_check_then_act() {
+    let name = "service::duplicates::a_duplicate_finds_check_then_act";
+    let text = finds(name, "duplicate_request", false, true);
+    assert!(text.contains("1 op, 1 fault"), "{text}");
+    assert!(text.contains("FAULT the client sends its request twice"), "{text}");
+    assert!(text.contains("attempt 2 ─▶ api"), "{text}");
+    assert_eq!(text.matches("invoke ").count(), 1, "{text}");
+}
+
+#[test]
+fn a_retry_finds_check_then_act() {
+    let text = finds("service::duplicates::a_retry_finds_check_then_act", "retry", false, true);
+    assert!(text.contains("1 op, 1 fault") && text.contains("the client retries"), "{text}");
+}
+
+#[test]
+fn an_attempt_can_go_to_another_server() {
+    let name = "service::duplicates::an_attempt_can_go_to_another_server";
+    let text = finds(name, "duplicate_request", true, false);
+    assert!(text.contains("2 nodes, 1 op, 1 fault"), "{text}");
+}
+
+#[test]
+fn an_atomic_check_holds() {
+    let faults = "duplicate_request,retry,crash,pause,client_crash";
+    let test = Test { faults, ..named("service::duplicates::an_atomic_check_holds") };
+    let text = told(&test, |trial| charged_once(trial, true, true));
+    assert!(text.contains("HOLDS"), "{text}");
+}
+
+#[test]
+fn requests_are_repeated_only_if_the_trial_says_so() {
+    let test = named("service::duplicates::requests_are_repeated_only_if_the_trial_says_so");
+    let test = Test { faults: "", seeds: 20, ..test };
+    forget(&test);
+    let (Ok(text) | Err(text)) = tribunal::service::tell(&test, |t| charged_once(t, false, true));
+    assert!(text.contains("20 cases") && !text.contains("VIOLATED"), "{text}");
+    assert!(!text.contains("retry") && !text.contains("duplicate_request"), "{text}");
+}
+
+/// How each attempt at a request has ended so far.
+type Ends = Arc<Mutex<BTreeMap<u32, Vec<&'static str>>>>;
+
+/// Runs operations whose digits say how their attempts end. Returns each one's outcome in the
+/// history, with the ends of its attempts.
+async fn scripted(trial: Trial) -> Vec<(&'static str, Vec<&'static str>)> {
+    let _peers = trial.nodes("peer", 2..=2);
+    let other = trial.node("other").address();
+    let ends = Ends::default();
+    let (record, first) = (ends.clone(), Arc::new(Mutex::new(BTreeMap::new())));
+    let ask = move |request: Request, Ask(script)| {
+        let to_other = request.client.server == other;
+        let was = *first.lock().expect("no panic").entry(request.id).or_insert(to_other);
+        assert_eq!(was, to_other, "an attempt went to a machine of another name");
+        let mut ends = record.lock().expect("no panic");
+        let ends = ends.entry(request.id).or_default();
+        ends.push("dropped");
+        assert_eq!(ends.len(), request.attempt as usize);
+        let record = record.clone();
+        async move {
+            sleep(Duration::from_millis(20)).await;
+            let digit = if request.attempt == 1 { script % 3 } else { script / 3 };
+            let (end, result) = match digit {
+                0 => ("ok", Ok(())),
+                1 => ("fail", Err(Failure::Fail("refused".into()))),
+                _ => ("info", Err(Failure::Info("reset".into()))),
+            };
+            let mut ends = record.lock().expect("no panic");
+            ends.entry(request.id).or_default()[request.attempt as usize - 1] = end;
+            result
+        }
+    };
+    let history = trial.requests(2, asks, ask).await;
+    let mut ends = ends.lock().expect("no panic");
+    let operations = history.operations().into_iter().map(|operation| {
+        let outcome = match operation.outcome {
+            Outcome::Ok(()) => "ok",
+            Outcome::Fail => "fail",
+            Outcome::Info => "info",
+        };
+        (outcome, ends.remove(&operation.call).expect("one operation for each request"))
+    });
+    operations.collect()
+}
+
+#[test]
+fn an_operation_fails_only_if_every_attempt_does() {
+    let test = named("service::duplicates::an_operation_fails_only_if_every_attempt_does");
+    let test = Test { faults: "duplicate_request,retry", seeds: 30, calls: 20, ..test };
+    let text = told(&test, async |trial: Trial| {
+        for (outcome, ends) in scripted(trial).await {
+            match outcome {
+                "ok" => assert!(ends.contains(&"ok"), "{ends:?}"),
+                "fail" => assert!(ends.iter().all(|end| *end == "fail"), "{ends:?}"),
+                _ => assert!(!ends.contains(&"ok") && ends.iter().any(|end| *end != "fail")),
+            }
+        }
+        Verdict::Holds
+    });
+    assert!(text.contains("HOLDS"), "{text}");
+}
+
+/// Searches for an operation with this outcome whose attempts ended like this.
+fn occurs(name: &'static str, faults: &'static str, wanted: (&str, [&str; 2])) {
+    let test = Test { faults, seeds: 200, calls: 20, ..named(name) };
+    let text = failure(&test, async |trial: Trial| {
+        let operations = scripted(trial).await;
+        match operations.iter().any(|(outcome, ends)| *outcome == wanted.0 && *ends == wanted.1) {
+            true => Verdict::violated("attempts", "occurs", "as wanted"),
+            false => Verdict::Holds,
+        }
+    });
+    assert!(text.contains("VIOLATED   occurs"), "{text}");
+}
+
+#[test]
+fn a_retry_follows_an_error() {
+    occurs("service::duplicates::a_retry_follows_an_error", "retry", ("ok", ["info", "ok"]));
+}
+
+#[test]
+fn a_refused_retry_leaves_the_outcome_unknown() {
+    let name = "service::duplicates::a_refused_retry_leaves_the_outcome_unknown";
+    occurs(name, "retry", ("info", ["dropped", "fail"]));
+}
+
+#[test]
+fn a_duplicate_outlives_the_answer() {
+    let name = "service::duplicates::a_duplicate_outlives_the_answer";
+    occurs(name, "duplicate_request", ("ok", ["ok", "ok"]));
+}
