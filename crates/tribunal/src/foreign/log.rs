@@ -3,6 +3,7 @@
 mod scenario;
 mod server;
 mod short;
+mod stalls;
 
 pub use super::progress::settled_at;
 pub use scenario::{LogScenario, scenarios};
@@ -107,8 +108,8 @@ pub trait ReplicatedLog: Sized + 'static {
     /// Returns all decided entries, from the first.
     fn decided(&self) -> Vec<Entry>;
 
-    /// Returns the leader known to this server. Stories then show who leads, and an established
-    /// leader must [make progress](super::progress::leader_gets_on).
+    /// Returns the leader known to this server. Stories then show who leads, and the scenario
+    /// checks that leaders and their followers [make progress](LogScenario).
     fn leader(&self) -> Option<NodeId> {
         None
     }

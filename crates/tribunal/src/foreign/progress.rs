@@ -1,9 +1,11 @@
-//! Parts for checks of progress: when the faults' last traces are gone, and how long to wait then.
+//! Building blocks for progress checks: when no fault is active, and how long to wait then.
 
 use checkers::Verdict;
 use node::NodeId;
+use std::ops::Range;
 use std::time::Duration;
-use world::{Case, Kind};
+use world::parts::START;
+use world::{Case, Fault, Kind, Place};
 
 /// When the last message from before heal has arrived, and the last slow sync has ended. A check of
 /// progress counts from here: until then a correct crate may still be disturbed.
@@ -25,6 +27,52 @@ pub fn settled_at<Op, Config>(case: &Case<Op, Config>) -> Duration {
         }
     }
     case.heal_at + latest + slower + network.slowest
+}
+
+/// Returns the periods of a run in which no fault is active and no late message is in flight, in
+/// order. The last one includes the time after [`settled_at`], if the run lasts that long.
+///
+/// A fault whose time is not in the case, such as random loss or a crash at an effect, counts as
+/// active from the start until the heal.
+pub fn calm_stretches<Op, Config>(case: &Case<Op, Config>) -> Vec<Range<Duration>> {
+    let slack = settled_at(case).saturating_sub(case.heal_at);
+    let mut active: Vec<_> = case.faults.iter().filter_map(|f| active(f, case.heal_at)).collect();
+    if !case.network.fates().is_empty() {
+        active.push(Duration::ZERO..case.heal_at);
+    }
+    active.sort_by_key(|period| period.start);
+    let (mut stretches, mut start) = (Vec::new(), Duration::ZERO);
+    for period in active {
+        stretches.push(start..period.start);
+        start = start.max(period.end + slack);
+    }
+    stretches.push(start..case.end_at);
+    stretches.retain(|stretch| !stretch.is_empty());
+    stretches
+}
+
+/// Returns when a fault may disturb the servers, or `None` if it never does.
+fn active(fault: &Fault, heal_at: Duration) -> Option<Range<Duration>> {
+    let at = match fault.place {
+        Place::At(at) => at.min(heal_at),
+        Place::Call(_) => return None,
+        Place::Effect { .. } | Place::Message(_) => return Some(Duration::ZERO..heal_at),
+    };
+    let lasts = match fault.kind {
+        // The heal does not correct clocks either.
+        Kind::Rate { .. } | Kind::WallOffset { .. } | Kind::WallDrift { .. } => return None,
+        Kind::Restart { .. } => Duration::ZERO,
+        Kind::Cut { lasts, .. }
+        | Kind::SlowLink { lasts, .. }
+        | Kind::SlowSync { lasts, .. }
+        | Kind::Pause { lasts, .. } => lasts,
+        Kind::Crash { down, .. }
+        | Kind::PowerLoss { down, .. }
+        | Kind::Reboot { down, .. }
+        | Kind::TornWrite { down, .. } => down,
+        _ => heal_at,
+    };
+    Some(at..(at + START).saturating_add(lasts).min(heal_at))
 }
 
 /// How long to wait for something in this case: for the crate's own `timeouts`, and for 40 of the

@@ -4,6 +4,7 @@
 mod document;
 mod membership;
 mod saved;
+mod stalls;
 
 use explorer::{AnyScenario, case_of_seed, judge, judge_recorded};
 use std::collections::BTreeMap;

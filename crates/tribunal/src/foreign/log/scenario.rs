@@ -1,5 +1,6 @@
 //! What must hold of every replicated log.
 
+use super::stalls::Stalls;
 use super::{Change, Entry, Op, ReplicatedLog, Ret, Server, Setup};
 use crate::foreign::progress::{leader_gets_on, patience, settled_at};
 use crate::foreign::{Stray, no_wall_clocks};
@@ -9,7 +10,9 @@ use explorer::{AnyScenario, CaseFor, Run, Scenario, Shape};
 use history::What;
 use node::{Incarnation, NodeId};
 use proptest::prelude::{Just, Strategy, prop_oneof};
+use std::cell::RefCell;
 use std::marker::PhantomData;
+use std::rc::Rc;
 use std::time::Duration;
 use world::{Case, Scene};
 
@@ -18,8 +21,11 @@ use world::{Case, Scene};
 /// - `agreement`: what is decided at an index is the same on every server
 /// - `decided entry changed`, `decided entries lost`: and stays, as long as the server runs
 /// - a register over the log is linearizable
-/// - `leader does not get on`: a leader in office decides what waits (only if the adapter names the
-///   [`leader`](ReplicatedLog::leader), and in cases that change no members)
+/// - `leader does not get on`: a leader that a majority follows decides a waiting command, in every
+///   long enough [calm stretch](crate::foreign::progress::calm_stretches) (only if the adapter
+///   names the [`leader`](ReplicatedLog::leader), and in cases that change no members)
+/// - `follower stalls`: within a calm stretch, no server joins the leader that all others follow,
+///   learns none of its decisions, and then gives up on it (under the same conditions)
 /// - `no such node`: every message goes to a server that exists
 /// - `request never ends`: after heal every server that runs answers whom it has let wait (only if
 ///   `progress` is set: such runs are longer)
@@ -154,10 +160,13 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
         let mut log: Vec<(Entry, NodeId)> = Vec::new();
         // How much has been looked at, of which life.
         let mut seen: Vec<(Incarnation, usize)> = Vec::new();
+        let stalls = Rc::new(RefCell::new(Stalls::default()));
         move |scene: &dyn Scene<Server<L>>| {
+            stalls.borrow_mut().observe(scene);
             seen.resize(scene.nodes(), (0, 0));
             for id in scene.ids() {
                 let Some(server) = scene.state(id) else { continue };
+                server.stalls.get_or_init(|| stalls.clone());
                 if let Some(broken) = &server.broken {
                     return broken.clone();
                 }
@@ -189,8 +198,10 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
         // After a change of members, the kit does not know what a majority is.
         let fixed = !run.case.calls.iter().any(|call| matches!(call.op, Op::Change(_)));
         let servers = running().filter(|_| fixed).map(|(id, server)| server.standing(id));
+        let stalls = running().filter(|_| fixed).find_map(|(_, server)| server.stalls.get());
         leader_gets_on(run.case, &servers.collect::<Vec<_>>(), ticks(run.case, RESENDS))
             .and_then(|| if self.progress { requests_end(run) } else { Verdict::Holds })
+            .and_then(|| stalls.map_or(Verdict::Holds, |s| s.borrow().verdict(run.case, RESENDS)))
             .and_then(|| Stray::verdict(running().map(|(_, server)| &server.stray)))
     }
 

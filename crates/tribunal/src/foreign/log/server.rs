@@ -1,11 +1,14 @@
 //! The node that a [`ReplicatedLog`] stands in: a register whose commands go through the log.
 
+use super::stalls::{Stalls, Status};
 use super::{Boot, Command, Entry, Op, Refused, ReplicatedLog, Ret, Setup, Short};
 use crate::foreign::progress::Standing;
 use crate::foreign::{Journal, Stored, Stray};
 use checkers::Verdict;
 use node::{Cx, Incarnation, Node, NodeId, RequestId};
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::time::Duration;
 
 /// A register over a replicated log: every command is applied once, in the log's order.
@@ -34,6 +37,9 @@ pub struct Server<L: ReplicatedLog> {
     pub(super) broken: Option<Verdict>,
     /// Who still waits.
     pub(super) open: BTreeMap<RequestId, Option<u32>>,
+    /// The run's stalls. The invariant attaches them to every server, so that they outlive crashes
+    /// and reach the final check. The server itself never reads them.
+    pub(super) stalls: OnceCell<Rc<RefCell<Stalls>>>,
 }
 
 /// An open command is proposed again after so many ticks, for a proposal may be lost.
@@ -50,6 +56,11 @@ impl<L: ReplicatedLog> Server<L> {
         let since = |then: u32| tick * (self.ticks - then);
         let (leader, elected) = self.leader;
         Standing { id, leader, follows_for: since(elected), stuck_for: since(self.got_on) }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let (decided, has_command) = (self.decided.len(), !self.open.is_empty());
+        Status { life: self.life, leader: self.leader.0, decided, has_command }
     }
 
     /// The crate, as a handler finds it.
@@ -166,6 +177,7 @@ impl<L: ReplicatedLog> Node for Server<L> {
             breaking: None,
             broken: None,
             open: BTreeMap::new(),
+            stalls: OnceCell::new(),
         }
     }
 
