@@ -84,9 +84,12 @@ fails_as_saved() {
   [ $? = 1 ]
 }
 
+# Whether no release has a fix for this row's bug.
+is_unfixed() { [[ $good == new || $good == https://* ]]; }
+
 # Whether a case holds on this row's good version. Its faults need not all find their events there.
 holds_later() {
-  [ "$good" = new ] && return
+  is_unfixed && return
   build "$crate-$good"
   tribunal "$crate-$good" replay "$1" >"$out.later.txt" 2>&1
   grep -q '^  verdict  HOLDS' "$out.later.txt"
@@ -129,7 +132,7 @@ must_replay() {
   fails_as_saved "$package" "$kept" || complain "$kept does not fail as it was saved"
   holds_later "$kept" || complain "$kept does not hold on $good"
   # A new finding that does not show without the harness is a false alarm.
-  if [ "$good" = new ]; then
+  if is_unfixed; then
     lock "${package%-assertions}"
     (cd "$gallery/${package%-assertions}" && cargo test --quiet --test by_hand >"$out.by_hand.txt") ||
       complain "see $out.by_hand.txt"
@@ -139,6 +142,7 @@ must_replay() {
 # What is known of the good version.
 evidence() {
   [ "$good" = new ] && echo 'new, and not yet confirmed by the authors' && return
+  is_unfixed && echo "no release yet; [reported upstream]($good)" && return
   awk -F '\t' -v package="$crate-$good" -v scenario="$scenario" -v good="$good" '
     $1 == package && $2 == scenario && $4 == "holds" { known = $3 " cases" }
     END { print good ": " (known ? known : "the smallest case only") }' <<<"$list"
