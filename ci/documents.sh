@@ -92,6 +92,7 @@ export CARGO_TARGET_DIR=$room/target
 )
 (cd "$room/my-service" && step cargo test early -- --nocapture)
 (cd examples/own-service-axum && step cargo test lost_update -- --nocapture)
+(cd examples/payments && step cargo test check_then_act -- --nocapture)
 
 # Published crates: docs/found.md, then docs/your-crate.md with the manifest from that page.
 (

@@ -24,7 +24,7 @@ pub enum Dedup {
     Atomic,
 }
 
-/// The charges, one `KEY CENTS` line each, in an append-only file. A charge's id is its line number.
+/// An append-only file with a `KEY CENTS` line for each charge. A charge's id is its line number.
 struct Ledger {
     file: File,
     lines: String,
