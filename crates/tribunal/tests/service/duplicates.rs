@@ -66,7 +66,7 @@ async fn charged_once(trial: Trial, atomic: bool, shared: bool) -> Verdict {
 }
 
 fn finds(name: &'static str, faults: &'static str, atomic: bool, shared: bool) -> String {
-    let test = Test { faults, shrink: true, ..named(name) };
+    let test = Test { faults, seeds: 200, shrink: true, ..named(name) };
     let text = failure(&test, |trial| charged_once(trial, atomic, shared));
     assert!(text.contains("VIOLATED   charged twice"), "{text}");
     text
