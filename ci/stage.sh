@@ -11,6 +11,7 @@ cd "$folder"
 
 # Nobody depends on these.
 rm -rf crates/benches
+sed -i '/"crates\/benches",/d' Cargo.toml
 sed -i 's/^publish.workspace = true$/publish = false/' tests/Cargo.toml
 sed -i 's/^publish = false$/publish = true/' Cargo.toml
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)
