@@ -1,10 +1,10 @@
 //! The object-safe interface to a scenario, which the command line, the registry and the fuzzer
 //! use.
 
-pub use crate::report::exhibit::Exhibit;
+pub use crate::report::exhibit::{Exhibit, Rerun};
 pub use crate::report::replay::{Replay, Replayed};
 
-use crate::campaign::{self, Budget, Finding, Progress, Report};
+use crate::campaign::{self, Broken, Budget, Finding, Progress, Report, SeedToken};
 use crate::case::erased::{Erased, erase};
 use crate::case::repro::{self, ReproError};
 use crate::case::runner::Runner;
@@ -64,14 +64,22 @@ pub trait AnyScenario: Send + Sync {
         campaign::run(self.erased(), budget, progress)
     }
 
+    /// Runs one case exactly once, and neither shrinks nor saves it. Of `budget`, only `narrow` and
+    /// `except` matter. To reach a strategy's case, up to 2,048 earlier ones run first.
+    ///
+    /// # Errors
+    /// If no campaign with this `narrow` has such a case.
+    fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
+        exhibit::rerun(self.erased(), seed, budget)
+    }
+
     /// Runs one seed, and shrinks and describes its failure. `None` if it does not fail.
     fn exhibit(&self, seed: Seed, narrow: &Narrow, shrinking: bool) -> Option<Exhibit> {
         let runner = Runner::new(self.erased(), narrow.engine.as_ref());
-        exhibit_case(
-            runner,
-            from_seed(self.erased(), seed, narrow),
-            shrinking.then(Effort::default).as_ref(),
-        )
+        let case = from_seed(self.erased(), seed, narrow);
+        let exhibit =
+            exhibit_case(runner, case, shrinking.then(Effort::default).as_ref()).ok()??;
+        Some(exhibit.with_origin(&SeedToken::from(seed).flags(narrow)))
     }
 
     /// Like [`AnyScenario::exhibit`], but starts from the case that a campaign with this `narrow`
@@ -82,7 +90,23 @@ pub trait AnyScenario: Send + Sync {
         narrow: &Narrow,
         effort: Option<&Effort>,
     ) -> Option<Exhibit> {
-        exhibit::exhibit_finding(self.erased(), finding, narrow, effort)
+        exhibit::exhibit_finding(self.erased(), finding, narrow, effort).ok()
+    }
+
+    /// Like [`AnyScenario::exhibit_finding`], for a finding of `report`. The repro records the seed
+    /// that finds the failure again.
+    ///
+    /// # Errors
+    /// If the case does not run the same way each time.
+    fn try_exhibit(
+        &self,
+        report: &Report,
+        finding: &Finding,
+        narrow: &Narrow,
+        effort: Option<&Effort>,
+    ) -> Result<Exhibit, Broken> {
+        let exhibit = exhibit::exhibit_finding(self.erased(), finding, narrow, effort)?;
+        Ok(exhibit.with_origin(&report.token(finding).flags(narrow)))
     }
 
     /// Replays a saved case on the heap engine. `path` is used only in messages.
@@ -98,7 +122,15 @@ pub trait AnyScenario: Send + Sync {
     /// # Errors
     /// If `text` is not a repro of this scenario.
     fn replay_on(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
-        replay(Runner::new(self.erased(), engine), path, text)
+        replay(Runner::new(self.erased(), engine), path, text, true)
+    }
+
+    /// Like [`AnyScenario::replay_on`], but never repeats the run to check for nondeterminism.
+    ///
+    /// # Errors
+    /// If `text` is not a repro of this scenario.
+    fn replay_once(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
+        replay(Runner::new(self.erased(), engine), path, text, false)
     }
 
     /// Like [`AnyScenario::replay`], but ends the run as a livelock after `steps` steps.
@@ -106,7 +138,7 @@ pub trait AnyScenario: Send + Sync {
     /// # Errors
     /// If `text` is not a repro of this scenario.
     fn replay_within(&self, path: &Path, text: &str, steps: u64) -> Result<Replay, ReproError> {
-        replay(Runner::new(self.erased(), None).with_step_limit(steps), path, text)
+        replay(Runner::new(self.erased(), None).with_step_limit(steps), path, text, false)
     }
 
     /// Shrinks a saved case. Returns `None` if it does not fail.
@@ -133,8 +165,16 @@ pub trait AnyScenario: Send + Sync {
         text: &str,
         effort: &Effort,
     ) -> Result<Option<Exhibit>, ReproError> {
-        let case = repro::parse_any(self.erased(), path, text)?.case;
-        Ok(exhibit_case(Runner::new(self.erased(), engine), case, Some(effort)))
+        let saved = repro::parse_any(self.erased(), path, text)?;
+        let exhibit = exhibit_case(Runner::new(self.erased(), engine), saved.case, Some(effort));
+        let invalid = |why: Broken| ReproError::Text { path: path.into(), reason: why.to_string() };
+        Ok(exhibit.map_err(invalid)?.map(|exhibit| match repro::origin(text) {
+            // If the run has changed, the seed may not lead to it any more.
+            Some(flags) if repro::hex(exhibit.digest) == saved.digest => {
+                exhibit.with_origin(&flags)
+            }
+            _ => exhibit,
+        }))
     }
 
     /// Moves faults whose events no longer happen to nearby events, and returns the new repro text.
@@ -152,7 +192,7 @@ pub trait AnyScenario: Send + Sync {
     #[doc(alias = "explain")]
     fn why(&self, path: &Path, text: &str) -> Result<Option<Why>, ReproError> {
         Ok(why::explain(
-            Runner::new(self.erased(), None),
+            Runner::new(self.erased(), None).with_logs(),
             &repro::parse_any(self.erased(), path, text)?.case,
         ))
     }
@@ -165,7 +205,7 @@ pub trait AnyScenario: Send + Sync {
     fn look(&self, path: &Path, text: &str) -> Result<Vec<Seen>, ReproError> {
         let seen = Mutex::new(Vec::new());
         let case = repro::parse_any(self.erased(), path, text)?.case;
-        Runner::new(self.erased(), None).collecting(&seen).record(&case);
+        Runner::new(self.erased(), None).with_logs().collecting(&seen).record(&case);
         Ok(seen.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -182,6 +222,7 @@ pub trait AnyScenario: Send + Sync {
             from_bytes(self.erased(), bytes, narrow),
             Some(&Effort::default()),
         )
+        .ok()?
     }
 
     /// Returns the case that these bytes decode to, as TOML.
@@ -230,4 +271,5 @@ pub fn exhibit<S: Scenario>(scenario: &S, case: CaseFor<S>, shrinking: bool) -> 
         erase::<S::Node>(&case),
         shrinking.then(Effort::default).as_ref(),
     )
+    .ok()?
 }

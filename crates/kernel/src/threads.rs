@@ -9,11 +9,14 @@ use crate::net::{Net, Parcel};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use world::Uses;
 
 /// What a call costs in time, so that a program that waits by asking for the time sees it pass.
 const CALL: u64 = 200;
+
+/// How often the wall clock can be read at one instant before time passes.
+const FREE_WALL_READS: u64 = 1000;
 
 /// No thread of a simulation.
 const NOBODY: usize = usize::MAX;
@@ -27,6 +30,9 @@ thread_local! {
 }
 
 static KERNEL: Mutex<Option<Box<Kernel>>> = Mutex::new(None);
+
+/// Runs first on each new simulated thread.
+pub(crate) static THREAD_HOOK: OnceLock<fn()> = OnceLock::new();
 
 /// One simulation at a time in a process.
 static TURN: Mutex<()> = Mutex::new(());
@@ -50,6 +56,8 @@ pub(crate) struct Kernel {
     events: BTreeMap<(u64, u64), Event>,
     /// Numbers events and waits, in the order in which they came.
     count: u64,
+    /// The time of the last read of the wall clock, and the number of reads at that time.
+    wall_reads: (u64, u64),
 }
 
 /// What happens by itself at some time.
@@ -173,6 +181,7 @@ pub fn simulate<T>(config: Config, run: impl FnOnce() -> T) -> T {
         ready: VecDeque::new(),
         events: BTreeMap::new(),
         count: 0,
+        wall_reads: (0, 0),
     };
     kernel.machines.push(Machine::new(std::net::Ipv4Addr::new(10, 1, 255, 255), "test", None));
     let first = kernel.enrol(Id(0));
@@ -206,6 +215,16 @@ fn stay() {
 /// Nanoseconds since the simulation began, on no machine's clock.
 pub fn now() -> u64 {
     Inside::enter().map_or(0, |_inside| Held::now().now)
+}
+
+/// Returns the machine of the calling thread.
+pub fn here() -> Option<Id> {
+    Inside::enter().map(|_inside| Held::now().here())
+}
+
+/// Sets a function that runs first on each new simulated thread. Only the first call has an effect.
+pub fn on_thread_start(hook: fn()) {
+    THREAD_HOOK.get_or_init(|| hook);
 }
 
 /// Lets this thread wait for that time.
@@ -304,6 +323,16 @@ impl Kernel {
     pub(crate) fn machine(&mut self) -> &mut Machine {
         let here = self.here();
         &mut self.machines[here.0]
+    }
+
+    /// Charges for a read of the wall clock. Loggers read it for each line, so the first reads at
+    /// any instant are free: otherwise a log level would change the run. Only a spin advances time.
+    pub(crate) fn read_wall_clock(&mut self) {
+        let (at, reads) = self.wall_reads;
+        self.wall_reads = (self.now, if at == self.now { reads + 1 } else { 0 });
+        if self.wall_reads.1 > FREE_WALL_READS {
+            self.now += FREE_WALL_READS * CALL;
+        }
     }
 
     /// A call takes its time.

@@ -24,6 +24,8 @@ const KINDS: Record<string, string> = {
   canceltimer: "timer cancelled",
   reply: "reply sent",
   mark: "coverage mark reached",
+  log: "log line",
+  panic: "panic while handling",
   invoke: "operation invoked",
   ok: "operation succeeded",
   fail: "operation failed",

@@ -56,7 +56,7 @@ export interface Model {
   bands: Band[];
 }
 
-const VITAL = new Set(["invoke", "ok", "fail", "info", "fault", "lifted", "heal"]);
+const VITAL = new Set(["invoke", "ok", "fail", "info", "fault", "lifted", "heal", "log", "panic"]);
 /** What a machine does for itself. */
 export const ASIDE = new Set(["settimer", "canceltimer", "synced"]);
 

@@ -6,7 +6,7 @@ use crate::scenario::ServiceCase;
 use crate::trial::{Judgement, Trial};
 use crate::{KINDS, NAME, stage};
 use checkers::Verdict;
-use explorer::{Engine, Outcome, Record};
+use explorer::{AnyScenario, Engine, Outcome, Record};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::future::Future;
@@ -43,6 +43,8 @@ struct Request {
     folder: PathBuf,
     /// Whether to keep every event.
     recording: bool,
+    /// Whether to capture the service's `tracing` events.
+    logs: bool,
 }
 
 /// Where the cases of a service run.
@@ -110,7 +112,10 @@ where
         // It was the next one, and there was no next case.
         return Ok(());
     }
-    let Request { case, folder, recording } = serde_json::from_str(&line)?;
+    let Request { case, folder, recording, logs } = serde_json::from_str(&line)?;
+    if logs {
+        stage::capture_logs();
+    }
     let all = folder.parent().map(Path::to_owned).unwrap_or_default();
     // A trial that was killed has removed nothing.
     exit_with_host(move || remove(&all));
@@ -123,6 +128,25 @@ where
     host.send(&Answer { outcome, record })
 }
 
+/// Runs a saved case in this process, with no time limit, and returns its verdict. This is for
+/// debuggers.
+///
+/// # Errors
+/// If the file is not a saved case of a service.
+pub fn run_in_process<F, Fut>(body: &F, path: &Path) -> Result<Verdict, String>
+where
+    F: Fn(Trial) -> Fut + Sync,
+    Fut: Future<Output: Judgement>,
+{
+    let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
+    let saved: explorer::Repro<ServiceCase> = toml::from_str(&text)
+        .map_err(|error| format!("{}: {}", path.display(), error.message()))?;
+    // A path's length can affect a run, so use one like that of any other case.
+    let (outcome, _) = alone(|| stage::run(body, &saved.case, &folder().join("0000000"), false));
+    remove(&folder());
+    Ok(outcome.verdict)
+}
+
 /// Runs something on a thread of its own: the first hash table of a thread is seeded by what it
 /// simulates, later ones are not.
 fn alone<T: Send>(run: impl FnOnce() -> T + Send) -> T {
@@ -130,10 +154,10 @@ fn alone<T: Send>(run: impl FnOnce() -> T + Send) -> T {
 }
 
 impl Processes {
-    fn start(&self) -> io::Result<Worker> {
+    fn start(&self, loud: bool) -> io::Result<Worker> {
         let mut command = role(&self.program, &self.name, CASE);
         command.current_dir(&self.home);
-        command.stderr(if self.limits.loud { Stdio::inherit() } else { Stdio::null() });
+        command.stderr(if loud { Stdio::inherit() } else { Stdio::null() });
         Worker::start(&mut command)
     }
 
@@ -141,11 +165,26 @@ impl Processes {
         self.next.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn run_case(&self, case: &str, recording: bool, logs: bool) -> (Outcome, Record) {
+        let number = self.cases.fetch_add(1, Ordering::Relaxed);
+        let folder = self.folder.join(format!("{number:07}"));
+        let request = Request { case: case.to_owned(), folder, recording, logs };
+        let ran = self.run(&request);
+        remove(&request.folder);
+        ran.unwrap_or_else(|why| {
+            let verdict = Verdict::Unknown(format!("no process for a case: {why}"));
+            (Outcome { verdict, ..Outcome::violated("", "", "") }, Record::default())
+        })
+    }
+
     fn run(&self, request: &Request) -> Result<(Outcome, Record), String> {
-        let ready = self.next().pop();
-        let ready = ready.map_or_else(|| self.start(), Ok);
+        // The run that captures logs repeats another, whose output has been shown.
+        let ready = if request.logs { None } else { self.next().pop() };
+        let ready = ready.map_or_else(|| self.start(self.limits.loud && !request.logs), Ok);
         let mut worker = ready.map_err(|error| error.to_string())?;
-        if let Ok(next) = self.start() {
+        if !request.logs
+            && let Ok(next) = self.start(self.limits.loud)
+        {
             self.next().push(next);
         }
         worker.greet(CASE, false, BEFORE)?;
@@ -175,15 +214,22 @@ impl Engine for Processes {
     }
 
     fn judge(&self, _: &str, case: &str, recording: bool) -> (Outcome, Record) {
-        let number = self.cases.fetch_add(1, Ordering::Relaxed);
-        let folder = self.folder.join(format!("{number:07}"));
-        let request = Request { case: case.to_owned(), folder, recording };
-        let ran = self.run(&request);
-        remove(&request.folder);
-        ran.unwrap_or_else(|why| {
-            let verdict = Verdict::Unknown(format!("no process for a case: {why}"));
-            (Outcome { verdict, ..Outcome::violated("", "", "") }, Record::default())
-        })
+        self.run_case(case, recording, false)
+    }
+
+    /// Captures the logs in a second run. That takes events away from the service's own subscriber,
+    /// so its result counts only if it matches the first run.
+    fn record_with_logs(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        let (outcome, mut record) = self.run_case(case, true, false);
+        let Some(mut note) = record.events.first().cloned() else { return (outcome, record) };
+        match self.run_case(case, true, true) {
+            (again, logged) if again.digest == outcome.digest => record = logged,
+            _ => {
+                note.set_log("log lines are left out: capturing them changes this run".to_owned());
+                record.events.insert(0, note);
+            }
+        }
+        (outcome, record)
     }
 }
 

@@ -40,7 +40,7 @@ pub mod data {
     pub use explorer::Data;
 }
 
-pub use engine::{Limits, Service, answer, campaign};
+pub use engine::{Limits, Service, answer, campaign, run_in_process};
 pub use request::Request;
 pub use trial::{Client, Ending, Failure, Judgement, Machine, Trial};
 

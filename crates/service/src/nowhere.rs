@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 
 const WHY: &str = "trials of services need Linux with glibc: use a container";
 
+pub(crate) fn capture_logs() {}
+
 pub(crate) fn declare<F, Fut>(_: &str, _: &F, _: &Path) -> Result<Service, String>
 where
     F: Fn(Trial) -> Fut,

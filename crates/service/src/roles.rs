@@ -17,6 +17,8 @@ pub const TRIAL: &str = "trial";
 pub const CASE: &str = "case";
 /// It is the command line over the test's saved cases.
 pub const COMMAND: &str = "command";
+/// It runs the saved case at the path in [`ARGUMENTS`] itself, under a debugger.
+pub const DEBUG: &str = "debug";
 /// What was asked of that command line.
 pub const ARGUMENTS: &str = "TRIBUNAL_ARGUMENTS";
 

@@ -1,14 +1,14 @@
 //! The entry points for tests: search a scenario, then shrink, save and report a failure.
 
+use crate::saved::{check_saved, check_unclaimed, package, repro_dir, saved, shown};
 use crate::watch::Watch;
-use explorer::any::On;
 use explorer::{
     AnyScenario, Budget, Drafts, Effort, Exhibit, Expected, Progress, Report, ReproError, Scenario,
-    Verdict, page, repro, story,
+    SeedToken, Verdict, invocation, page, repro,
 };
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use world::Seed;
 
 /// The time limit for shrinking an expected failure.
 const EXPECTED_SHRINK_TIME: Duration = Duration::from_secs(10);
@@ -24,6 +24,8 @@ pub struct Explored {
     repros: PathBuf,
     /// How the user can replay the failure.
     again: Again,
+    /// Which of its test's campaigns this was, counted from 1.
+    call: u32,
     /// The page's details beyond the trace.
     inside: page::Inside,
 }
@@ -34,13 +36,18 @@ pub(crate) struct Show {
     pub(crate) shrinking: bool,
     pub(crate) again: Again,
     /// If set, only this seed runs, once.
-    pub(crate) alone: Option<Seed>,
+    pub(crate) alone: Option<SeedToken>,
+    /// Which of its test's campaigns this is, counted from 1.
+    pub(crate) call: u32,
 }
 
 impl Show {
     /// Returns the settings for a test that calls [`explore`].
     fn called() -> Self {
-        Self { shrinking: true, again: Again::Call, alone: alone() }
+        thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
+        let call = CALLS.get() + 1;
+        CALLS.set(call);
+        Self { shrinking: true, again: Again::Call, alone: alone(call), call }
     }
 }
 
@@ -74,17 +81,32 @@ pub(crate) fn trial<S: Scenario>(
     let expects_pass =
         budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
     let budget = crate::overrides::apply(budget.clone(), expects_pass);
-    let budget = &Budget { only: show.alone.or(budget.only), ..budget };
+    let budget = &budget;
+    let Show { shrinking, again, alone, call } = show;
+    if let Err(why) = explorer::logs::filter() {
+        eprintln!("{why}");
+    }
+    if let Some(seed) = alone {
+        let rerun = AnyScenario::rerun(scenario, seed, budget);
+        let rerun = rerun.unwrap_or_else(|why| panic!("TRIBUNAL_SEED: {why}"));
+        if rerun.exhibit.is_none() {
+            println!("{}", rerun.story.join("\n"));
+        }
+        let (report, exhibit) = (rerun.report, rerun.exhibit);
+        let (contradicted, inside) = Default::default();
+        return Explored { report, exhibit, contradicted, repros, again, call, inside };
+    }
     let engine = budget.narrow.engine.as_ref();
     // A planted bug would change the verdicts of the saved cases.
     let contradicted = match budget.narrow.mutant {
-        None if show.alone.is_none() => {
+        None => {
             let paths = saved(scenario, repro_dir);
-            paths.iter().filter_map(|path| check_saved(scenario, engine, path).err()).collect()
+            let own = paths.iter().filter_map(|path| check_saved(scenario, engine, path).err());
+            own.chain(check_unclaimed(scenario, engine, repro_dir)).collect()
         }
-        _ => Vec::new(),
+        Some(_) => Vec::new(),
     };
-    let drafts = Drafts::new(&repros, &Scenario::name(scenario), &budget.narrow);
+    let drafts = Drafts::for_campaign(&repros, &Scenario::name(scenario), budget);
     // An expected failure gets less time for shrinking.
     let usual = Effort::default();
     let time = if expects_pass { usual.time } else { usual.time.min(EXPECTED_SHRINK_TIME) };
@@ -92,12 +114,18 @@ pub(crate) fn trial<S: Scenario>(
     let watch = Watch { scenario: Scenario::name(scenario), drafts: &drafts, effort: &effort };
     let progress = Progress::default();
     let (report, exhibit) = watch.during(expects_pass.then_some(&progress), || {
-        let report = explorer::explore(scenario, budget, &progress);
-        let exhibit = report.findings.first().and_then(|finding| {
+        let mut report = explorer::explore(scenario, budget, &progress);
+        let first = report.findings.first().filter(|_| report.broken.is_none());
+        let exhibit = first.map(|finding| {
             // On other engines each livelocked run lasts until its deadline, too slow to shrink.
             let ends = engine.is_none() || finding.anomaly.class != "livelock";
-            let effort = Some(&effort).filter(|_| show.shrinking && ends && show.alone.is_none());
-            AnyScenario::exhibit_finding(scenario, finding, &budget.narrow, effort)
+            let effort = Some(&effort).filter(|_| shrinking && ends);
+            scenario.try_exhibit(&report, finding, &budget.narrow, effort)
+        });
+        let exhibit = exhibit.transpose().unwrap_or_else(|broken| {
+            // Real processes are not expected to repeat a failure.
+            report.broken = engine.is_none_or(|engine| engine.is_deterministic()).then_some(broken);
+            None
         });
         (report, exhibit)
     });
@@ -107,25 +135,20 @@ pub(crate) fn trial<S: Scenario>(
         .filter(|_| expects_pass)
         .map(|exhibit| page::Inside::of(scenario, Path::new("case"), &exhibit.repro));
     let inside = inside.unwrap_or_default();
-    Explored { report, exhibit, contradicted, repros, again: show.again, inside }
+    Explored { report, exhibit, contradicted, repros, again, call, inside }
 }
 
-/// Reads `TRIBUNAL_SEED`, which selects a single case to run.
+/// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,
+/// `TRIBUNAL_CALL` restricts the seed to one of them.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
-fn alone() -> Option<Seed> {
+fn alone(call: u32) -> Option<SeedToken> {
     let seed = std::env::var("TRIBUNAL_SEED").ok()?.parse();
-    Some(seed.unwrap_or_else(|error| panic!("TRIBUNAL_SEED: {error}")))
-}
-
-/// Returns the directory of the package under test.
-#[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
-fn package() -> PathBuf {
-    std::env::var("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default()
-}
-
-/// Returns the directory of the package's repros.
-fn repro_dir() -> PathBuf {
-    package().join("tests/repros")
+    let seed = seed.unwrap_or_else(|error| panic!("TRIBUNAL_SEED: {error}"));
+    let Ok(chosen) = std::env::var("TRIBUNAL_CALL") else { return Some(seed) };
+    let Ok(chosen) = chosen.parse::<u32>() else {
+        panic!("TRIBUNAL_CALL={chosen:?}: expected a number")
+    };
+    (chosen == call).then_some(seed)
 }
 
 /// Returns the directory for new repros. In CI it is below the target directory, to leave the
@@ -142,19 +165,6 @@ fn target() -> PathBuf {
     let test = std::env::current_exe().unwrap_or_default();
     let target = test.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
     target.map_or_else(|| package().join("target"), Path::to_owned)
-}
-
-/// Returns a scenario's saved cases, without those of its planted bugs.
-fn saved<S: Scenario>(scenario: &S, root: &Path) -> Vec<PathBuf> {
-    let folder = repro::folder(root, &Scenario::name(scenario), None);
-    let mut paths = repro::below(&folder);
-    paths.retain(|path| path.parent() == Some(&folder));
-    paths
-}
-
-/// Formats a path relative to the package, which is where tests run.
-fn shown(path: &Path) -> String {
-    path.strip_prefix(package()).unwrap_or(path).display().to_string()
 }
 
 impl Explored {
@@ -223,22 +233,30 @@ impl Explored {
 
     /// Formats the verdict and the story of a shrunk case.
     pub(crate) fn show(exhibit: &Exhibit) -> Vec<String> {
-        let Exhibit { scenario, anomaly, nodes, after, story, .. } = exhibit;
-        let (seed, digest) = (exhibit.small_seed, repro::hex(exhibit.small_digest));
-        let mut lines = vec![
-            format!("{scenario}   VIOLATED   {anomaly}"),
-            format!(
-                "  seed {seed} · digest {digest} · shrunk to {}, {}",
-                story::plural(*nodes, "node"),
-                story::size(*after)
-            ),
-        ];
-        lines.extend(story.iter().cloned());
-        lines
+        [exhibit.headline()].into_iter().chain(exhibit.story.iter().cloned()).collect()
+    }
+
+    /// Returns the command that runs this test again.
+    fn test_command(&self) -> String {
+        match &self.again {
+            // libtest names each thread after its test.
+            Again::Call => {
+                invocation::cargo_test(std::thread::current().name().filter(|name| *name != "main"))
+            }
+            #[cfg(feature = "services")]
+            Again::Test(name) => invocation::cargo_test(Some(name)),
+        }
     }
 
     pub(crate) fn tell(&self, exhibit: &Exhibit) -> String {
         let mut lines = Self::show(exhibit);
+        if let Some(seed) = exhibit.token() {
+            let call = (self.call > 1).then(|| format!("TRIBUNAL_CALL={} ", self.call));
+            let (call, command) = (call.unwrap_or_default(), self.test_command());
+            lines.insert(1, format!("  rerun    TRIBUNAL_SEED={seed} {call}{command}"));
+        }
+        let run = ["cargo run".to_owned()].into_iter().chain(invocation::build_flags());
+        let run = run.collect::<Vec<_>>().join(" ");
         let mut again = String::new();
         match self.save() {
             Some(Ok(path)) => {
@@ -247,19 +265,19 @@ impl Explored {
                 let path = shown(&path);
                 again = match &self.again {
                     Again::Call if package().join("src/main.rs").is_file() => {
-                        format!("cargo run -- replay {path}")
+                        format!("{run} -- replay {path}")
                     }
                     Again::Call => format!("tribunal::replay(&scenario, {path:?})"),
                     #[cfg(feature = "services")]
-                    Again::Test(name) => format!("cargo test {name}"),
+                    Again::Test(_) => self.test_command(),
                 };
                 lines.push(match same {
                     true => format!("  saved    {path}"),
                     false => format!("  known    {path}, another case of this signature"),
                 });
                 lines.push(format!("  replay   {again}"));
-                if let Some(path) = again.strip_prefix("cargo run -- replay ") {
-                    lines.push(format!("  why      cargo run -- why {path}"));
+                if again.starts_with(&run) {
+                    lines.push(format!("  why      {run} -- why {path}"));
                 }
             }
             Some(Err(error)) => {
@@ -278,39 +296,4 @@ impl Explored {
         }
         lines.join("\n")
     }
-}
-
-/// Replays a saved case, and asserts that the result matches its status.
-///
-/// # Panics
-/// If the file cannot be read, an `open` case no longer fails with its signature, or a `fixed` case
-/// fails. Also if a fault of a `fixed` case no longer finds its event, because passing then proves
-/// nothing.
-#[track_caller]
-pub fn replay<S: Scenario>(scenario: &S, path: impl AsRef<Path>) {
-    if let Err(why) = check_saved(scenario, None, path.as_ref()) {
-        panic!("{why}");
-    }
-}
-
-fn check_saved<S: Scenario>(scenario: &S, engine: On<'_>, path: &Path) -> Result<(), String> {
-    let replay = repro::read(path)
-        .and_then(|text| AnyScenario::replay_on(scenario, engine, path, &text))
-        .map_err(|error| error.to_string())?;
-    let path = shown(path);
-    replay.stands(path.as_ref()).map_err(|why| format!("{why}\n{}", replay.story.join("\n")))
-}
-
-/// Replays every saved case of a scenario in the package's `tests/repros`, and returns their
-/// number.
-///
-/// # Panics
-/// See [`replay`].
-#[track_caller]
-pub fn replay_all<S: Scenario>(scenario: &S) -> usize {
-    let paths = saved(scenario, &repro_dir());
-    for path in &paths {
-        replay(scenario, path);
-    }
-    paths.len()
 }

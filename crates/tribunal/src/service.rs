@@ -55,9 +55,9 @@ pub use service::roles::Target;
 pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
 
 use crate::explored::{Again, Explored, Show, root, trial};
-use explorer::{Broken, Budget, Expected, Narrow, repro};
+use explorer::{Broken, Budget, Expected, Narrow, SeedToken, repro};
 use service::Limits;
-use service::roles::{self, ARGUMENTS, CASE, COMMAND, ROLE, TRIAL, Told, open, within};
+use service::roles::{self, ARGUMENTS, CASE, COMMAND, DEBUG, ROLE, TRIAL, Told, open, within};
 use std::future::Future;
 use std::io::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -65,7 +65,6 @@ use std::path::Path;
 use std::process::exit;
 use std::sync::Arc;
 use std::time::Duration;
-use world::Seed;
 
 /// The settings that `#[tribunal::test]` collects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -159,10 +158,29 @@ where
             host.send(&told.map_err(|_| Error::other("a panic, see above"))?)
         }))),
         Some(COMMAND) => exit(command(test, &body)),
+        Some(DEBUG) => exit(debug(body)),
         _ => roles::trial(test.name, test.manifest).unwrap_or_else(|why| {
             let text = format!("{}: {why}", test.name);
             Told { passes: false, text }
         }),
+    }
+}
+
+/// Runs a saved case in this process, for `tribunal debug`. Returns the exit code.
+fn debug<F, Fut>(body: &F) -> i32
+where
+    F: Fn(Trial) -> Fut + Sync,
+    Fut: Future<Output: Judgement>,
+{
+    match service::run_in_process(body, variable(ARGUMENTS).unwrap_or_default().as_ref()) {
+        Ok(verdict) => {
+            println!("\n  verdict  {verdict}");
+            if verdict.holds() { 0 } else { 2 - i32::from(verdict.is_violated()) }
+        }
+        Err(why) => {
+            eprintln!("tribunal: {why}");
+            65
+        }
     }
 }
 
@@ -228,14 +246,14 @@ where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    let only = variable("TRIBUNAL_SEED").map(|seed| seed.parse::<Seed>()).transpose()?;
+    let only = variable("TRIBUNAL_SEED").map(|seed| seed.parse::<SeedToken>()).transpose()?;
     let (service, engine) = declared(test, body, only.is_some())?;
     let narrow = Narrow { engine: Some(engine), ..Narrow::default() };
     let budget = Budget { narrow, first: true, ..Budget::seeds(test.seeds) };
     let again = Again::Test(within(test.name).to_owned());
     let kept = Path::new(test.manifest).join(test.repros);
     let repros = if repro::in_ci() { root() } else { kept.clone() };
-    let show = Show { shrinking: test.shrink, again, alone: only };
+    let show = Show { shrinking: test.shrink, again, alone: only, call: 1 };
     Ok(trial(&service, &budget, &kept, repros, show))
 }
 

@@ -48,7 +48,8 @@ impl Watch<'_> {
     fn report_findings(&self, progress: &Progress, reported: usize) -> usize {
         let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
         for finding in found.iter().skip(reported) {
-            let (name, seed, anomaly) = (&self.scenario, finding.seed, &finding.anomaly);
+            let (name, seed, anomaly) =
+                (&self.scenario, self.drafts.token(finding), &finding.anomaly);
             let saved = match self.drafts.save(finding) {
                 Ok(path) => format!("saved {}, not shrunk yet", path.display()),
                 Err(error) => error.to_string(),

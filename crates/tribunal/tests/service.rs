@@ -448,3 +448,43 @@ fn the_template_keeps_a_put_that_follows_a_torn_line() -> std::io::Result<()> {
     assert_eq!((store.get("a"), store.get("b")), (Some(1), Some(2)));
     Ok(())
 }
+
+/// A server that logs from a thread of its own, through a subscriber of its own.
+async fn logs_and_fails(trial: Trial) -> Verdict {
+    trial.node("logger").serve(async |address| {
+        let _installed = tracing_subscriber::fmt().with_writer(std::io::stderr).try_init();
+        tokio::task::spawn_blocking(|| tracing::info!(port = 7000, "listening")).await?;
+        count(address).await
+    });
+    trial.clients(1, asks, counted).await;
+    Verdict::violated("logger", "always", "it fails")
+}
+
+#[test]
+fn logs_appear_in_the_story_and_leave_the_digest_alone() {
+    const NAME: &str = "service::logs_appear_in_the_story_and_leave_the_digest_alone";
+    if std::env::var_os("TRIBUNAL_SEED").is_some() {
+        return println!("{}", failure(&named(NAME), logs_and_fails));
+    }
+    let run = |variables: &[(&str, &str)]| {
+        let mut test = std::process::Command::new(std::env::current_exe().expect("this test"));
+        test.args([&NAME["service::".len()..], "--exact", "--nocapture"]).env_remove("RUST_LOG");
+        let output = test.env("TRIBUNAL_SEED", "0x29").envs(variables.iter().copied()).output();
+        let output = output.expect("it runs");
+        [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    };
+    let line = |text: &str, start: &str| {
+        let found = text.lines().find_map(|line| line.strip_prefix(start));
+        found.unwrap_or_else(|| panic!("no {start:?} in {text}")).to_owned()
+    };
+    let ([plain, own], [logged, _]) = (run(&[]), run(&[("RUST_LOG", "service=info")]));
+    assert!(own.contains("listening") && !plain.contains("listening"), "{own}{plain}");
+    assert!(logged.contains(" ms │ logger: INFO service: listening port=7000"), "{logged}");
+    assert_eq!(line(&plain, "  seed 0x29 "), line(&logged, "  seed 0x29 "));
+    assert!(line(&plain, "  rerun    ").starts_with("TRIBUNAL_SEED=0x29 cargo test "), "{plain}");
+
+    // `tribunal debug` runs the saved case in the test's own process.
+    let saved = line(&logged, "  saved    ");
+    let [debugged, _] = run(&[("TRIBUNAL_ROLE", "debug"), ("TRIBUNAL_ARGUMENTS", &saved)]);
+    assert_eq!(line(&debugged, "  verdict  "), "VIOLATED   always: it fails");
+}

@@ -15,6 +15,10 @@ mod own_protocol;
 mod reboot;
 #[path = "trial/rolling.rs"]
 mod rolling;
+#[path = "trial/seeds.rs"]
+mod seeds;
+#[path = "trial/trust.rs"]
+mod trust;
 
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};

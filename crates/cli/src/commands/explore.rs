@@ -19,8 +19,8 @@ pub(crate) use arguments::{Arguments, Output};
 use clap::Parser as _;
 use explorer::any::On;
 use explorer::{
-    AnyScenario, Broken, Budget, Drafts, Effort, Expected, Narrow, Report, Share, Strategy,
-    Verdict, repro,
+    AnyScenario, Broken, Budget, Drafts, Effort, Exhibit, Expected, Narrow, Report, SeedToken,
+    Share, Strategy, Verdict, repro, signature,
 };
 use node::MutationKind;
 use std::path::PathBuf;
@@ -62,10 +62,12 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     let engine = arguments.engine.as_deref();
     let narrowed = arguments.max_faults.is_some()
-        || arguments.seed.is_some()
+        || arguments.max_calls.is_some()
+        || matches!(arguments.seed, Some(SeedToken::Random(_)))
         || engine.is_some_and(engines::is_non_heap);
     if narrowed && arguments.strategy.is_some_and(|strategy| strategy != Strategy::Random) {
-        let message = "--engine, --max-faults and --seed run only random cases: omit --strategy";
+        let message = "--engine, --max-faults, --max-calls and --seed run only random cases: \
+            omit --strategy";
         return Err(Failure::usage(message));
     }
     if let Some(other) = engine.filter(|engine| engines::is_non_heap(engine)) {
@@ -94,8 +96,12 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut results = Results::open(*json, out.as_deref())?;
     let mut pages = report.as_deref().map(Pages::open).transpose()?;
     let stop = progress::stop_on_interrupt()?;
+    if let Err(why) = explorer::logs::filter() {
+        eprintln!("{why}");
+    }
     let mut outputs = Outputs { results: &mut results, pages: pages.as_mut() };
     let code = run_campaigns(&chosen, arguments, engine.as_ref(), &stop, &mut outputs);
+    repros::warn_about_unclaimed(registry);
     // If standard output failed, the results are incomplete and must not replace the old file.
     let stdout_failed = matches!(&code, Err(failure) if failure.code == exit::FILE);
     let closed = if stdout_failed { Ok(()) } else { results.close() };
@@ -193,10 +199,21 @@ fn run_campaigns(
         if let Some(heading) = summary.heading(scenario.shape().expected).filter(|_| grouped) {
             print_line(wrap(heading))?;
         }
-        let drafts = Drafts::new(&root, &scenario.name(), &narrow(arguments, engine));
+        let budget = budget(*scenario, arguments, engine);
+        let drafts = Drafts::for_campaign(&root, &scenario.name(), &budget);
         let expected = arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
         let live_drafts = Some(&drafts).filter(|_| named || !expected);
-        let (report, share) = run_campaign(*scenario, arguments, engine, stop, live_drafts);
+        let (report, share, rerun) = match arguments.seed {
+            Some(seed) => {
+                let rerun = scenario.rerun(seed, &budget).map_err(Failure::usage)?;
+                (rerun.report, None, Some((rerun.exhibit, rerun.story)))
+            }
+            None => {
+                let (report, share) =
+                    run_campaign(*scenario, arguments, &budget, stop, live_drafts);
+                (report, share, None)
+            }
+        };
         let is_complete = share.is_none();
         outputs.results.write_line(&match share {
             Some(share) => shards::line(&arguments.to_words(), &scenario.name(), share),
@@ -213,14 +230,20 @@ fn run_campaigns(
             print_line(wrap(&text::totals(&totals)))?;
         }
         if let Some(broken) = &report.broken {
+            drafts.clear();
             return Err(campaign_error(&report, broken));
         }
-        let saved = report_failures(*scenario, &report, arguments, engine, stop, &drafts, outputs)?;
+        if let Some((None, story)) = rerun.as_ref().filter(|_| named && !json) {
+            print_line(format!("\n{}", story.join("\n")))?;
+        }
+        let exhibit = rerun.and_then(|(exhibit, _)| exhibit).filter(|_| !arguments.shrink);
+        let found = Found { report: &report, narrow: &budget.narrow, drafts: &drafts, exhibit };
+        let saved = report_failures(*scenario, found, arguments, stop, outputs)?;
         summary.add(scenario.shape().expected, &report, saved.as_deref());
         if let Some(pages) = &mut outputs.pages {
             pages.add_scenario(&report);
         }
-        unmatched.retain(|one| report.known.iter().all(|f| f.anomaly.signature() != **one));
+        unmatched.retain(|one| !report.known.iter().any(|f| signature::matches(&f.anomaly, one)));
         code = worse(
             code,
             if is_complete { exit_code(&report, named) } else { shard_exit_code(&report, named) },
@@ -270,13 +293,26 @@ fn campaign_error(report: &Report, broken: &Broken) -> Failure {
     Failure { code, message: format!("{}: {}", report.scenario, broken) }
 }
 
-fn narrow(arguments: &Arguments, engine: On<'_>) -> Narrow {
-    Narrow {
-        faults: arguments.faults,
-        max_faults: arguments.max_faults,
-        mutant: arguments.mutant.clone(),
-        engine: engine.cloned(),
-        ..Narrow::default()
+fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> Budget {
+    let expects_failure =
+        arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
+    Budget {
+        seeds: arguments.seeds.unwrap_or(u64::MAX / 64),
+        time: arguments.budget,
+        only: None,
+        campaign: arguments.campaign.map(|campaign| campaign.0),
+        narrow: Narrow {
+            faults: arguments.faults,
+            max_faults: arguments.max_faults,
+            max_calls: arguments.max_calls,
+            mutant: arguments.mutant.clone(),
+            engine: engine.cloned(),
+            ..Narrow::default()
+        },
+        jobs: arguments.jobs,
+        first: arguments.first || expects_failure,
+        strategy: arguments.strategy.unwrap_or(Strategy::Portfolio),
+        except: arguments.except.clone(),
     }
 }
 
@@ -284,67 +320,64 @@ fn narrow(arguments: &Arguments, engine: On<'_>) -> Narrow {
 fn run_campaign(
     scenario: &dyn AnyScenario,
     arguments: &Arguments,
-    engine: On<'_>,
+    budget: &Budget,
     stop: &AtomicBool,
     drafts: Option<&Drafts>,
 ) -> (Report, Option<Share>) {
-    let expects_failure =
-        arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
-    let budget = Budget {
-        seeds: arguments.seeds.unwrap_or(u64::MAX / 64),
-        time: arguments.budget,
-        only: arguments.seed,
-        campaign: arguments.campaign.map(|campaign| campaign.0),
-        narrow: narrow(arguments, engine),
-        jobs: arguments.jobs,
-        first: arguments.first || expects_failure,
-        strategy: arguments.strategy.unwrap_or(Strategy::Portfolio),
-        except: arguments.except.clone(),
-    };
     let shard_results = arguments.shard_results.as_ref();
     if let Some(report) =
-        shard_results.and_then(|shard_results| shard_results.report(scenario, &budget))
+        shard_results.and_then(|shard_results| shard_results.report(scenario, budget))
     {
         return (report, None);
     }
     let seeds = arguments.shard.map_or(budget.seeds, |shard| budget.seeds / u64::from(shard.of()));
     progress::track_campaign(&scenario.name(), seeds, stop, drafts, |progress| {
         match arguments.shard {
-            None => (scenario.explore(&budget, progress), None),
+            None => (scenario.explore(budget, progress), None),
             Some(shard) => {
-                let (share, report) = explorer::explore_shard(scenario, &budget, shard, progress);
+                let (share, report) = explorer::explore_shard(scenario, budget, shard, progress);
                 (report, Some(share))
             }
         }
     })
 }
 
+/// What a campaign has found.
+struct Found<'a> {
+    report: &'a Report,
+    narrow: &'a Narrow,
+    drafts: &'a Drafts,
+    /// The failure of a single seed, which must not run again.
+    exhibit: Option<Exhibit>,
+}
+
 /// Saves one case for each signature, and shrinks and prints the first few. Returns the first file.
 fn report_failures(
     scenario: &dyn AnyScenario,
-    report: &Report,
+    Found { report, narrow, drafts, mut exhibit }: Found<'_>,
     arguments: &Arguments,
-    engine: On<'_>,
     stop: &AtomicBool,
-    drafts: &Drafts,
     outputs: &mut Outputs<'_>,
 ) -> Result<Option<PathBuf>, Failure> {
     let mut first = None;
-    let named = !arguments.scenarios.is_empty();
-    let (json, narrow) = (arguments.output.json, narrow(arguments, engine));
+    let (named, json) = (!arguments.scenarios.is_empty(), arguments.output.json);
     for (nth, finding) in report.findings.iter().enumerate() {
         let brief = nth >= MAX_STORIES;
-        let exhibit = match brief || arguments.output.no_shrink {
-            true => scenario.exhibit_finding(finding, &narrow, None),
-            false => {
+        let exhibit = match exhibit.take() {
+            Some(exhibit) => Ok(exhibit),
+            None if brief || arguments.output.no_shrink => {
+                scenario.try_exhibit(report, finding, narrow, None)
+            }
+            None => {
                 let effort = Effort::default();
                 progress::track_shrinking(&report.scenario, stop, &effort, || {
-                    scenario.exhibit_finding(finding, &narrow, Some(&effort))
+                    scenario.try_exhibit(report, finding, narrow, Some(&effort))
                 })
             }
         };
-        let Some(exhibit) = exhibit else {
-            if engine.is_some_and(|engine| !engine.is_deterministic()) {
+        let exhibit = match exhibit {
+            Ok(exhibit) => exhibit,
+            Err(_) if narrow.engine.as_ref().is_some_and(|engine| !engine.is_deterministic()) => {
                 let (seed, anomaly) = (finding.seed, &finding.anomaly);
                 if !json {
                     print_line(format!(
@@ -353,9 +386,10 @@ fn report_failures(
                 }
                 continue;
             }
-            let event = format!("it failed ({}), but not on a second run", finding.anomaly);
-            let seed = finding.seed;
-            return Err(campaign_error(report, &Broken::Nondeterminism { seed, event }));
+            Err(broken) => {
+                drafts.clear();
+                return Err(campaign_error(report, &broken));
+            }
         };
         let saved = drafts.replace(&exhibit);
         outputs.results.write_line(&json::failure_json(&exhibit, saved.as_deref().ok()))?;

@@ -2,6 +2,7 @@
 
 mod ask;
 mod check;
+mod debug;
 mod doctor;
 mod explore;
 mod init;
@@ -47,6 +48,7 @@ pub(crate) enum Command {
     Shrink(shrink::Arguments),
     View(view::Arguments),
     Why(why::Arguments),
+    Debug(debug::Arguments),
     Check(check::Arguments),
     Power(power::Arguments),
     #[cfg(feature = "built-in")]
@@ -93,6 +95,7 @@ impl Command {
             Self::Shrink(arguments) => shrink::run(registry, arguments),
             Self::View(arguments) => view::run(registry, arguments),
             Self::Why(arguments) => why::run(registry, arguments),
+            Self::Debug(arguments) => debug::run(registry, arguments),
             Self::Check(arguments) => check::run(arguments),
             Self::Power(arguments) => power::run(registry, arguments),
             #[cfg(feature = "built-in")]

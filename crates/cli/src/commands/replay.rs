@@ -28,11 +28,15 @@ pub(crate) struct Arguments {
     /// Compare with another saved case, and print the first event that differs
     #[arg(long, value_name = "OTHER")]
     diff: Option<String>,
+    /// Run the case exactly once; otherwise a run that differs from the saved one is repeated, to
+    /// detect nondeterminism
+    #[arg(long)]
+    once: bool,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let path = repros::resolve(&arguments.repro)?;
-    let replay = load(registry, &path)?;
+    let replay = load_with(registry, &path, arguments.once)?;
     log(&replay, arguments.until);
     if let Some(other) = &arguments.diff {
         let other = load(registry, &repros::resolve(other)?)?;
@@ -71,11 +75,28 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
 
 /// Reads a saved case and replays it on its engine.
 pub(crate) fn load(registry: &Registry, path: &Path) -> Result<Replay, Failure> {
+    load_with(registry, path, false)
+}
+
+fn load_with(registry: &Registry, path: &Path, once: bool) -> Result<Replay, Failure> {
     let text = repro::read(path)?;
     let header = repro::header(path, &text)?;
     let scenario = repros::scenario(registry, &header.case.scenario, path)?;
     let engine = engines::for_case(scenario, &header, &text)?;
-    Ok(scenario.replay_on(engine.as_ref(), path, &text)?)
+    match once {
+        true => Ok(scenario.replay_once(engine.as_ref(), path, &text)?),
+        false => deterministic(scenario.replay_on(engine.as_ref(), path, &text)?, path),
+    }
+}
+
+/// Turns a replay whose runs differed into an error.
+pub(crate) fn deterministic(replay: Replay, path: &Path) -> Result<Replay, Failure> {
+    match replay.stands(path) {
+        Err(message) if replay.is_nondeterministic() => {
+            Err(Failure { code: exit::NONDETERMINISM, message })
+        }
+        _ => Ok(replay),
+    }
 }
 
 /// Formats an event as one line of a trace.
@@ -93,7 +114,7 @@ pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
         "{:>10} {:<14} {:<10} {}{peer}",
         story::time(event.at),
         name(event.node),
-        event.what,
+        event.kind_name(),
         event.text
     )
 }
@@ -122,12 +143,13 @@ fn log(replay: &Replay, until: Option<usize>) {
     let subscriber = tracing_subscriber::registry().with(log_filter()).with(lines);
     tracing::subscriber::with_default(subscriber, || {
         let limit = until.map_or(usize::MAX, |event| event.saturating_add(1));
-        for event in replay.events.iter().take(limit) {
+        // The story has the log lines of the code under test.
+        for event in replay.events.iter().take(limit).filter(|event| !event.is_log()) {
             let at = story::time(event.at);
             let node = replay.names.get(event.node.index()).map_or("", String::as_str);
-            let (incarnation, what) = (event.incarnation, event.what);
+            let (incarnation, what) = (event.incarnation, event.kind_name());
             let text = &event.text;
-            match what {
+            match event.what {
                 Happening::Fault | Happening::Heal | Happening::Boot => {
                     tracing::warn!(target: "tribunal", %at, node, incarnation, "{what} {text}");
                 }
@@ -146,13 +168,12 @@ fn is_logging() -> bool {
 }
 
 /// Parses `RUST_LOG`. A malformed value is reported, and disables logging.
-#[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]
 fn log_filter() -> Targets {
-    let Ok(text) = std::env::var("RUST_LOG") else { return Targets::new() };
-    text.parse().unwrap_or_else(|error| {
-        eprintln!("RUST_LOG={text:?}: {error}: expected a filter such as tribunal=debug");
-        Targets::new()
-    })
+    explorer::logs::filter()
+        .inspect_err(|why| eprintln!("{why}"))
+        .ok()
+        .flatten()
+        .unwrap_or_default()
 }
 
 /// Returns whether to color logs: on a terminal or with `CLICOLOR_FORCE`, but not with `NO_COLOR`.

@@ -1,5 +1,6 @@
 //! `tribunal shrink`: makes a saved case smaller.
 
+use super::replay::deterministic;
 use super::values;
 use crate::exit::{self, Failure};
 use crate::report::text;
@@ -39,6 +40,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let scenario = repros::scenario(registry, &header.case.scenario, &path)?;
     let engine = engines::for_case(scenario, &header, &text)?;
     let parent = path.parent().unwrap_or(Path::new(""));
+    deterministic(scenario.replay_on(engine.as_ref(), &path, &text)?, &path)?;
     if arguments.refit {
         let refitted = scenario.refit(engine.as_ref(), &path, &text)?;
         let replay = scenario.replay_on(engine.as_ref(), &path, &refitted)?;

@@ -16,7 +16,7 @@ use crate::resolve::scenarios::{Registry, find};
 use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use clap::{Args, ValueEnum};
-use explorer::page::{Inside, Run};
+use explorer::page::{Inside, Run, origin_facts};
 use explorer::{Replay, repro, story};
 use std::path::{Path, PathBuf};
 
@@ -138,10 +138,12 @@ fn render_case(registry: &Registry, arguments: &Arguments, path: &Path) -> Resul
         title: story::title(&name, mutant.as_deref()),
         verdict: &replay.outcome.verdict,
         command: repros::command(&["replay"], path),
-        facts: vec![
-            ("saved", path.display().to_string()),
-            ("digest", repro::hex(replay.outcome.digest)),
-        ],
+        // If the run has changed, the seed may not lead to it any more.
+        facts: [("saved", path.display().to_string())]
+            .into_iter()
+            .chain(origin_facts(&text).filter(|_| replay.note().is_none()))
+            .chain([("digest", repro::hex(replay.outcome.digest))])
+            .collect(),
         names: &replay.names,
         events: &replay.events,
         inside: &inside,

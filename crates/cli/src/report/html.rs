@@ -110,7 +110,7 @@ fn scenario_json(report: &Report, pages: &BTreeMap<String, String>) -> Value {
             "signature": signature,
             "message": finding.anomaly.message,
             "cases": finding.count,
-            "seed": finding.seed.to_string(),
+            "seed": report.token(finding).to_string(),
         })
     });
     json!({

@@ -1,6 +1,6 @@
 //! A campaign's results as JSON lines.
 
-use crate::report::text::is_expected;
+use crate::report::text::{is_expected, rerun_command};
 use crate::resolve::repros;
 use explorer::{Exhibit, Finding, Report, Unit, repro};
 use serde_json::{Value, json};
@@ -51,8 +51,8 @@ pub(crate) fn report_json(report: &Report) -> Value {
         "broken": report.broken.as_ref().map(ToString::to_string),
         "interrupted": report.interrupted,
         "cases_per_second": report.cases_per_second(),
-        "findings": report.findings.iter().map(finding_json).collect::<Vec<_>>(),
-        "known": report.known.iter().map(finding_json).collect::<Vec<_>>(),
+        "findings": report.findings.iter().map(|one| finding_json(report, one)).collect::<Vec<_>>(),
+        "known": report.known.iter().map(|one| finding_json(report, one)).collect::<Vec<_>>(),
     })
 }
 
@@ -75,10 +75,10 @@ fn metrics_json(report: &Report) -> Value {
     metrics.collect::<serde_json::Map<String, Value>>().into()
 }
 
-fn finding_json(finding: &Finding) -> Value {
+fn finding_json(report: &Report, finding: &Finding) -> Value {
     json!({
         "index": finding.index,
-        "seed": finding.seed.to_string(),
+        "seed": report.token(finding).to_string(),
         "digest": repro::hex(finding.digest),
         "signature": finding.anomaly.signature(),
         "message": finding.anomaly.message,
@@ -97,7 +97,8 @@ pub(crate) fn failure_json(exhibit: &Exhibit, saved: Option<&Path>) -> Value {
         "kind": "repro",
         "scenario": exhibit.scenario,
         "mutant": exhibit.mutant,
-        "seed": exhibit.seed.to_string(),
+        "seed": exhibit.token().map(|token| token.to_string()),
+        "rerun": rerun_command(exhibit),
         "digest": repro::hex(exhibit.digest),
         "case": case,
         "signature": exhibit.anomaly.signature(),

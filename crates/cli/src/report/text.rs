@@ -1,8 +1,9 @@
 //! A campaign's results as text: the table, the details and each failure.
 
-use crate::resolve::repros;
+use crate::resolve::{repros, services};
+use crate::terminal::paste;
 use crate::terminal::width::{truncate, width};
-use explorer::story::{plural, size, title};
+use explorer::story::{size, title};
 use explorer::{Exhibit, Finding, Report, Swept, repro};
 use node::MutationKind;
 use std::path::Path;
@@ -178,13 +179,6 @@ pub(crate) fn conclusions(report: &Report) -> Vec<String> {
     } else if report.faults.is_empty() && report.verdict().holds() {
         sentences.push("no case had a fault".to_owned());
     }
-    for Finding { index, seed, .. } in &report.findings {
-        if random(index + 1) == random(*index) {
-            sentences.push(format!(
-                "seed {seed} is a strategy's case: replay reproduces it, --seed does not"
-            ));
-        }
-    }
     sentences
 }
 
@@ -214,23 +208,30 @@ fn format_list(head: &str, items: &[String]) -> String {
     text
 }
 
+/// Returns the command that finds a failure again from its seed. `None` if it has no seed, or is
+/// a service's, which only its test can run.
+pub(crate) fn rerun_command(exhibit: &Exhibit) -> Option<String> {
+    let flags = repro::origin(&exhibit.repro)?;
+    let mut words = vec!["explore", &exhibit.scenario];
+    words.extend(flags.iter().map(String::as_str));
+    (!words.ends_with(&["--engine", services::ENGINE])).then(|| paste::line(&words))
+}
+
 /// Formats a failure: the verdict, the story, and the commands to run next.
 pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
-    let Exhibit { scenario, mutant, anomaly, nodes, before, after, runs, story, .. } = exhibit;
-    let (seed, digest) = (exhibit.small_seed, exhibit.small_digest);
-    let mut text = format!(
-        "{}   VIOLATED   {anomaly}\n  seed {seed} · digest {} · shrunk to {}, {}\n",
-        title(scenario, mutant.as_deref()),
-        repro::hex(digest),
-        plural(*nodes, "node"),
-        size(*after),
-    );
+    let Exhibit { before, after, runs, story, .. } = exhibit;
+    let mut text = exhibit.headline() + "\n";
+    text.extend(rerun_command(exhibit).map(|command| format!("  rerun    {command}\n")));
     for line in story {
         text.push_str(line);
         text.push('\n');
     }
-    let (found, before, after) = (exhibit.seed, size(*before), size(*after));
-    text.push_str(&format!("  shrunk   seed {found}, {before} → {after} ({runs} runs)\n"));
+    if *runs > 0 {
+        let (before, after) = (size(*before), size(*after));
+        text.push_str(&format!("  shrunk   {before} → {after} ({runs} runs)\n"));
+    } else if let Some(saved) = saved.filter(|saved| exhibit.is_saved_as(saved)) {
+        text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));
+    }
     if let Some(saved) = saved.filter(|_| exhibit.cut_short) {
         let again = repros::command(&["shrink"], saved);
         text.push_str(&format!("  resume   {again}\n"));
@@ -255,6 +256,7 @@ pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
 pub(crate) fn brief_failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
     let Exhibit { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
+    text.extend(rerun_command(exhibit).map(|command| format!("  rerun    {command}\n")));
     if let Some(saved) = saved {
         text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
         text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));

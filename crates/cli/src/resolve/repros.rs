@@ -6,6 +6,7 @@ use crate::terminal::paste;
 use explorer::AnyScenario;
 use explorer::repro::{self, in_ci};
 use explorer::serde::Deserialize;
+use explorer::unclaimed::{self, Sources};
 use std::path::{Path, PathBuf};
 use world::Mutant;
 
@@ -62,6 +63,26 @@ pub(crate) fn scenario<'a>(
             None => format!("{shown}: {}", unknown.message),
         })
     })
+}
+
+/// Warns about the saved cases of a user's package that `cargo test` does not run.
+pub(crate) fn warn_about_unclaimed(registry: &Registry) {
+    let here = std::env::current_dir().unwrap_or_default();
+    let root = Path::new(COMMITTED);
+    if cfg!(feature = "built-in") || !paste::is_package(&here) || !root.is_dir() {
+        return;
+    }
+    let sources = Sources::of(&here);
+    let is_known = |name: &str| find(registry, name).is_ok() || sources.name(name);
+    for (path, name) in unclaimed::saved_cases(root, is_known) {
+        eprintln!("warning: {}", unclaimed::describe(&path, &name));
+    }
+    if !sources.run_saved_cases() && !repro::below(root).is_empty() {
+        eprintln!(
+            "warning: no test runs the saved cases in {COMMITTED}: add a #[test] that passes your \
+             scenarios to `tribunal::replay_saved`"
+        );
+    }
 }
 
 /// Returns whether two files have the same id and the same content.

@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use worker::build::{Error, cargo};
 
 /// The engine's name in a service's repro.
-const ENGINE: &str = "service";
+pub(crate) const ENGINE: &str = "service";
 
 /// Replaces this process with the test program, if `repro` names a case of an unknown service.
 pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> {
@@ -24,24 +24,14 @@ pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> 
     if header.engine.as_deref() != Some(ENGINE) || find(registry, scenario).is_ok() {
         return Ok(());
     }
-    let shown = path.display();
-    if cfg!(not(target_os = "linux")) {
-        return Err(Failure::usage(format!("{shown}: a service's case runs only on Linux")));
-    }
-    let absolute = path.canonicalize().map_err(|e| Failure::file(format!("{shown}: {e}")))?;
-    let package = absolute.ancestors().find(|directory| directory.join("Cargo.toml").is_file());
-    let package = package.ok_or_else(|| {
-        Failure::file(format!(
-            "{shown}: {scenario} is a service's test: move the file into that service's package"
-        ))
-    })?;
+    let package = &package_of(&path, scenario)?;
     let (target, test) = scenario.split_once("::").unwrap_or((scenario, ""));
     let here =
         std::env::current_dir().map_err(|e| Failure::file(format!("current directory: {e}")))?;
     let words: Vec<_> =
         std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let arguments = serde_json::json!({ "words": words, "here": here.to_string_lossy() });
-    let mut command = Command::new(build_test(package, target)?);
+    let mut command = Command::new(build_test(package, target, &[])?);
     command
         .args([test, "--exact", "--nocapture"])
         .current_dir(package)
@@ -54,11 +44,27 @@ pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> 
     Err(rebuild::exec(&mut command))
 }
 
-/// Builds the package's tests, and returns the test program of the crate `name`.
-fn build_test(package: &Path, name: &str) -> Result<PathBuf, Failure> {
+/// Returns the package whose test saved the case at `path`.
+pub(crate) fn package_of(path: &Path, scenario: &str) -> Result<PathBuf, Failure> {
+    let shown = path.display();
+    if cfg!(not(target_os = "linux")) {
+        return Err(Failure::usage(format!("{shown}: a service's case runs only on Linux")));
+    }
+    let absolute = path.canonicalize().map_err(|e| Failure::file(format!("{shown}: {e}")))?;
+    let package = absolute.ancestors().find(|directory| directory.join("Cargo.toml").is_file());
+    package.map(Path::to_owned).ok_or_else(|| {
+        Failure::file(format!(
+            "{shown}: {scenario} is a service's test: move the file into that service's package"
+        ))
+    })
+}
+
+/// Builds the package's tests with these cargo flags, and returns the test program of the crate
+/// `name`.
+pub(crate) fn build_test(package: &Path, name: &str, flags: &[String]) -> Result<PathBuf, Failure> {
     let shown = package.display();
     let mut command = Command::new("cargo");
-    command.args(["test", "--no-run"]).current_dir(package);
+    command.args(["test", "--no-run"]).args(flags).current_dir(package);
     let built = cargo::run(&mut command, &mut progress::build_logger("the service's tests"));
     let built = built.map_err(|error| match error {
         Error::Failed(_) => Failure::bad_input(format!("{shown}: {error}")),

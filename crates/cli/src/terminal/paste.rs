@@ -1,5 +1,6 @@
 //! Formats commands that a user can paste into a shell.
 
+use explorer::invocation::feature_flags;
 use std::path::{Path, PathBuf};
 
 /// Quotes a word for a POSIX shell.
@@ -35,7 +36,9 @@ fn program() -> String {
                 program.ancestors().take(3).any(|directory| directory.ends_with("debug"))
                     || cfg!(all(feature = "on-demand", debug_assertions));
             let release = if is_debug { "" } else { "--release " };
-            format!("cargo run {release}--")
+            let features = if cfg!(feature = "built-in") { Vec::new() } else { feature_flags() };
+            let features: String = features.iter().map(|word| quote(word) + " ").collect();
+            format!("cargo run {release}{features}--")
         }
         _ => quote(&std::env::args_os().next().unwrap_or_default().to_string_lossy()),
     }

@@ -90,7 +90,7 @@ fn announce(
 ) -> usize {
     let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     for finding in found.iter().skip(announced) {
-        let (seed, anomaly) = (finding.seed, &finding.anomaly);
+        let (seed, anomaly) = (drafts.token(finding), &finding.anomaly);
         let saved = match drafts.save(finding) {
             Ok(path) => format!("saved    {}, not shrunk yet", path.display()),
             Err(error) => format!("unsaved  {error}"),

@@ -25,9 +25,9 @@ use std::sync::OnceLock;
 
 const EXHIBIT: &str = "naive::register_without_write_back";
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden.toml");
-const COMMANDS: [&str; 12] = [
+const COMMANDS: [&str; 13] = [
     "explore", "replay", "shrink", "view", "why", "check", "list", "init", "doctor", "serve",
-    "ask", "power",
+    "ask", "power", "debug",
 ];
 
 fn tribunal(arguments: &[&str]) -> Command {
@@ -343,7 +343,12 @@ fn the_printed_seed_leads_to_the_same_failure() {
     let finding = &found().report["findings"][0];
     let seed = finding["seed"].as_str().expect("a seed");
     let digest = finding["digest"].as_str().expect("a digest");
-    assert!(found().printed.contains(&format!("  shrunk   seed {seed}, ")), "{}", found().printed);
+    assert!(
+        found().printed.contains(&format!("\n  seed {seed} · shrunk to ")),
+        "{}",
+        found().printed
+    );
+    assert!(found().printed.contains(&format!(" explore {EXHIBIT} --seed {seed}\n")));
     let dir = scratch_dir("seed");
     let arguments = ["explore", EXHIBIT, "--seed", seed, "--no-shrink", "--json"];
     let lines = json(&run(tribunal(&arguments).current_dir(dir)).exits(1));

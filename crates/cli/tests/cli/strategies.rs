@@ -20,14 +20,32 @@ fn a_strategy_that_cannot_place_the_faults_proves_nothing() {
     }
 }
 
+/// The headline's command finds the same failure in a new process, for every strategy.
 #[test]
-fn a_seed_that_does_not_draw_the_failure_is_pointed_out() {
+fn the_printed_command_reproduces_the_failure() {
     let dir = scratch_dir("strategy-seed");
-    for (strategy, warns) in [("guided", true), ("random --max-faults 3", false)] {
-        let flags = format!("--mutant drop_force --no-shrink --strategy {strategy}");
-        let printed = explore(&dir, &flags).exits(1).out;
-        assert_eq!(printed.contains("--seed does not"), warns, "{printed}");
+    let failure = |ran: Ran| {
+        let lines = crate::json(&ran.exits(1));
+        lines.into_iter().find(|line| line["kind"] == "repro").expect("a failure")
+    };
+    for flags in [
+        "portfolio --campaign 5",
+        "random --max-faults 3",
+        "guided --faults power_loss,crash,loss",
+        "aimed --campaign 0x7",
+        "reacting",
+        "lanes",
+    ] {
+        let flags = format!("--mutant drop_force --no-shrink --json --strategy {flags}");
+        let found = failure(explore(&dir, &flags));
+        let command = found["rerun"].as_str().expect("a command");
+        let (_, flags) = command.split_once(" explore register ").expect("its flags");
+        let again = failure(explore(&dir, &format!("{flags} --json")));
+        for key in ["seed", "signature", "digest", "rerun"] {
+            assert_eq!(found[key], again[key], "{command}");
+        }
     }
+    explore(&dir, "--seed guided-5 --max-faults 1").exits(64).complains(&["guided-5", "random"]);
 }
 
 #[test]

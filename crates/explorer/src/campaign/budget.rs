@@ -4,8 +4,9 @@ use super::report::Finding;
 use crate::case::erased::Erased;
 use crate::generate::Narrow;
 use crate::generate::choices::campaign_of;
+use crate::run::signature;
 use crate::search::Strategy;
-use checkers::Verdict;
+use checkers::{Anomaly, Verdict};
 use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, PoisonError};
@@ -61,7 +62,7 @@ impl Budget {
     }
 
     /// Returns the strategy to use: random if the cases are too restricted for any other.
-    pub(super) fn effective_strategy(&self) -> Strategy {
+    pub(crate) fn effective_strategy(&self) -> Strategy {
         let Narrow { engine, max_faults, max_calls, .. } = &self.narrow;
         let narrowed = engine.is_some() || max_faults.is_some() || max_calls.is_some();
         if narrowed || self.only.is_some() { Strategy::Random } else { self.strategy }
@@ -69,7 +70,12 @@ impl Budget {
 
     /// Returns whether a verdict is a known failure, listed in `except`.
     pub(super) fn is_known(&self, verdict: &Verdict) -> bool {
-        verdict.anomaly().is_some_and(|found| self.except.contains(&found.signature()))
+        verdict.anomaly().is_some_and(|found| self.excepts(found))
+    }
+
+    /// Returns whether `except` lists this anomaly.
+    pub(super) fn excepts(&self, anomaly: &Anomaly) -> bool {
+        self.except.iter().any(|known| signature::matches(anomaly, known))
     }
 }
 
@@ -93,8 +99,12 @@ impl Progress {
     pub(super) fn add_finding(&self, finding: Option<&Finding>) {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(finding) = finding else { return };
-        let signature = finding.anomaly.signature();
-        if found.iter().all(|known| known.anomaly.signature() != signature) {
+        let (new, line) = (&finding.anomaly, signature::panic_location(&finding.anomaly));
+        let is_same = |known: &Anomaly| {
+            known.signature() == new.signature()
+                || line.is_some() && signature::panic_location(known) == line
+        };
+        if !found.iter().any(|known| is_same(&known.anomaly)) {
             found.push(finding.clone());
         }
     }

@@ -5,17 +5,16 @@ use super::report::{Broken, Report};
 use super::stats::{Merged, Stats};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::{RERUN_EVERY, Runner};
-use crate::case::text;
+use crate::case::{repeat, text};
 use crate::generate::choices::seed_of;
 use crate::generate::from_seed;
-use crate::run::outcome::{Outcome, Record};
+use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
 use crate::search::{Search, Strategy, Sweep, Swept};
 use std::num::NonZero;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use world::TraceEvent;
 
 /// Runs a campaign: searches a scenario for failures.
 pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) -> Report {
@@ -104,7 +103,7 @@ pub(super) const BLOCK: u64 = 32;
 const ROUND_TRIP_CASES: u64 = 100;
 
 /// The block size for strategies that learn from earlier cases.
-const SEARCH_BLOCK: u64 = 2048;
+pub(super) const SEARCH_BLOCK: u64 = 2048;
 
 /// The division of a campaign's cases into blocks.
 #[derive(Clone, Copy)]
@@ -196,12 +195,16 @@ impl Workers<'_> {
             if violated {
                 self.progress.violations.fetch_add(1, Ordering::Relaxed);
             }
-            let is_new = stats.is_new(&outcome.verdict);
-            let text = self.round_trip_if(index < ROUND_TRIP_CASES || is_new, &case);
-            let text = text
-                .and_then(|text| self.check_determinism(index, &case, &mut outcome).map(|()| text));
-            stats.add(index, &case, outcome, text);
-            if is_new && !known {
+            let is_new = stats.is_new(&outcome.verdict, known);
+            let mut text = match index < ROUND_TRIP_CASES || is_new {
+                true => round_trip(self.runner.scenario(), &case),
+                false => Ok(String::new()),
+            };
+            if text.is_ok() && (is_new || index.is_multiple_of(RERUN_EVERY)) {
+                text = self.check_determinism(&case, &mut outcome).and(text);
+            }
+            stats.add(index, &case, outcome, known, text);
+            if is_new && !known && stats.broken.is_none() {
                 self.progress.add_finding(stats.latest(index));
             }
             let ended = learns && index > self.last.load(Ordering::Relaxed);
@@ -218,31 +221,17 @@ impl Workers<'_> {
         stats
     }
 
-    /// Serializes a case and checks its round trip. Returns an empty text unless `wanted`.
-    fn round_trip_if(&self, wanted: bool, case: &AnyCase) -> Result<String, Broken> {
-        if !wanted {
-            return Ok(String::new());
-        }
-        let seed = case.seed;
-        text::round_trip(self.runner.scenario(), case)
-            .map_err(|reason| Broken::File { seed, reason })
-    }
-
-    /// Runs some cases a second time to check determinism. The second run also samples pending
-    /// work.
-    fn check_determinism(
-        &self,
-        index: u64,
-        case: &AnyCase,
-        outcome: &mut Outcome,
-    ) -> Result<(), Broken> {
-        if !index.is_multiple_of(RERUN_EVERY) || !self.runner.is_deterministic() {
+    /// Runs a case a second time to check determinism. The second run also samples pending work.
+    fn check_determinism(&self, case: &AnyCase, outcome: &mut Outcome) -> Result<(), Broken> {
+        if !repeat::is_repeatable(self.runner, outcome) {
             return Ok(());
         }
         let lossy = |reason| Broken::File { seed: case.seed, reason };
         let again = self.runner.monitor(case).map_err(lossy)?;
-        if again.digest != outcome.digest {
-            let event = first_difference(&self.runner, case);
+        // Sampling pending work is a check of its own, so only a failure must keep its verdict.
+        let lost = outcome.verdict.is_violated() && !repeat::agree(outcome, &again);
+        if lost || again.digest != outcome.digest {
+            let event = repeat::explain(self.runner, case, outcome, &again);
             return Err(Broken::Nondeterminism { seed: case.seed, event });
         }
         outcome.samples = again.samples;
@@ -250,30 +239,7 @@ impl Workers<'_> {
     }
 }
 
-/// Reruns a case until two runs differ, and describes the first differing event.
-fn first_difference(runner: &Runner<'_>, case: &AnyCase) -> String {
-    let (_, first) = runner.record(case);
-    for _ in 0..100 {
-        let (_, again) = runner.record(case);
-        if let Some(event) = find_difference(&first, &again) {
-            return event;
-        }
-    }
-    "the digests differ, but 100 recorded runs were identical".into()
-}
-
-fn find_difference(a: &Record, b: &Record) -> Option<String> {
-    let pairs = a.events.iter().zip(&b.events).enumerate();
-    let describe = |index: usize, event: &TraceEvent| {
-        let TraceEvent { at, node, what, text, .. } = event;
-        format!("event {index}, {:?} on {node}: {what} {text}", Duration::from_nanos(*at))
-    };
-    for (index, (x, y)) in pairs {
-        if x != y {
-            return Some(format!("{} / {}", describe(index, x), describe(index, y)));
-        }
-    }
-    let shorter = a.events.len().min(b.events.len());
-    let longer = if a.events.len() > shorter { &a.events } else { &b.events };
-    longer.get(shorter).map(|event| format!("{} / the end of the run", describe(shorter, event)))
+/// Serializes a case, and checks that it is read back unchanged.
+pub(super) fn round_trip(scenario: &dyn Erased, case: &AnyCase) -> Result<String, Broken> {
+    text::round_trip(scenario, case).map_err(|reason| Broken::File { seed: case.seed, reason })
 }

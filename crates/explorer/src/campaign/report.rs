@@ -27,7 +27,7 @@ pub struct Tally {
 pub struct Finding {
     /// The case's index in the campaign.
     pub index: u64,
-    /// The case's seed.
+    /// The case's seed. [`Report::token`] returns what runs the case again.
     pub seed: Seed,
     /// The digest of its run.
     pub digest: u64,

@@ -6,8 +6,9 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::run::measure::Metric;
 use crate::run::outcome::Outcome;
 use crate::run::shape::Shape;
+use crate::run::signature::panic_location;
 use crate::search::Swept;
-use checkers::Verdict;
+use checkers::{Anomaly, Verdict};
 use node::{Map, mix};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -47,15 +48,24 @@ pub(super) struct Stats {
     pub(super) last: bool,
 }
 
+/// Returns the key under which failures count as one finding. Panics are grouped by their line: a
+/// signature could merge two lines, or split one whose message has free text.
+fn group(anomaly: &Anomaly, known: bool) -> String {
+    match panic_location(anomaly) {
+        Some(line) => format!("panic / panic / {line}{}", if known { " (known)" } else { "" }),
+        None => anomaly.signature(),
+    }
+}
+
 impl Stats {
     /// Creates empty totals for a block that starts at this case index.
     pub(super) fn starting_at(first: u64) -> Self {
         Self { end: first, ..Self::default() }
     }
 
-    /// Returns whether a verdict has a signature that this block has not seen.
-    pub(super) fn is_new(&self, verdict: &Verdict) -> bool {
-        verdict.anomaly().is_some_and(|found| !self.findings.contains_key(&found.signature()))
+    /// Returns whether a verdict is a failure that this block has not seen.
+    pub(super) fn is_new(&self, verdict: &Verdict, known: bool) -> bool {
+        verdict.anomaly().is_some_and(|found| !self.findings.contains_key(&group(found, known)))
     }
 
     /// Returns the finding of this case, if it was the first with its signature.
@@ -68,6 +78,7 @@ impl Stats {
         index: u64,
         case: &AnyCase,
         outcome: Outcome,
+        known: bool,
         text: Result<String, Broken>,
     ) {
         let text = text.unwrap_or_else(|broken| {
@@ -107,7 +118,7 @@ impl Stats {
             Verdict::Violated(anomaly) => {
                 let (seed, digest) = (case.seed, outcome.digest);
                 let found = Finding { index, seed, digest, anomaly, count: 0, case: text };
-                let entry = self.findings.entry(found.anomaly.signature());
+                let entry = self.findings.entry(group(&found.anomaly, known));
                 entry.or_insert(found).count += 1;
             }
         }
@@ -176,7 +187,7 @@ impl Stats {
         let (vacuous, late) = (self.vacuous(&shape, budget), self.late());
         let mut findings: Vec<Finding> = self.findings.into_values().collect();
         findings.sort_by_key(|finding| finding.index);
-        let known = |finding: &mut Finding| budget.except.contains(&finding.anomaly.signature());
+        let known = |finding: &mut Finding| budget.excepts(&finding.anomaly);
         let known = findings.extract_if(.., known).collect();
         let mut marks: BTreeMap<String, u64> =
             shape.marks.iter().map(|mark| ((*mark).to_owned(), 0)).collect();

@@ -19,7 +19,7 @@ use crate::run::scenario::{CaseFor, ConfigOf, OpOf, Scenario};
 use crate::run::shape::{Expected, Shape};
 use crate::run::watch::Watch;
 use node::{Data, NodeId, mix};
-use proptest::strategy::{Strategy as _, ValueTree as _};
+use proptest::strategy::{Strategy as _, ValueTree};
 use proptest::test_runner::{Config, Reason, RngAlgorithm, TestRng, TestRunner};
 use serde::{Serialize, de::DeserializeOwned};
 use std::any::{Any, TypeId};
@@ -232,6 +232,9 @@ pub(crate) fn erase<N: node::Node>(case: &CaseOf<N>) -> AnyCase {
 /// A function that draws values from a proptest strategy.
 pub type Draw<'a, T> = Box<dyn Fn(&mut TestRunner) -> Result<T, Reason> + 'a>;
 
+/// A drawn operation, and the simpler ones that its strategy offers.
+pub type OpTree<'a> = Box<dyn ValueTree<Value = AnyOp> + 'a>;
+
 /// A scenario without its types, for code that works on cases. Every [`Scenario`] implements it.
 pub trait Erased: Send + Sync {
     /// [`Scenario::name`]
@@ -242,8 +245,8 @@ pub trait Erased: Send + Sync {
     fn shape(&self) -> Shape;
     /// [`Scenario::op`]
     fn op(&self) -> Draw<'_, AnyOp>;
-    /// Passes one drawn operation to `visit`, then up to `most` successive simplifications of it.
-    fn simple_ops(&self, runner: &mut TestRunner, most: usize, visit: &mut dyn FnMut(AnyOp));
+    /// Like [`Erased::op`], but returns trees that can simplify their operation.
+    fn op_tree(&self) -> Draw<'_, OpTree<'_>>;
     /// [`Scenario::cluster`]
     fn cluster(&self, shape: &Shape, runner: &mut TestRunner) -> Result<Vec<AnyConfig>, Reason>;
     /// [`Scenario::fit`]
@@ -341,15 +344,9 @@ impl<S: Scenario> Erased for S {
         Box::new(move |runner| Ok(AnyOp::new(strategy.new_tree(runner)?.current())))
     }
 
-    fn simple_ops(&self, runner: &mut TestRunner, most: usize, visit: &mut dyn FnMut(AnyOp)) {
-        let Ok(mut tree) = Scenario::op(self).new_tree(runner) else { return };
-        visit(AnyOp::new(tree.current()));
-        for _ in 0..most {
-            if !tree.simplify() {
-                return;
-            }
-            visit(AnyOp::new(tree.current()));
-        }
+    fn op_tree(&self) -> Draw<'_, OpTree<'_>> {
+        let strategy = Scenario::op(self).prop_map(AnyOp::new);
+        Box::new(move |runner| Ok(Box::new(strategy.new_tree(runner)?)))
     }
 
     fn cluster(&self, shape: &Shape, runner: &mut TestRunner) -> Result<Vec<AnyConfig>, Reason> {

@@ -2,6 +2,7 @@
 
 pub(crate) mod erased;
 mod migrate;
+pub(crate) mod repeat;
 pub mod repro;
 pub(crate) mod runner;
 pub(crate) mod text;

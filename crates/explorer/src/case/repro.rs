@@ -5,6 +5,7 @@ use super::{text, value};
 use crate::run::panic::catch;
 use crate::run::planted::unknown_mutant;
 use crate::run::scenario::{CaseFor, Scenario};
+use crate::run::signature;
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::fs::{self, File};
@@ -33,7 +34,7 @@ pub enum Status {
 /// A saved case, with its expected verdict.
 #[doc(alias("regression", "reproducer"))]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "ReproFile<C>")]
 pub struct Repro<C> {
     /// [`REPRO_VERSION`].
     pub version: u32,
@@ -52,6 +53,32 @@ pub struct Repro<C> {
     pub engine: Option<String>,
     /// The case.
     pub case: C,
+}
+
+/// The keys of a repro file: those of [`Repro`], and the one that [`origin`] reads.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ReproFile<C> {
+    version: u32,
+    status: Status,
+    #[serde(default, rename = "origin")]
+    _origin: Option<String>,
+    signature: String,
+    message: String,
+    digest: String,
+    tribunal: String,
+    #[serde(default)]
+    engine: Option<String>,
+    case: C,
+}
+
+impl<C> From<ReproFile<C>> for Repro<C> {
+    fn from(file: ReproFile<C>) -> Self {
+        let ReproFile {
+            version, status, signature, message, digest, tribunal, engine, case, ..
+        } = file;
+        Self { version, status, signature, message, digest, tribunal, engine, case }
+    }
 }
 
 /// The fields of a repro that can be read without its scenario.
@@ -115,6 +142,12 @@ pub fn hex(digest: u64) -> String {
 }
 
 impl<C> Repro<C> {
+    /// Returns whether an anomaly is the failure that this repro was saved for.
+    pub fn matches(&self, anomaly: &Anomaly) -> bool {
+        signature::matches(anomaly, &self.signature)
+            || anomaly.signature() == signature::current(&self.signature, &self.message)
+    }
+
     /// Converts the case, and keeps the other fields.
     pub(crate) fn map<D, E>(self, to: impl FnOnce(C) -> Result<D, E>) -> Result<Repro<D>, E> {
         let Self { version, status, signature, message, digest, tribunal, engine, case } = self;
@@ -152,6 +185,24 @@ impl<C: Serialize> Repro<C> {
         let body = toml::to_string(self).map_err(|error| error.to_string())?;
         Ok(format!("{HEADER}{body}"))
     }
+}
+
+/// Returns the flags of `explore` that find a repro's failure again, starting with `--seed`. They
+/// are valid at the commit that saved the repro. A fuzzer's find has none, nor has an older file.
+pub fn origin(text: &str) -> Option<Vec<String>> {
+    #[derive(Deserialize)]
+    struct Saved {
+        origin: String,
+    }
+    shell_words::split(&text::read::<Saved>(text).ok()?.origin).ok()
+}
+
+/// Adds an [`origin`] to the text that [`Repro::to_text`] returned.
+pub(crate) fn with_origin(text: &str, flags: &[String]) -> String {
+    const COMMENT: &str =
+        "# These flags find the failure again, at the same commit. `case.seed` alone does not.";
+    let origin = toml::Value::from(shell_words::join(flags));
+    text.replacen("\nsignature = ", &format!("\n{COMMENT}\norigin = {origin}\nsignature = "), 1)
 }
 
 /// Returns a repro's id: a short hash of its text, the same in every release and on every platform.
@@ -222,13 +273,18 @@ pub fn write(path: &Path, text: &str) -> Result<PathBuf, ReproError> {
 /// # Errors
 /// See [`save`].
 pub fn keep(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
-    #[derive(PartialEq, Eq, Deserialize)]
+    #[derive(Deserialize)]
     struct Identity {
         status: Status,
         signature: String,
+        #[serde(default)]
+        message: String,
         engine: Option<String>,
     }
-    let identity = |text: &str| text::read::<Identity>(text).ok();
+    let identity = |text: &str| {
+        let Identity { status, signature, message, engine } = text::read(text).ok()?;
+        Some((status, signature::current(&signature, &message), engine))
+    };
     let this = identity(text);
     let known =
         below(folder).into_iter().filter(|path| path.parent() == Some(folder)).find(|path| {

@@ -3,10 +3,12 @@
 use super::erased::{AnyCase, Erased};
 use super::text;
 use crate::run::engine::Engine;
+use crate::run::logs::{self, Capture};
 use crate::run::look::Seen;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::watch::{Live, Turn, Watch};
 use std::sync::{Arc, Mutex, PoisonError};
+use world::parts::queue_log;
 use world::{Faults, Mutant, Outline, Stage, Went};
 
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
@@ -21,12 +23,19 @@ pub(crate) struct Runner<'a> {
     steps: Option<u64>,
     turn: Option<&'a Turn>,
     look: Option<&'a Mutex<Vec<Seen>>>,
+    logs: bool,
 }
 
 impl<'a> Runner<'a> {
     /// Creates a runner for `engine`, or for the heap engine if that is `None`.
     pub(crate) fn new(scenario: &'a dyn Erased, engine: Option<&'a Arc<dyn Engine>>) -> Self {
-        Self { scenario, engine, ignored_checker: None, steps: None, turn: None, look: None }
+        let (ignored_checker, steps, turn, look) = (None, None, None, None);
+        Self { scenario, engine, ignored_checker, steps, turn, look, logs: false }
+    }
+
+    /// Includes the log lines that `RUST_LOG` selects in recorded runs.
+    pub(crate) fn with_logs(self) -> Self {
+        Self { logs: logs::is_enabled(), ..self }
     }
 
     /// Ignores the violations of one checker. Heap engine only.
@@ -64,7 +73,13 @@ impl<'a> Runner<'a> {
     /// Like [`Runner::judge`], but also records every event.
     pub(crate) fn record(&self, case: &AnyCase) -> (Outcome, Record) {
         match self.engine {
-            None => self.scenario.run(case, self.watch(true)),
+            None => {
+                let run = || self.scenario.run(case, self.watch(true));
+                match self.logs.then(|| Capture::from_env(queue_log)).flatten() {
+                    Some(capture) => capture.during(run),
+                    None => run(),
+                }
+            }
             Some(engine) => self.run_on_engine(&**engine, case, true),
         }
     }
@@ -141,6 +156,7 @@ impl<'a> Runner<'a> {
             return (Outcome::unknown(reason), Record::default());
         }
         match text::to_toml(case) {
+            Ok(text) if recording && self.logs => engine.record_with_logs(&self.scenario, &text),
             Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),
             Err(error) => {
                 let message = format!("the case {error}");

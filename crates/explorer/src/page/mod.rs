@@ -120,9 +120,9 @@ fn event(event: &TraceEvent) -> Value {
         event.at,
         event.node.0,
         event.incarnation,
-        event.what.to_string(),
+        event.kind_name(),
         event.peer.map_or(-1, |peer| i32::from(peer.0)),
-        event.nth,
+        if event.what == Happening::Mark { 0 } else { event.nth },
         event.origin.map(|origin| origin.to_string()).unwrap_or_default(),
         event.text,
         source(event).unwrap_or_default(),
@@ -169,6 +169,11 @@ fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a 
     &passes[..by_then.clamp(MIN_PASSING, MAX_PASSING).min(passes.len())]
 }
 
+/// Returns the seed that finds a repro's failure again, with its flags, as a fact for the page.
+pub fn origin_facts(repro: &str) -> Option<(&'static str, String)> {
+    Some(("seed", shell_words::join(repro::origin(repro)?.get(1..)?)))
+}
+
 /// Writes a failure's page into a folder, and returns its path. `command` replays the failure.
 ///
 /// # Errors
@@ -183,11 +188,11 @@ pub fn save(
         title: story::title(&exhibit.scenario, exhibit.mutant.as_deref()),
         verdict: &Verdict::Violated(exhibit.anomaly.clone()),
         command: command.to_owned(),
-        facts: vec![
-            ("checker", exhibit.anomaly.checker.to_string()),
-            ("seed", exhibit.small_seed.to_string()),
-            ("digest", repro::hex(exhibit.small_digest)),
-        ],
+        facts: [("checker", exhibit.anomaly.checker.to_string())]
+            .into_iter()
+            .chain(origin_facts(&exhibit.repro))
+            .chain([("digest", repro::hex(exhibit.small_digest))])
+            .collect(),
         names: &exhibit.names,
         events: &exhibit.events,
         inside,

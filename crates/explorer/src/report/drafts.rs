@@ -2,10 +2,11 @@
 //! case replaces it later.
 
 use super::exhibit::Exhibit;
-use crate::campaign::Finding;
+use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
 use crate::case::repro::{self, ReproError};
 use crate::generate::Narrow;
 use crate::run::engine::Engine;
+use crate::search::Strategy;
 use node::Map;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 pub struct Drafts {
     root: PathBuf,
     folder: PathBuf,
-    engine: Option<&'static str>,
+    narrow: Narrow,
+    /// The scenario, number and strategy of the campaign, from which a finding's seed follows.
+    campaign: Option<(String, u64, Strategy)>,
     /// The path of each draft, by signature.
     saved: Mutex<Map<String, PathBuf>>,
 }
@@ -28,8 +31,24 @@ impl Drafts {
         Self {
             root: root.to_owned(),
             folder: repro::folder(root, scenario, mutant.as_deref()),
-            engine: narrow.engine.as_deref().map(Engine::name),
+            narrow: narrow.clone(),
+            campaign: None,
             saved: Mutex::default(),
+        }
+    }
+
+    /// Like [`Drafts::new`], but each draft also records the seed that finds it again.
+    pub fn for_campaign(root: &Path, scenario: &str, budget: &Budget) -> Self {
+        let number = budget.campaign.unwrap_or_else(|| campaign_of(scenario));
+        let campaign = Some((scenario.to_owned(), number, budget.effective_strategy()));
+        Self { campaign, ..Self::new(root, scenario, &budget.narrow) }
+    }
+
+    /// Returns the seed that runs a finding of the campaign again.
+    pub fn token(&self, finding: &Finding) -> SeedToken {
+        match &self.campaign {
+            Some((name, number, strategy)) => SeedToken::of(finding, name, *number, *strategy),
+            None => finding.seed.into(),
         }
     }
 
@@ -42,8 +61,12 @@ impl Drafts {
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self, finding: &Finding) -> Result<PathBuf, ReproError> {
-        let text = finding.repro(self.engine);
+        let text = finding.repro(self.narrow.engine.as_deref().map(Engine::name));
         let text = text.map_err(|reason| ReproError::Text { path: self.folder.clone(), reason })?;
+        let text = match self.campaign {
+            Some(_) => repro::with_origin(&text, &self.token(finding).flags(&self.narrow)),
+            None => text,
+        };
         let path = self.folder.join(format!("{}.toml", repro::id(&text)));
         let was_there = path.exists();
         let kept = repro::keep(&self.folder, &text)?;

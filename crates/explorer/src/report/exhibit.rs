@@ -1,12 +1,13 @@
 //! Shrinks a failure, and prepares its story and repro.
 
 use super::story;
-use crate::campaign::Finding;
+use crate::campaign::{Broken, Budget, Finding, Report, SeedToken};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
-use crate::case::text;
+use crate::case::{repeat, text};
 use crate::generate::{Narrow, from_seed};
+use crate::run::outcome::{Outcome, Record};
 use crate::shrink::{Deadline, Effort, Shrunk, shrink_case};
 use checkers::Anomaly;
 use std::path::Path;
@@ -20,7 +21,7 @@ pub struct Exhibit {
     pub scenario: String,
     /// The planted bug, if any.
     pub mutant: Option<String>,
-    /// The seed of the original case.
+    /// The seed in the original case. [`Exhibit::token`] returns what runs that case again.
     pub seed: Seed,
     /// The digest of the original case's run.
     pub digest: u64,
@@ -56,13 +57,66 @@ impl Exhibit {
     pub fn is_saved_as(&self, path: &Path) -> bool {
         path.file_stem().is_some_and(|id| *id == *repro::id(&self.repro))
     }
+
+    /// Records in the repro the flags that find this failure again, from [`SeedToken::flags`].
+    #[must_use]
+    pub fn with_origin(self, flags: &[String]) -> Self {
+        match repro::origin(&self.repro) {
+            Some(_) => self,
+            None => Self { repro: repro::with_origin(&self.repro, flags), ..self },
+        }
+    }
+
+    /// Returns the seed that finds this failure again. `None` if it has no [`repro::origin`].
+    pub fn token(&self) -> Option<SeedToken> {
+        repro::origin(&self.repro)?.get(1)?.parse().ok()
+    }
+
+    /// Returns the two lines that start the report of this failure.
+    pub fn headline(&self) -> String {
+        let title = story::title(&self.scenario, self.mutant.as_deref());
+        let seed = self.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
+        let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
+        let (nodes, size) = (story::plural(self.nodes, "node"), story::size(self.after));
+        let (anomaly, digest) = (&self.anomaly, repro::hex(self.small_digest));
+        format!(
+            "{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}"
+        )
+    }
+}
+
+/// The result of running one case once.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Rerun {
+    /// The report of a campaign with only this case.
+    pub report: Report,
+    /// The failure, not shrunk. `None` if the case passes, or its failure is a known one.
+    pub exhibit: Option<Exhibit>,
+    /// The lines of the story, whatever the verdict.
+    pub story: Vec<String>,
 }
 
 /// How often to rerun a case on a nondeterministic engine, waiting for it to fail.
 const TRIES: u32 = 10;
 
-/// The digest and signature of a failing run.
-type Found = (u64, String);
+/// Runs the case of a token exactly once, apart from the runs that finding it takes.
+pub(crate) fn rerun(
+    scenario: &dyn Erased,
+    token: SeedToken,
+    budget: &Budget,
+) -> Result<Rerun, String> {
+    let narrow = &budget.narrow;
+    let runner = Runner::new(scenario, narrow.engine.as_ref()).ignoring(narrow.deaf_to.as_deref());
+    let case = token.case(runner, narrow)?;
+    let (outcome, record) = runner.with_logs().record(&case);
+    let names = scenario.machine_names(&case);
+    let story = story::tell_with_noise(scenario.shape().noise, &record, &case.faults, &names);
+    let report = token.report(scenario, budget, &case, outcome.clone());
+    let exhibit = describe(runner, unshrunk(case), &outcome, record);
+    let exhibit = exhibit.filter(|_| report.known.is_empty());
+    Ok(Rerun { report, story, exhibit: exhibit.map(|one| one.with_origin(&token.flags(narrow))) })
+}
 
 /// Shrinks and describes a campaign's finding.
 pub(crate) fn exhibit_finding(
@@ -70,54 +124,62 @@ pub(crate) fn exhibit_finding(
     finding: &Finding,
     narrow: &Narrow,
     effort: Option<&Effort>,
-) -> Option<Exhibit> {
-    let runner = Runner::new(scenario, narrow.engine.as_ref());
+) -> Result<Exhibit, Broken> {
     let kept = text::parse_case(scenario, &finding.case);
     let case = kept.unwrap_or_else(|_| from_seed(scenario, finding.seed, narrow));
-    // If the campaign ignored a checker, the case may fail differently now that all checkers count.
-    let found = (finding.digest, finding.anomaly.signature());
-    let found = narrow.deaf_to.is_none().then_some(found).or_else(|| fails(runner, &case))?;
-    exhibit_found(runner, case, found, effort)
+    let exhibit = exhibit_case(Runner::new(scenario, narrow.engine.as_ref()), case, effort)?;
+    exhibit.ok_or_else(|| Broken::Nondeterminism {
+        seed: finding.seed,
+        event: format!("it failed ({}), but not on a second run", finding.anomaly),
+    })
 }
 
 /// Shrinks and describes a failing case. Returns `None` if it does not fail.
+///
+/// # Errors
+/// If the case or the shrunk one does not run the same way each time.
 pub(crate) fn exhibit_case(
     runner: Runner<'_>,
     case: AnyCase,
     effort: Option<&Effort>,
-) -> Option<Exhibit> {
-    let found = fails(runner, &case)?;
-    exhibit_found(runner, case, found, effort)
+) -> Result<Option<Exhibit>, Broken> {
+    let seed = case.seed;
+    let unrepeatable = |event| Broken::Nondeterminism { seed, event };
+    let tries = if runner.is_deterministic() { 1 } else { TRIES };
+    let failing = |case: &AnyCase| {
+        let mut runs = (0..tries).map(|_| runner.with_logs().record(case));
+        runs.find(|(outcome, _)| outcome.verdict.is_violated())
+    };
+    let Some((first, record)) = failing(&case) else { return Ok(None) };
+    repeat::check(runner, &case, &first).map_err(unrepeatable)?;
+    // A nondeterministic engine cannot shrink: a candidate might pass by chance.
+    let effort = effort.filter(|_| runner.is_deterministic());
+    let (Some(effort), Some(anomaly)) = (effort, first.verdict.anomaly()) else {
+        return Ok(describe(runner, unshrunk(case), &first, record));
+    };
+    let shrunk = shrink_case(runner, case, &anomaly.signature(), Deadline::new(effort));
+    let (outcome, record) = runner.with_logs().record(&shrunk.case);
+    if !outcome.verdict.is_violated() {
+        return Err(unrepeatable(repeat::explain(runner, &shrunk.case, &first, &outcome)));
+    }
+    repeat::check(runner, &shrunk.case, &outcome).map_err(unrepeatable)?;
+    let exhibit = describe(runner, shrunk, &outcome, record);
+    Ok(exhibit.map(|exhibit| Exhibit { seed, digest: first.digest, ..exhibit }))
 }
 
-/// Runs a case, repeatedly on a nondeterministic engine, and returns its failure.
-fn fails(runner: Runner<'_>, case: &AnyCase) -> Option<Found> {
-    let runs = (0..tries(runner)).map(|_| runner.judge(case));
-    let found = runs.into_iter().find(|run| run.verdict.is_violated())?;
-    Some((found.digest, found.verdict.anomaly()?.signature()))
+fn unshrunk(case: AnyCase) -> Shrunk<AnyCase> {
+    let size = (case.calls.len(), case.faults.len());
+    Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false }
 }
 
-fn tries(runner: Runner<'_>) -> u32 {
-    if runner.is_deterministic() { 1 } else { TRIES }
-}
-
-fn exhibit_found(
+/// Describes a recorded run of a case. Returns `None` if it did not fail.
+fn describe(
     runner: Runner<'_>,
-    case: AnyCase,
-    (digest, signature): Found,
-    effort: Option<&Effort>,
+    Shrunk { case, runs, before, after, cut_short, .. }: Shrunk<AnyCase>,
+    outcome: &Outcome,
+    record: Record,
 ) -> Option<Exhibit> {
     let scenario = runner.scenario();
-    let seed = case.seed;
-    let size = (case.calls.len(), case.faults.len());
-    // A nondeterministic engine cannot shrink: a candidate might pass by chance.
-    let shrunk = match effort.filter(|_| runner.is_deterministic()) {
-        Some(effort) => shrink_case(runner, case, &signature, Deadline::new(effort)),
-        None => Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false },
-    };
-    let Shrunk { case, runs, before, after, cut_short, .. } = shrunk;
-    let recorded = (0..tries(runner)).map(|_| runner.record(&case));
-    let (outcome, record) = recorded.into_iter().find(|(run, _)| run.verdict.is_violated())?;
     let anomaly = outcome.verdict.anomaly()?.clone();
     let names = scenario.machine_names(&case);
     let story = story::tell_with_noise(scenario.shape().noise, &record, &case.faults, &names);
@@ -125,8 +187,8 @@ fn exhibit_found(
     Some(Exhibit {
         scenario: scenario.name(),
         mutant: case.mutant.as_ref().map(ToString::to_string),
-        seed,
-        digest,
+        seed: case.seed,
+        digest: outcome.digest,
         nodes: case.nodes.len(),
         before,
         after,

@@ -2,7 +2,9 @@
 
 pub mod drafts;
 pub(crate) mod exhibit;
+pub mod invocation;
 pub(crate) mod refit;
 pub(crate) mod replay;
 pub mod story;
+pub mod unclaimed;
 pub mod why;

@@ -27,7 +27,7 @@ fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
             let mut case = repro.case.clone();
             case.faults[index].place = place;
             let (outcome, record) = runner.record(&case);
-            let same = outcome.verdict.anomaly().is_some_and(|a| a.signature() == repro.signature);
+            let same = outcome.verdict.anomaly().is_some_and(|anomaly| repro.matches(anomaly));
             if same {
                 striking = Some(case);
                 break;

@@ -2,6 +2,7 @@
 
 use super::story;
 use crate::case::erased::AnyCase;
+use crate::case::repeat;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::run::outcome::{Outcome, Record};
@@ -48,6 +49,9 @@ impl Replay {
     pub fn stands(&self, path: &Path) -> Result<(), String> {
         let shown = path.display();
         match (self.status, &self.replayed) {
+            (_, Replayed::Drifted(why)) if self.is_nondeterministic() => {
+                Err(format!("{shown}: {why}"))
+            }
             (Status::Open, Replayed::Reproduces) | (Status::Fixed, Replayed::Passes) => Ok(()),
             (Status::Open, Replayed::Passes) => {
                 Err(format!("{shown}: open, but it passes: set its status to \"fixed\""))
@@ -61,21 +65,34 @@ impl Replay {
         }
     }
 
+    /// Returns whether two runs of the case differed. [`Replayed::Drifted`] then says how.
+    pub fn is_nondeterministic(&self) -> bool {
+        matches!(&self.replayed, Replayed::Drifted(why) if why.starts_with(NONDETERMINISM))
+    }
+
     /// Returns a note if the digest differs from the saved one. This is informational: only the
     /// verdict decides.
     pub fn note(&self) -> Option<String> {
         let digest = repro::hex(self.outcome.digest);
         (digest != self.expected_digest).then(|| {
-            format!("digest {digest}, saved as {}: the code has changed", self.expected_digest)
+            format!("digest {digest}, saved as {}: this is a different run", self.expected_digest)
         })
     }
 }
 
-/// Replays a saved case.
-pub(crate) fn replay(runner: Runner<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
+const NONDETERMINISM: &str = "nondeterminism";
+
+/// Replays a saved case. With `repeat`, a run that differs from the saved one is repeated, to tell
+/// changed code from nondeterminism.
+pub(crate) fn replay(
+    runner: Runner<'_>,
+    path: &Path,
+    text: &str,
+    repeat: bool,
+) -> Result<Replay, ReproError> {
     let scenario = runner.scenario();
     let (repro, new) = repro::parse_migrated(scenario, path, text)?;
-    let (outcome, record) = runner.record(&repro.case);
+    let (outcome, record) = runner.with_logs().record(&repro.case);
     let names = scenario.machine_names(&repro.case);
     let mut story =
         story::tell_with_noise(scenario.shape().noise, &record, &repro.case.faults, &names);
@@ -85,9 +102,18 @@ pub(crate) fn replay(runner: Runner<'_>, path: &Path, text: &str) -> Result<Repl
             new.join(", ")
         ));
     }
+    let mut replayed = compare(&repro, &outcome, &record);
+    let as_saved = repro::hex(outcome.digest) == repro.digest
+        && (replayed == Replayed::Reproduces) == (repro.status == Status::Open);
+    if repeat
+        && !as_saved
+        && let Err(event) = repeat::check(runner, &repro.case, &outcome)
+    {
+        replayed = Replayed::Drifted(format!("{NONDETERMINISM}: two runs differ: {event}"));
+    }
     Ok(Replay {
         status: repro.status,
-        replayed: compare(&repro, &outcome, &record),
+        replayed,
         outcome,
         expected_digest: repro.digest,
         story,
@@ -99,7 +125,7 @@ pub(crate) fn replay(runner: Runner<'_>, path: &Path, text: &str) -> Result<Repl
 fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replayed {
     let expected = &repro.signature;
     match &outcome.verdict {
-        Verdict::Violated(anomaly) if anomaly.signature() == *expected => Replayed::Reproduces,
+        Verdict::Violated(anomaly) if repro.matches(anomaly) => Replayed::Reproduces,
         Verdict::Violated(anomaly) => Replayed::Drifted(format!(
             "different signature: {}, expected {expected}",
             anomaly.signature()

@@ -114,4 +114,10 @@ pub trait Engine: Debug + Send + Sync {
     ) -> (Outcome, Record) {
         self.judge(&scenario.name(), case, recording)
     }
+
+    /// Runs and records a case for a person who has set `RUST_LOG`. The record may include log
+    /// lines, but the outcome must be the same as without them.
+    fn record_with_logs(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        self.judge_scenario(scenario, case, true)
+    }
 }

@@ -156,8 +156,10 @@ fn run<S: Scenario>(
         }
         (verdict, samples)
     });
-    let (verdict, samples) =
-        judged.unwrap_or_else(|panic| (panic.verdict(world.running()), Vec::new()));
+    let (verdict, samples) = judged.unwrap_or_else(|panic| {
+        world.trace_panic();
+        (panic.verdict(world.running()), Vec::new())
+    });
     if let Some(live) = &mut live {
         live.went = world.went();
     }

@@ -3,6 +3,7 @@
 
 pub mod engine;
 pub mod judge;
+pub mod logs;
 pub mod look;
 pub mod measure;
 pub(crate) mod monitor;
@@ -12,4 +13,5 @@ pub mod planted;
 pub(crate) mod round_trip;
 pub mod scenario;
 pub(crate) mod shape;
+pub mod signature;
 pub(crate) mod watch;

@@ -1,6 +1,7 @@
 //! Catches panics in nodes and scenarios, and turns them into violations.
 
-use checkers::{Anomaly, Verdict};
+use super::signature::panic_anomaly;
+use checkers::Verdict;
 use node::NodeId;
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -58,11 +59,6 @@ impl Panic {
     /// scenario.
     pub fn verdict(self, running: Option<NodeId>) -> Verdict {
         let who = running.map_or("the scenario".to_owned(), |node| node.to_string());
-        Verdict::Violated(Anomaly {
-            checker: "panic".into(),
-            class: "panic".into(),
-            place: self.place.clone().into(),
-            message: format!("{who} panics at {}: {}", self.place, self.message),
-        })
+        Verdict::Violated(panic_anomaly(&who, &self.place, &self.message))
     }
 }

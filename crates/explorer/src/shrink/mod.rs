@@ -2,8 +2,8 @@
 //!
 //! The shrinker first turns random message faults into placed ones. It then removes calls, faults,
 //! nodes and clients, in chunks, singly and in pairs. Last, it moves faults to named effects and
-//! simplifies values. It only edits the given case and never substitutes another, which might have
-//! a different bug with the same signature.
+//! simplifies values, within what the scenario's strategies can draw. It only edits the given case
+//! and never substitutes another, which might have a different bug with the same signature.
 //!
 //! The result is 1-minimal: removing any call, fault, client or removable node loses the signature.
 //! If a limit is reached first (40,000 runs, 100 million steps, or the time in [`Effort`]), the
@@ -13,8 +13,8 @@ mod edit;
 mod effort;
 mod moves;
 mod needs;
+mod ops;
 mod places;
-mod ranges;
 mod simpler;
 mod walk;
 
@@ -26,13 +26,15 @@ pub(crate) use simpler::simpler;
 
 use crate::case::erased::{AnyCase, erase, typed};
 use crate::case::runner::Runner;
-use crate::run::outcome::Record;
+use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{CaseFor, Scenario};
+use crate::run::signature::{self, panic_location};
 use edit::{depends_on, remove_from, renumber, without_node};
 use node::{Map, NodeId};
+use ops::{Pool, own_draws};
 use places::{adjacent_places, injection_event};
-use ranges::ValueRanges;
-use simpler::{joined, shorter, vary};
+use proptest::test_runner::TestRunner;
+use simpler::shorter;
 use std::cell::OnceCell;
 use std::time::Duration;
 use world::case::Profile;
@@ -92,11 +94,13 @@ pub(crate) fn shrink_case(
     let mut shrinker = Shrinker {
         runner: bounded,
         signature,
+        location: outcome.verdict.anomaly().and_then(panic_location),
         deadline,
         best: case.clone(),
         runs: 0,
         steps: 0,
-        ranges: OnceCell::new(),
+        draws: own_draws(runner, &case),
+        pool: OnceCell::new(),
     };
     shrinker.run();
     if !shrinker.best_fails(runner) {
@@ -113,11 +117,15 @@ pub(crate) fn shrink_case(
 struct Shrinker<'a> {
     runner: Runner<'a>,
     signature: &'a str,
+    /// The line of a panic. Two `unwrap`s in one file share a signature, but are different bugs.
+    location: Option<&'a str>,
     deadline: Deadline<'a>,
     best: AnyCase,
     runs: u64,
     steps: u64,
-    ranges: OnceCell<ValueRanges>,
+    /// The generator's state before it drew the operation of each call, where that is known.
+    draws: Map<u32, TestRunner>,
+    pool: OnceCell<Pool>,
 }
 
 impl Shrinker<'_> {
@@ -164,7 +172,6 @@ impl Shrinker<'_> {
             self.simplify_values();
             if self.best == before {
                 self.drop_pairs();
-                self.join_calls();
             }
             if self.best == before || self.is_exhausted() {
                 return;
@@ -229,27 +236,6 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Tries to merge two operations that are lists, such as transactions, into one.
-    fn join_calls(&mut self) {
-        let (scenario, calls) = (self.runner.scenario(), self.best.calls.clone());
-        for (first, second) in (0..calls.len()).flat_map(|b| (0..b).map(move |a| (a, b))) {
-            let (Ok(a), Ok(b)) = (calls[first].op.to_value(), calls[second].op.to_value()) else {
-                return;
-            };
-            let Some(both) = joined(&a, &b) else { continue };
-            let drawn = self.ranges.get_or_init(|| ValueRanges::of(scenario)).outliers(&both) == 0;
-            let (true, Ok(mut op)) = (drawn, scenario.read_op(both)) else { continue };
-            scenario.fit(&mut op, &self.best.nodes);
-            let took = self.edit(|case| {
-                case.calls[second].op = op;
-                drop_call(case, first..first + 1);
-            });
-            if took {
-                return;
-            }
-        }
-    }
-
     fn is_exhausted(&self) -> bool {
         self.runs >= MAX_RUNS || self.steps >= MAX_STEPS || self.deadline.is_over()
     }
@@ -276,14 +262,20 @@ impl Shrinker<'_> {
         self.deadline.count_run();
         let outcome = runner.judge(candidate);
         self.steps += outcome.steps;
-        (outcome.verdict.anomaly()?.signature() == self.signature).then_some(outcome.steps)
+        self.is_same_failure(&outcome).then_some(outcome.steps)
+    }
+
+    fn is_same_failure(&self, outcome: &Outcome) -> bool {
+        outcome.verdict.anomaly().is_some_and(|anomaly| {
+            signature::matches(anomaly, self.signature) && panic_location(anomaly) == self.location
+        })
     }
 
     /// Returns whether the best case fails with the signature.
     fn best_fails(&mut self, runner: Runner<'_>) -> bool {
         let outcome = runner.judge(&self.best);
         self.steps += outcome.steps;
-        outcome.verdict.anomaly().is_some_and(|a| a.signature() == self.signature)
+        self.is_same_failure(&outcome)
     }
 
     fn edit(&mut self, edit: impl FnOnce(&mut AnyCase)) -> bool {
@@ -440,31 +432,6 @@ impl Shrinker<'_> {
             if let Place::At(at) = self.best.faults[index].place {
                 let whole = Duration::from_millis(at.as_millis() as u64);
                 self.edit(|case| case.faults[index].place = Place::At(whole));
-            }
-        }
-    }
-
-    /// Shrinks an operation's integers toward zero, and shortens its lists.
-    fn simplify_op(&mut self, index: usize) {
-        let mut place = 0;
-        loop {
-            let Ok(value) = self.best.calls[index].op.to_value() else { return };
-            let mut candidates = Vec::new();
-            let mut leaf = 0;
-            vary(&value, &mut leaf, place, &mut candidates);
-            let ranges = self.ranges.get_or_init(|| ValueRanges::of(self.runner.scenario()));
-            let outliers = ranges.outliers(&value);
-            candidates.retain(|simpler| ranges.outliers(simpler) <= outliers);
-            if place >= leaf {
-                return;
-            }
-            let took = candidates.into_iter().any(|value| {
-                let Ok(mut op) = self.runner.scenario().read_op(value) else { return false };
-                self.runner.scenario().fit(&mut op, &self.best.nodes);
-                self.edit(|case| case.calls[index].op = op)
-            });
-            if !took {
-                place += 1;
             }
         }
     }

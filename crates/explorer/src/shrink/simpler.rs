@@ -1,4 +1,4 @@
-//! Proposes simpler times, faults and values.
+//! Proposes simpler times and faults.
 
 use std::time::Duration;
 use world::Kind;
@@ -88,75 +88,4 @@ pub(super) fn time_mut(kind: &mut Kind) -> Option<&mut Duration> {
         | Kind::ClientCrash { after: time } => Some(time),
         _ => None,
     }
-}
-
-/// Concatenates two values that each consist of only a list.
-pub(super) fn joined(a: &toml::Value, b: &toml::Value) -> Option<toml::Value> {
-    match (a, b) {
-        (toml::Value::Array(a), toml::Value::Array(b)) => Some([&a[..], b].concat().into()),
-        (toml::Value::Table(a), toml::Value::Table(b)) if a.len() == 1 && b.len() == 1 => {
-            let (key, a) = a.iter().next()?;
-            Some(toml::Table::from_iter([(key.clone(), joined(a, b.get(key)?)?)]).into())
-        }
-        _ => None,
-    }
-}
-
-/// Adds to `found` the copies of `value` in which the integer or list number `wanted` is simpler.
-/// `leaf` counts those visited so far.
-pub(super) fn vary(
-    value: &toml::Value,
-    leaf: &mut usize,
-    wanted: usize,
-    found: &mut Vec<toml::Value>,
-) {
-    let mine = *leaf;
-    match value {
-        toml::Value::Integer(n) => {
-            *leaf += 1;
-            if mine == wanted && *n != 0 {
-                found.extend([0, 1, n / 2, n - n.signum()].map(toml::Value::Integer));
-                found.retain(|v| v.as_integer().is_some_and(|v| v.abs() < n.abs()));
-            }
-        }
-        toml::Value::Array(items) => {
-            *leaf += 1;
-            if mine == wanted {
-                for at in 0..items.len() {
-                    let mut fewer = items.clone();
-                    fewer.remove(at);
-                    found.push(toml::Value::Array(fewer));
-                }
-            }
-            for (at, item) in items.iter().enumerate() {
-                nested(item, leaf, wanted, found, |value| {
-                    let mut items = items.clone();
-                    items[at] = value;
-                    toml::Value::Array(items)
-                });
-            }
-        }
-        toml::Value::Table(table) => {
-            for (key, item) in table {
-                nested(item, leaf, wanted, found, |value| {
-                    let mut table = table.clone();
-                    table.insert(key.clone(), value);
-                    toml::Value::Table(table)
-                });
-            }
-        }
-        _ => {}
-    }
-}
-
-fn nested(
-    item: &toml::Value,
-    leaf: &mut usize,
-    wanted: usize,
-    found: &mut Vec<toml::Value>,
-    wrap: impl Fn(toml::Value) -> toml::Value,
-) {
-    let mut inner = Vec::new();
-    vary(item, leaf, wanted, &mut inner);
-    found.extend(inner.into_iter().map(wrap));
 }

@@ -44,8 +44,7 @@ impl Shrinker<'_> {
     /// Searches nearby for a smaller case, or one with a shorter run.
     pub(super) fn walk(&mut self) {
         let (outcome, record) = self.runner.record(&self.best);
-        let fails = outcome.verdict.anomaly().is_some_and(|a| a.signature() == self.signature);
-        if !fails || outcome.steps >= STEP_LIMIT / STEP_FACTOR {
+        if !self.is_same_failure(&outcome) || outcome.steps >= STEP_LIMIT / STEP_FACTOR {
             return;
         }
         let mut moves = Moves::new(self.runner, self.best.seed, record.events);

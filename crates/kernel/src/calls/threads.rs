@@ -27,6 +27,7 @@ extern "C" fn live(birth: *mut c_void) -> *mut c_void {
     drop(gate);
     // SAFETY: the key is valid, and any value but null lets its destructor run.
     unsafe { libc::pthread_setspecific(last(), std::ptr::dangling::<c_void>()) };
+    crate::threads::THREAD_HOOK.get().into_iter().for_each(|hook| hook());
     start(argument)
 }
 

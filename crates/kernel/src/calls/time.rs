@@ -19,9 +19,12 @@ pub(super) fn nanos(time: &timespec) -> u64 {
 /// What a clock of this machine shows; none if there is no such clock.
 fn clock(id: clockid_t) -> Option<u64> {
     let mut kernel = Held::now();
-    kernel.call();
-    let now = kernel.now;
     let wall = matches!(id, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE);
+    match wall {
+        true => kernel.read_wall_clock(),
+        false => kernel.call(),
+    }
+    let now = kernel.now;
     let test = kernel.here() == Id(0);
     kernel.uses.wall |= wall && !test;
     kernel.uses.clock |= !wall && !test;

@@ -5,15 +5,18 @@
 //! - `adversary`: what each fault does, and the heal that ends them all
 //! - `clients`: who asks, and the history
 //! - `attempts`: retries and duplicates of a request
+//! - `logs`: the service's own `tracing` events
 //! - `brief`: a trace that people can read
 
 mod adversary;
 mod attempts;
 mod brief;
 mod clients;
+mod logs;
 mod run;
 mod state;
 
+pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
 pub(crate) use state::Stage;
 

@@ -3,10 +3,12 @@
 use super::adversary::drive;
 use super::block_on;
 use super::brief::brief;
+use super::logs;
 use super::state::Stage;
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Trial};
 use checkers::{Anomaly, Verdict};
+use explorer::signature::panic_anomaly;
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
 use std::future::{Future, poll_fn};
@@ -30,8 +32,7 @@ fn panicked(info: &PanicHookInfo<'_>) {
     let text = payload.downcast_ref::<&str>().copied();
     let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
     let message = text.unwrap_or("a panic");
-    let message = format!("panics at {place}: {message}");
-    let anomaly = Anomaly { place: place.into(), ..Anomaly::new("panic", "panic", message) };
+    let anomaly = panic_anomaly("", &place, message);
     let mut panic = PANIC.lock().unwrap_or_else(PoisonError::into_inner);
     panic.0.get_or_insert(anomaly);
     if let Some(waker) = panic.1.take() {
@@ -88,6 +89,7 @@ where
         // Tests run in the folder of their package.
         sources: recording.then(|| std::env::current_dir().unwrap_or_default()),
     };
+    logs::install();
     kernel::simulate(config, || {
         let stage = &Stage::new(Some(case), folder, recording);
         let verdict = play(stage, body, |stage| stage.state().wrong.is_some());
@@ -110,8 +112,10 @@ where
             uses: control::uses(),
             samples: Vec::new(),
         };
+        let nodes = state.machines.iter().map(|machine| machine.id);
+        let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
         let record = Record {
-            events: brief(state.trace.events.take().unwrap_or_default()),
+            events: logs::merge(brief(state.trace.events.take().unwrap_or_default()), &machines),
             drawn: Vec::new(),
             missed: state.plan.missed().cloned().collect(),
         };

@@ -58,6 +58,7 @@ impl<N: Node> World<N> {
             steering: None,
             changed: None,
             running: None,
+            handling: None,
             timers: 0,
             cx: Cx::default(),
             inspector: None,

@@ -5,7 +5,7 @@ use super::state::World;
 use crate::model::adversary::{self, Cluster as _};
 use crate::model::disk::READ_AGAIN;
 use crate::model::origin::OriginId;
-use crate::trace::{Happening, debug};
+use crate::trace::{Happening, debug, take_logs};
 use node::{Effect, Node, NodeId};
 
 impl<N: Node> World<N> {
@@ -38,6 +38,9 @@ impl<N: Node> World<N> {
     /// Runs one handler, and then its effects.
     #[inline(always)]
     fn handle(&mut self, id: NodeId, input: Input<N>, origin: OriginId) {
+        if self.env.trace.events.is_some() {
+            self.trace_input(Some(&input), origin);
+        }
         let machine = &mut self.machines[id.index()];
         machine.host.busy = true;
         self.running = Some(id);
@@ -56,10 +59,40 @@ impl<N: Node> World<N> {
         self.apply_effects(id, origin);
     }
 
+    /// Remembers what the next handler gets, in case it panics. `None` is a start.
+    #[cold]
+    fn trace_input(&mut self, input: Option<&Input<N>>, origin: OriginId) {
+        // Whatever was logged between two handlers came from a check, and not from a node.
+        take_logs();
+        let (from, text) = match input {
+            Some(Input::Message(from, msg)) => (Some(*from), debug(msg)),
+            Some(Input::Request(request, op)) => (Some(request.client), debug(op)),
+            Some(Input::Timer(timer)) => (None, format!("timer {}", debug(timer))),
+            None => (None, "its start".to_owned()),
+        };
+        self.handling = Some((from, text, origin));
+    }
+
+    /// After a panic in a handler, adds its log lines and its input to a recorded trace.
+    #[doc(hidden)]
+    pub fn trace_panic(&mut self) {
+        let (Some(id), Some((from, text, origin))) = (self.running, self.handling.take()) else {
+            return;
+        };
+        self.env.trace_logs(id, origin);
+        if let Some(event) = self.env.event(Happening::Mark, id, origin) {
+            event.set_panic(text);
+            event.peer = from;
+        }
+    }
+
     /// Applies the effects that a handler requested.
     #[inline]
     fn apply_effects(&mut self, id: NodeId, origin: OriginId) {
         self.running = None;
+        if self.env.trace.events.is_some() {
+            self.env.trace_logs(id, origin);
+        }
         let machine = &mut self.machines[id.index()];
         machine.steps = self.cx.context.next_step;
         self.env.count_clock_reads(&machine.host, &self.cx.context);
@@ -141,6 +174,9 @@ impl<N: Node> World<N> {
         self.changed = Some(id);
         self.env.note_boot(id, origin, incarnation, records);
         self.running = Some(id);
+        if self.env.trace.events.is_some() {
+            self.trace_input(None, origin);
+        }
         let machine = &mut self.machines[id.index()];
         let cx = &mut self.cx;
         cx.context =

@@ -7,6 +7,7 @@ use crate::model::adversary::Act;
 use crate::model::clients::Calls;
 use crate::model::end::{End, Misuse};
 use crate::model::environment::Environment;
+use crate::model::origin::OriginId;
 use crate::model::queue::Queue;
 use crate::model::routing::Header;
 use crate::trace::{Outline, Recorder};
@@ -40,6 +41,8 @@ pub struct World<N: Node> {
     pub(super) changed: Option<NodeId>,
     /// The node whose handler is running.
     pub(super) running: Option<NodeId>,
+    /// In a recorded run: the input that the running handler got, as its sender, text and origin.
+    pub(super) handling: Option<(Option<NodeId>, String, OriginId)>,
     /// The number of timers set so far.
     pub(super) timers: u64,
     pub(super) cx: Cx<N>,

@@ -7,7 +7,7 @@ use super::origin::{OriginId, Origins};
 use super::plan::Plan;
 use crate::case::{Case, MAX_NODES};
 use crate::fault::{Origin, describe};
-use crate::trace::{Happening, Trace, TraceEvent, describe_end};
+use crate::trace::{Happening, Trace, TraceEvent, describe_end, take_logs};
 use history::What;
 use node::{Context, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
@@ -190,6 +190,14 @@ impl Environment {
     fn push_event(&mut self, what: Happening, node: NodeId, origin: OriginId) -> &mut TraceEvent {
         let incarnation = self.incarnations.get(node.index()).copied().unwrap_or(0);
         self.trace.event(self.now, what, (node, incarnation), self.origins.get(origin))
+    }
+
+    /// Adds the lines that a node's handler has logged to the trace, but not to the digest.
+    #[cold]
+    pub(crate) fn trace_logs(&mut self, node: NodeId, origin: OriginId) {
+        for line in take_logs() {
+            self.push_event(Happening::Mark, node, origin).set_log(line);
+        }
     }
 
     /// Notes that a node starts with `records` records in its log.

@@ -2,12 +2,15 @@
 
 mod digest;
 mod event;
+mod log;
 mod outline;
 mod recorder;
 mod text;
 
 pub use digest::Digest;
 pub use event::{Happening, Trace, TraceEvent};
+pub use log::queue_log;
+pub(crate) use log::take_logs;
 pub use outline::{Acted, Outline, Sent};
 pub use recorder::{Recorder, last_asked};
 pub(crate) use text::debug;

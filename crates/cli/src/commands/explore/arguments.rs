@@ -4,7 +4,7 @@ use crate::commands::values::{duration, faults, strategy};
 use crate::report::shards::ShardResults;
 use crate::resolve::repros;
 use clap::{Args, Parser};
-use explorer::{Shard, Strategy};
+use explorer::{SeedToken, Shard, Strategy};
 use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,9 +24,15 @@ pub(crate) struct Arguments {
     /// How long to search each scenario, such as 30s or 1h30m
     #[arg(long, value_name = "TIME", conflicts_with = "seeds", value_parser = duration)]
     pub(super) budget: Option<Duration>,
-    /// Run only the case of this seed, such as 0x29
+    /// Run the case of this seed once, such as 0x29 or portfolio-2051
     #[arg(long, value_name = "S", conflicts_with_all = ["seeds", "budget"])]
-    pub(super) seed: Option<Seed>,
+    pub(super) seed: Option<SeedToken>,
+    /// With --seed: shrink a failure too, which runs many more cases
+    #[arg(long, requires = "seed", conflicts_with = "no_shrink")]
+    pub(super) shrink: bool,
+    /// Allow at most N operations per case
+    #[arg(long, allow_negative_numbers = true, value_name = "N")]
+    pub(super) max_calls: Option<u16>,
     /// Allow at most N faults per case, and no random message faults on top of them
     #[arg(long, allow_negative_numbers = true, value_name = "N")]
     pub(super) max_faults: Option<u16>,
@@ -121,6 +127,7 @@ impl Arguments {
         push("--strategy", self.strategy.map(|strategy| strategy.name().to_owned()));
         push("--faults", self.faults.map(kinds));
         push("--max-faults", self.max_faults.map(|most| most.to_string()));
+        push("--max-calls", self.max_calls.map(|most| most.to_string()));
         push("--mutant", self.mutant.as_ref().map(ToString::to_string));
         push("--engine", self.engine.clone());
         self.except.iter().for_each(|known| push("--except", Some(known.clone())));

@@ -1,5 +1,5 @@
-//! Shortens the story of a protocol with heartbeats. They occur between any two important lines, so
-//! summarizing each gap would fill half the story. One summary at the top covers them all.
+//! Shortens a crowded story, in which heartbeats or other messages occur between any two important
+//! lines. Summarizing each gap would fill half the story. One summary at the top covers them all.
 
 use super::fold::summarize;
 use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
@@ -7,15 +7,28 @@ use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
 /// The maximum length of a merged line, which leaves space for its machine's name.
 const MAX_WIDTH: usize = LINE_WIDTH - TIME_WIDTH - 6;
 
-/// Keeps at most `most` lines, by rank and then recency. An `Err` summarizes the hidden ones.
-pub(super) fn dense(lines: Vec<Line>, names: &[String], most: usize) -> Vec<Result<Line, String>> {
+/// Keeps `most` lines, by rank and then recency, or up to three times as many if that shows every
+/// write. An `Err` summarizes the hidden ones. With `join`, similar writes share a line.
+pub(super) fn dense(
+    lines: Vec<Line>,
+    names: &[String],
+    most: usize,
+    join: bool,
+) -> Vec<Result<Line, String>> {
     let (mut lines, mut hidden): (Vec<_>, Vec<_>) =
         lines.into_iter().partition(|line| line.rank < Rank::Minor);
-    if lines.len() >= most {
+    if join && lines.len() >= most {
         lines = join_nodes(join_writes(lines), names);
     }
+    // Any write may decide the verdict, so a story grows to show them all, unless it is hopeless.
+    let essential = lines.iter().filter(|line| line.is_essential()).count();
+    let vital = lines.iter().filter(|line| line.rank == Rank::Vital).count();
+    let most = if vital < most && essential < 3 * most { most.max(essential + 1) } else { most };
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
-    by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
+    let fits = essential < most;
+    by_rank.sort_by_key(|index| {
+        (fits && !lines[*index].is_essential(), lines[*index].rank, usize::MAX - index)
+    });
     by_rank.truncate(most - 1);
     let mut rows = Vec::new();
     for (index, line) in lines.into_iter().enumerate() {
@@ -84,14 +97,38 @@ fn lines_are_joined_where_no_order_is_lost() {
         (2, "C", Rank::Caused),
     ];
     let line = |(node, text, rank): (usize, &str, Rank)| Line {
+        event: 0,
         at: 0,
         node,
         text: text.into(),
         about: text.into(),
         rank,
     };
-    let rows = dense(lines.map(line).into(), &["n0", "n1", "n2"].map(String::from), 7).into_iter();
+    let rows =
+        dense(lines.map(line).into(), &["n0", "n1", "n2"].map(String::from), 7, true).into_iter();
     let rows: Vec<_> = rows.map(|rows| rows.map_or_else(|hidden| hidden, |l| l.text)).collect();
     let hidden = "between these lines, 1 more: Ping";
     assert_eq!(rows, [hidden, "force A, B (then n1)", "C", "D", "C", "FAULT", "C"]);
+}
+
+#[test]
+fn a_crowded_story_keeps_every_write() {
+    use world::{Happening, Origin, TraceEvent};
+    let event = |at: u64| TraceEvent {
+        at: at * 1_000_000,
+        node: node::NodeId(at as u16 % 3),
+        incarnation: 1,
+        origin: Some(Origin::Call(0)),
+        what: if at % 3 == 1 { Happening::Force } else { Happening::Mark },
+        peer: None,
+        nth: 0,
+        text: format!("E{at}"),
+        digest: 0,
+        source: None,
+    };
+    let events = (1..120).map(event).collect();
+    let record = super::Record { events, ..Default::default() };
+    let story = super::tell(&record, &[], &["n0", "n1", "n2"].map(String::from));
+    assert_eq!(story.iter().filter(|line| line.contains("force E")).count(), 40);
+    assert!(story.len() <= 43, "{story:#?}");
 }

@@ -89,6 +89,7 @@ mod tests {
             _ => Rank::Repeat,
         };
         let line = |letter: char| Line {
+            event: 0,
             at: 0,
             node: 0,
             text: letter.to_string(),

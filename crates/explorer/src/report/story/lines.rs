@@ -33,8 +33,12 @@ pub(super) fn lines(
         healed: false,
         fired_timer: None,
         last: None,
+        event: 0,
     };
-    record.events.iter().for_each(|event| narrator.add_event(event));
+    for (index, event) in record.events.iter().enumerate().filter(|(_, event)| !event.is_log()) {
+        narrator.event = index;
+        narrator.add_event(event);
+    }
     // A run that ends before the heal was stopped by a violation, so its last line matters.
     let last = narrator.lines.last_mut().filter(|line| !noise.contains(&&*line.about));
     if let (false, Some(last)) = (narrator.healed, last) {
@@ -78,6 +82,8 @@ struct Narrator<'a> {
     fired_timer: Option<&'a TraceEvent>,
     /// The previous event, so that similar ones can share its line.
     last: Option<&'a TraceEvent>,
+    /// The index of the current event.
+    event: usize,
 }
 
 impl<'a> Narrator<'a> {
@@ -86,6 +92,11 @@ impl<'a> Narrator<'a> {
         let about = terse(&event.text);
         let peer = event.peer.map_or("", |peer| self.name(peer));
         match event.what {
+            _ if event.is_panic() => {
+                let from = if peer.is_empty() { String::new() } else { format!(" (from {peer})") };
+                self.fired_timer = None;
+                self.vital(event, format!("PANIC while handling {about}{from}"));
+            }
             _ if self.is_broadcast(event) => {
                 if let Some(line) = self.lines.last_mut() {
                     line.text.push_str(", ");
@@ -165,7 +176,7 @@ impl<'a> Narrator<'a> {
         } else {
             rank
         };
-        self.lines.push(Line { at, node, text, about, rank });
+        self.lines.push(Line { event: self.event, at, node, text, about, rank });
     }
 
     fn vital(&mut self, event: &TraceEvent, text: String) {

@@ -5,7 +5,7 @@
 //! - `fates`: the faults on messages and calls
 //! - `terse`: shortens `Debug` text
 //! - `fold`: hides lines when there are too many
-//! - `dense`: the same, for protocols with heartbeats
+//! - `dense`: the same, for heartbeats, or where `fold` would hide a write
 
 mod dense;
 mod fates;
@@ -14,12 +14,17 @@ mod lines;
 mod terse;
 
 use crate::run::outcome::Record;
+use world::TraceEvent;
 
 #[doc(hidden)]
 pub use terse::terse;
 
-/// The maximum number of lines in a story. With its header and footer, a failure stays below 40.
+/// The usual maximum of lines in a story. With its header and footer, a failure then has 40. A
+/// story grows beyond it to show all disk writes, and log lines do not count.
 pub const MOST_LINES: usize = 32;
+
+/// The maximum number of log lines in a story.
+const MAX_LOGS: usize = 500;
 
 const TIME_WIDTH: usize = 11;
 const LINE_WIDTH: usize = 116;
@@ -43,13 +48,23 @@ enum Rank {
 }
 
 /// A line of the story, before layout.
+#[derive(Clone)]
 struct Line {
+    /// The index of the event that it starts with.
+    event: usize,
     at: u64,
     node: usize,
     text: String,
     /// The name of its message, record or timer, for the summary of hidden lines.
     about: String,
     rank: Rank,
+}
+
+impl Line {
+    /// Returns whether a reader needs this line to follow the verdict.
+    fn is_essential(&self) -> bool {
+        matches!(self.rank, Rank::Vital | Rank::Written)
+    }
 }
 
 /// Returns the lines of a run's story. `names` has the name of each machine.
@@ -65,10 +80,16 @@ pub(crate) fn tell_with_noise(
     names: &[String],
 ) -> Vec<String> {
     let (lines, most) = (lines::lines(record, faults, names, noise), MOST_LINES - 1);
-    let rows = match noise.is_empty() || lines.len() <= most {
-        true => fold::fold(lines, most),
-        false => dense::dense(lines, names, most),
+    let vital = lines.iter().filter(|line| line.rank == Rank::Vital).count();
+    let essential = lines.iter().filter(|line| line.is_essential()).count();
+    let hides_no_write = |rows: &Vec<Result<Line, String>>| {
+        rows.iter().flatten().filter(|line| line.is_essential()).count() == essential
     };
+    let folded = (noise.is_empty() || lines.len() <= most).then(|| fold::fold(lines.clone(), most));
+    let folded = folded.filter(|rows| vital >= most || hides_no_write(rows));
+    // A shared line hides when each write happened, so it is a last resort.
+    let join = !noise.is_empty() || essential >= 2 * most;
+    let rows = folded.unwrap_or_else(|| dense::dense(lines, names, most, join));
     let shown: Vec<usize> = {
         let lines = rows.iter().filter_map(|rows| rows.as_ref().ok());
         let mut nodes: Vec<usize> = lines.map(|line| line.node).collect();
@@ -91,15 +112,31 @@ pub(crate) fn tell_with_noise(
         header.push_str(&format!("{title:<width$}"));
     }
     let mut story = vec![header.trim_end().to_owned()];
-    story.extend(rows.into_iter().map(|rows| match rows {
-        Ok(line) => {
-            let column = width * shown.iter().position(|node| *node == line.node).unwrap_or(0);
-            let time = format!("{:>8}   ", time(line.at));
-            let room = LINE_WIDTH - time.len();
-            clip(&format!("{time}{}", indent(&line.text, column, room, name(line.node))))
+    let logs: Vec<_> = record.events.iter().enumerate().filter(|(_, e)| e.is_log()).collect();
+    let omitted = logs.len().saturating_sub(MAX_LOGS);
+    if omitted > 0 {
+        let note = format!("{omitted} earlier log lines: `replay --trace` prints all");
+        story.push(format!("{:>TIME_WIDTH$}{note}", "⋯ "));
+    }
+    let mut logs = logs.into_iter().skip(omitted).peekable();
+    let log = |(_, event): (usize, &TraceEvent)| {
+        format!("{:>8} │ {}: {}", time(event.at), name(event.node.index()), event.text)
+    };
+    for row in rows {
+        match row {
+            Ok(line) => {
+                while let Some(earlier) = logs.next_if(|(event, _)| *event < line.event) {
+                    story.push(log(earlier));
+                }
+                let column = width * shown.iter().position(|node| *node == line.node).unwrap_or(0);
+                let time = format!("{:>8}   ", time(line.at));
+                let text = indent(&line.text, column, LINE_WIDTH - time.len(), name(line.node));
+                story.push(clip(&format!("{time}{text}")));
+            }
+            Err(hidden) => story.push(clip(&format!("{:>TIME_WIDTH$}{hidden}", "⋯ "))),
         }
-        Err(hidden) => clip(&format!("{:>TIME_WIDTH$}{hidden}", "⋯ ")),
-    }));
+    }
+    story.extend(logs.map(log));
     story
 }
 

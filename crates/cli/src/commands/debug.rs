@@ -1,0 +1,117 @@
+//! `tribunal debug`: rebuilds a package with full debug information, and runs a saved case under a
+//! debugger.
+
+use crate::exit::Failure;
+use crate::resolve::scenarios::Registry;
+use crate::resolve::{rebuild, repros, services};
+use crate::terminal::progress;
+use clap::Args;
+use explorer::{invocation, repro};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use worker::build::cargo;
+
+/// The debuggers to look for, in order. The wrappers add Rust's pretty-printers.
+const DEBUGGERS: [(&str, &str); 2] = [("gdb", "rust-gdb"), ("lldb", "rust-lldb")];
+
+/// Open a saved case in gdb or lldb, with local variables and no time limit
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal debug 4f1c\n  \
+    tribunal debug 4f1c --with raft -- -ex 'break lib.rs:42' -ex run")]
+pub(crate) struct Arguments {
+    /// A saved case: its path, or a prefix of its file name
+    repro: String,
+    /// The debugger to start [default: gdb, or else lldb]
+    #[arg(long, value_name = "PROGRAM")]
+    debugger: Option<String>,
+    /// Also compile this dependency for debugging; can be repeated
+    #[arg(long, value_name = "PACKAGE")]
+    with: Vec<String>,
+    /// Arguments for the debugger
+    #[arg(last = true, value_name = "ARGUMENTS")]
+    rest: Vec<OsString>,
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let path = repros::resolve(&arguments.repro)?;
+    let text = repro::read(&path)?;
+    let header = repro::header(&path, &text)?;
+    let name = &header.case.scenario;
+    let absolute = path.canonicalize().map_err(|error| Failure::unreadable(&path, &error))?;
+    let debugger = arguments.debugger.clone().map_or_else(find_debugger, Ok)?;
+    let mut command = Command::new(&debugger);
+    command.args(&arguments.rest).arg(if debugger.contains("lldb") { "--" } else { "--args" });
+    match header.engine.as_deref() {
+        None => {
+            repros::scenario(registry, name, &path)?;
+            let package = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+            let package = package.ok_or_else(|| {
+                Failure::usage("`debug` rebuilds this program: start it with `cargo run -- debug`")
+            })?;
+            command.arg(build_program(&package, &arguments.with)?);
+            command.args(["replay", "--once"]).arg(absolute);
+        }
+        Some(services::ENGINE) => {
+            let package = services::package_of(&path, name)?;
+            let (target, test) = name.split_once("::").unwrap_or((name, ""));
+            let flags = debug_flags(&package, &arguments.with)?;
+            command.arg(services::build_test(&package, target, &flags)?);
+            command
+                .args([test, "--exact", "--include-ignored", "--nocapture"])
+                .current_dir(package);
+            command.env("TRIBUNAL_ROLE", "debug").env("TRIBUNAL_ARGUMENTS", absolute);
+        }
+        Some(engine) => {
+            return Err(Failure::usage(format!(
+                "{} runs on {engine}: `debug` works for the heap engine and for services",
+                path.display()
+            )));
+        }
+    }
+    Err(Failure::file(rebuild::exec(&mut command).message))
+}
+
+fn find_debugger() -> Result<String, Failure> {
+    let runs =
+        |name| Command::new(name).arg("--version").output().is_ok_and(|o| o.status.success());
+    let found = DEBUGGERS.into_iter().find(|(plain, _)| runs(*plain));
+    let found = found.map(|(plain, wrapper)| if runs(wrapper) { wrapper } else { plain });
+    found.map(str::to_owned).ok_or_else(|| {
+        Failure::file("neither gdb nor lldb is on PATH: install one, or name it with --debugger")
+    })
+}
+
+/// Returns the cargo flags that compile a package and the `others` without optimisation, and with
+/// full debug information. Its other dependencies need not be built again.
+fn debug_flags(package: &Path, others: &[String]) -> Result<Vec<String>, Failure> {
+    let path = package.join("Cargo.toml");
+    let manifest = std::fs::read_to_string(&path).map_err(|e| Failure::unreadable(&path, &e))?;
+    let manifest: toml::Table = manifest.parse().unwrap_or_default();
+    let own = manifest.get("package").and_then(|package| package.get("name")?.as_str());
+    let names = own.into_iter().chain(others.iter().map(String::as_str));
+    let settings = names.flat_map(|name| {
+        ["opt-level=0", "debug=2", "strip=false"]
+            .map(|setting| format!("--config=profile.dev.package.{name:?}.{setting}"))
+    });
+    Ok(settings.collect())
+}
+
+/// Builds this program again for debugging, and returns its path.
+fn build_program(package: &Path, others: &[String]) -> Result<PathBuf, Failure> {
+    let program = std::env::current_exe().unwrap_or_default();
+    let name = program.file_stem().unwrap_or_default();
+    let mut others = others.to_vec();
+    if cfg!(feature = "built-in") {
+        // The catalog's generic code is compiled in its registry.
+        others.extend(["protocols", "scenarios", "registry"].map(str::to_owned));
+    }
+    let mut command = Command::new("cargo");
+    command.args(["build", "--bin"]).arg(name).args(invocation::feature_flags());
+    command.args(debug_flags(package, &others)?).current_dir(package);
+    let about = "this program with debug information";
+    let built = cargo::run(&mut command, &mut progress::build_logger(about));
+    let built = built.map_err(|error| rebuild::failure(about, &error))?;
+    let executable = built.into_iter().rev().find_map(|artifact| artifact.executable);
+    executable.map(PathBuf::from).ok_or_else(|| Failure::internal("cargo built no program"))
+}

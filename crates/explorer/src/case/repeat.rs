@@ -1,0 +1,128 @@
+//! Checks that a case runs the same way every time, and describes how two runs differ.
+
+use super::erased::AnyCase;
+use super::runner::Runner;
+use crate::run::outcome::{Outcome, Record};
+use checkers::{Anomaly, Verdict};
+use std::time::Duration;
+use world::TraceEvent;
+
+/// How often a short run on the heap engine is repeated. If a set of two is iterated in random
+/// order, all of these agree once in 256 times.
+const REPEATS: u32 = 8;
+/// Longer runs are repeated once.
+const SHORT_STEPS: u64 = 100_000;
+
+/// Returns whether a run can be checked by repeating it. On other engines than the heap engine, a
+/// livelock is cut off in real time.
+pub(crate) fn is_repeatable(runner: Runner<'_>, outcome: &Outcome) -> bool {
+    let is_livelock = outcome.verdict.anomaly().is_some_and(|found| found.class == "livelock");
+    runner.is_deterministic() && !(is_livelock && runner.engine().is_some())
+}
+
+/// Returns whether two runs have the same digest and the same kind of verdict.
+pub(crate) fn agree(one: &Outcome, other: &Outcome) -> bool {
+    let kind = |verdict: &Verdict| (verdict.holds(), verdict.anomaly().map(Anomaly::signature));
+    one.digest == other.digest && kind(&one.verdict) == kind(&other.verdict)
+}
+
+/// Runs a case again.
+///
+/// # Errors
+/// If a run differs from `first`. The message describes the difference.
+pub(crate) fn check(runner: Runner<'_>, case: &AnyCase, first: &Outcome) -> Result<(), String> {
+    if !is_repeatable(runner, first) {
+        return Ok(());
+    }
+    let is_cheap = runner.engine().is_none() && first.steps <= SHORT_STEPS;
+    let runs = (0..if is_cheap { REPEATS } else { 1 }).map(|_| runner.judge(case));
+    match runs.into_iter().find(|again| !agree(first, again)) {
+        Some(again) => Err(explain(runner, case, first, &again)),
+        None => Ok(()),
+    }
+}
+
+/// Describes why `one` and `other`, two outcomes of a case, differ. Records runs until two of them
+/// differ too.
+pub(crate) fn explain(
+    runner: Runner<'_>,
+    case: &AnyCase,
+    one: &Outcome,
+    other: &Outcome,
+) -> String {
+    let (first, first_record) = runner.record(case);
+    for _ in 0..if runner.engine().is_none() { 100 } else { 10 } {
+        let (again, record) = runner.record(case);
+        if first.digest != again.digest
+            && let Some(difference) = first_difference(&first_record, &record)
+        {
+            return difference;
+        }
+    }
+    let describe = |run: &Outcome| format!("{} with digest {:016x}", run.verdict, run.digest);
+    format!("{} / {}", describe(one), describe(other))
+}
+
+fn first_difference(one: &Record, other: &Record) -> Option<String> {
+    let at = one.events.iter().zip(&other.events).take_while(|(a, b)| a == b).count();
+    let (a, b) = (one.events.get(at), other.events.get(at));
+    let both = |detail| (describe(at, a, detail), describe(at, b, detail));
+    // Add details until the two texts differ.
+    let mut texts = [Detail::Plain, Detail::Cause, Detail::Hash].into_iter().map(both);
+    texts.find(|(a, b)| a != b).map(|(a, b)| format!("{a} / {b}"))
+}
+
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum Detail {
+    Plain,
+    Cause,
+    Hash,
+}
+
+fn describe(index: usize, event: Option<&TraceEvent>, detail: Detail) -> String {
+    let Some(event) = event else { return "the end of the run".to_owned() };
+    let TraceEvent { at, node, what, text, peer, origin, nth, incarnation, digest, source } = event;
+    let mut line =
+        format!("event {index}, {:?} on {node}: {what} {text}", Duration::from_nanos(*at));
+    line.extend(peer.map(|peer| format!(" (peer {peer})")));
+    if detail == Detail::Cause {
+        line.extend(origin.map(|origin| format!(", caused by {origin}")));
+        line.extend(source.map(|source| format!(", at {source}")));
+        line.push_str(&format!(", number {nth}, incarnation {incarnation}"));
+    }
+    if detail == Detail::Hash {
+        line.push_str(&format!(", hashed as {digest:016x} (`Hash` sees more than `Debug` shows)"));
+    }
+    line
+}
+
+#[test]
+fn differing_events_always_print_differently() {
+    use node::NodeId;
+    let event = TraceEvent {
+        at: 1,
+        node: NodeId(0),
+        incarnation: 1,
+        origin: None,
+        what: world::Happening::Send,
+        peer: Some(NodeId(1)),
+        nth: 0,
+        text: "Ping".into(),
+        digest: 7,
+        source: None,
+    };
+    let record = |events: &[TraceEvent]| Record { events: events.to_vec(), ..Record::default() };
+    let one = record(std::slice::from_ref(&event));
+    for other in [
+        record(&[TraceEvent { peer: Some(NodeId(2)), ..event.clone() }]),
+        record(&[TraceEvent { origin: Some(world::Origin::Heal), ..event.clone() }]),
+        record(&[TraceEvent { nth: 2, ..event.clone() }]),
+        record(&[TraceEvent { digest: 8, ..event.clone() }]),
+        record(&[]),
+    ] {
+        let text = first_difference(&one, &other).expect("they differ");
+        let (a, b) = text.split_once(" / ").expect("two events");
+        assert_ne!(a, b);
+    }
+    assert_eq!(first_difference(&one, &one), None);
+}

@@ -1,0 +1,83 @@
+//! Finds saved cases that no test runs, such as those of a renamed scenario.
+//!
+//! One test cannot know which scenarios the others explore, so this looks at the package's source.
+//! The result is a strong hint, and callers report it as a warning.
+
+use crate::case::repro;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The text of a package's Rust files.
+#[derive(Debug)]
+pub struct Sources(String);
+
+impl Sources {
+    /// Reads the Rust files below a package's folder.
+    pub fn of(package: &Path) -> Self {
+        let (mut text, mut folders) = (String::new(), vec![package.join(".")]);
+        while let Some(folder) = folders.pop() {
+            for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+                let (path, name) = (entry.path(), entry.file_name());
+                if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                    let is_source = name != "target" && !name.to_string_lossy().starts_with('.');
+                    folders.extend(is_source.then_some(path));
+                } else if path.extension().is_some_and(|extension| extension == "rs") {
+                    text.extend(fs::read_to_string(path));
+                }
+            }
+        }
+        Self(text)
+    }
+
+    /// Returns whether any code calls a function that runs saved cases.
+    pub fn run_saved_cases(&self) -> bool {
+        ["explore(", "explore_with(", "replay(", "replay_all(", "replay_saved(", "tribunal::test"]
+            .iter()
+            .any(|call| self.0.contains(call))
+    }
+
+    /// Returns whether the source could give a scenario this name: as a literal, as the start or
+    /// the end of a format string, or as the function of a service's test.
+    pub fn name(&self, scenario: &str) -> bool {
+        let last = scenario.rsplit("::").next().unwrap_or(scenario);
+        let whole = [format!("\"{last}\""), format!("\"{scenario}\""), format!("fn {last}(")];
+        let splits = scenario.match_indices(['_', '-', ':']).map(|(at, _)| at);
+        let formatted = splits.flat_map(|at| {
+            [format!("\"{}{{", &scenario[..=at]), format!("}}{}\"", &scenario[at..])]
+        });
+        // The log kit derives its scenarios from one name.
+        let base = ["_datagrams", "_progress"].iter().find_map(|end| scenario.strip_suffix(end));
+        whole.into_iter().chain(formatted).any(|text| self.0.contains(&text))
+            || base.is_some_and(|base| self.name(base))
+    }
+}
+
+/// Returns each saved case below `root` with the name of its scenario, unless `is_run` accepts that
+/// name. Cases of planted bugs and unreadable files are left out.
+pub fn saved_cases(root: &Path, mut is_run: impl FnMut(&str) -> bool) -> Vec<(PathBuf, String)> {
+    let named = repro::below(root).into_iter().filter_map(|path| {
+        let name = repro::header(&path, &repro::read(&path).ok()?).ok()?.case.scenario;
+        (!path.starts_with(root.join("mutants"))).then_some((path, name))
+    });
+    named.filter(|(_, name)| !is_run(name)).collect()
+}
+
+/// Describes a saved case that no test runs, and what to do about it.
+pub fn describe(path: &Path, scenario: &str) -> String {
+    format!(
+        "{}: no test runs this saved case, because there is no scenario {scenario:?}; after a \
+         rename, change `scenario` in the file and move it to the folder of the new name",
+        path.display()
+    )
+}
+
+#[test]
+fn names_are_found_in_literals_format_strings_and_tests() {
+    let sources = Sources(r#""cas_paxos" "bank_{mode}" "{}_slow" "raft" fn no_loss("#.to_owned());
+    for name in ["cas_paxos", "bank_careless", "queue_slow", "raft_progress", "trial::no_loss"] {
+        assert!(sources.name(name), "{name}");
+    }
+    for name in ["caspaxos", "paxos", "cas", "bank", "trial::loss"] {
+        assert!(!sources.name(name), "{name}");
+    }
+}

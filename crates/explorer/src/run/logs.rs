@@ -1,0 +1,81 @@
+//! Captures the `tracing` events of the code under test, for the runs that people look at.
+//!
+//! A search installs no subscriber, so events cost nothing there.
+
+use std::io;
+use tracing::Dispatch;
+use tracing::subscriber::NoSubscriber;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt as _;
+
+/// Parses `RUST_LOG`. Returns `None` if it is unset or empty.
+///
+/// # Errors
+/// If it is not a list of targets and levels.
+pub fn filter() -> Result<Option<Targets>, String> {
+    let Some(text) = std::env::var_os("RUST_LOG").filter(|text| !text.is_empty()) else {
+        return Ok(None);
+    };
+    let text = text.to_string_lossy();
+    text.parse().map(Some).map_err(|error| {
+        format!("RUST_LOG={text:?}: {error}: expected a filter such as info or my_crate=debug")
+    })
+}
+
+/// Returns whether `RUST_LOG` asks for logs.
+pub fn is_enabled() -> bool {
+    matches!(filter(), Ok(Some(_)))
+}
+
+/// A subscriber that formats each event as one line, with its level, spans, target and fields.
+#[derive(Clone, Debug)]
+pub struct Capture {
+    dispatch: Dispatch,
+    /// While only one subscriber exists, `tracing` asks the default of whichever thread first
+    /// reaches a call site. A search on another thread would disable the site for good.
+    _second: Dispatch,
+}
+
+impl Capture {
+    /// Creates a subscriber that passes its lines to `sink`, if `RUST_LOG` asks for logs.
+    pub fn from_env(sink: fn(String)) -> Option<Self> {
+        let filter = filter().ok()??;
+        let lines = tracing_subscriber::fmt::layer().with_ansi(false).without_time();
+        let lines = lines.with_writer(move || LineWriter(sink));
+        let _second = Dispatch::new(NoSubscriber::default());
+        let dispatch = Dispatch::new(tracing_subscriber::registry().with(filter).with(lines));
+        Some(Self { dispatch, _second })
+    }
+
+    /// Runs `work` with this subscriber as the thread's default.
+    pub fn during<T>(self, work: impl FnOnce() -> T) -> T {
+        let result = tracing::dispatcher::with_default(&self.dispatch, work);
+        drop(self);
+        // Disable the call sites again, for the searches that follow.
+        tracing::callsite::rebuild_interest_cache();
+        result
+    }
+
+    /// Makes this subscriber the default for the rest of the thread's life.
+    pub fn install_on_this_thread(&self) {
+        std::mem::forget(tracing::dispatcher::set_default(&self.dispatch));
+    }
+}
+
+/// Receives each formatted event in a single write.
+struct LineWriter(fn(String));
+
+impl io::Write for LineWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut line = String::with_capacity(bytes.len());
+        for c in String::from_utf8_lossy(bytes).trim().chars() {
+            if c.is_control() { line.extend(c.escape_default()) } else { line.push(c) }
+        }
+        self.0(line);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

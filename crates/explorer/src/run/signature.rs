@@ -1,0 +1,155 @@
+//! The signatures of panics, and how saved signatures are matched.
+//!
+//! A panic's signature is its file and its message with the values masked, so it survives a moved
+//! line. Earlier releases used the file and the line. Those signatures still match.
+
+use checkers::Anomaly;
+
+const PREFIX: &str = "panic / panic / ";
+const MARKER: &str = "panics at ";
+/// The maximum number of characters of a message that go into a signature.
+const MAX_CHARS: usize = 100;
+
+/// Creates the anomaly of a panic at `location`, which is `file:line`. `who` may be empty.
+pub fn panic_anomaly(who: &str, location: &str, message: &str) -> Anomaly {
+    let text = format!("{who} {MARKER}{location}: {message}").trim_start().to_owned();
+    Anomaly { place: place(location, message).into(), ..Anomaly::new("panic", "panic", text) }
+}
+
+fn place(location: &str, message: &str) -> String {
+    match location.rsplit_once(':') {
+        Some((file, _)) => format!("{file}: {}", mask(message)).trim_end().to_owned(),
+        None => mask(message),
+    }
+}
+
+/// Splits the description of a panic into its location and its message.
+fn split(description: &str) -> Option<(&str, &str)> {
+    description.split_once(MARKER)?.1.split_once(": ")
+}
+
+/// Returns the `file:line` of a panic, or `None` for any other anomaly.
+pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
+    Some(split(&anomaly.message).filter(|_| anomaly.checker == "panic")?.0)
+}
+
+/// Returns whether an anomaly has this signature, in today's form or the earlier one.
+pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
+    anomaly.signature() == signature
+        || panic_location(anomaly).is_some_and(|at| signature.strip_prefix(PREFIX) == Some(at))
+}
+
+/// Converts a repro's signature to today's form, with the help of its message.
+pub(crate) fn current(signature: &str, description: &str) -> String {
+    match split(description) {
+        Some((location, message)) if signature.strip_prefix(PREFIX) == Some(location) => {
+            format!("{PREFIX}{}", place(location, message))
+        }
+        _ => signature.to_owned(),
+    }
+}
+
+/// Returns the first line of a message, with `_` for each value: numbers, identifiers that contain
+/// a digit, quoted text and the contents of brackets.
+fn mask(message: &str) -> String {
+    let line = message.lines().next().unwrap_or_default();
+    // `assert!` quotes its source, which has no values.
+    let masked =
+        if line.starts_with("assertion failed: ") { line.to_owned() } else { values(line) };
+    masked.chars().take(MAX_CHARS).collect::<String>().trim_end().to_owned()
+}
+
+fn values(line: &str) -> String {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let (mut masked, mut rest) = (String::new(), line);
+    while let Some(first) = rest.chars().next() {
+        let negative = first == '-' && rest[1..].starts_with(|c: char| c.is_ascii_digit());
+        let length = match first {
+            '"' | '(' | '[' | '{' => {
+                let length = enclosed(rest);
+                masked.push_str(match (first, length) {
+                    ('(', 2) => "()",
+                    ('(', _) => "(_)",
+                    _ => "_",
+                });
+                length
+            }
+            _ if negative => 1,
+            _ if is_word(first) => {
+                let word = &rest[..rest.find(|c| !is_word(c)).unwrap_or(rest.len())];
+                let is_value = word.contains(|c: char| c.is_ascii_digit())
+                    || ["true", "false"].contains(&word);
+                // The parts of `1.5` or `10.0.0.1:80` make one value.
+                match masked.strip_suffix(['.', ':', '#']).filter(|before| before.ends_with('_')) {
+                    Some(_) if is_value => drop(masked.pop()),
+                    _ => masked.push_str(if is_value { "_" } else { word }),
+                }
+                word.len()
+            }
+            _ => {
+                masked.push(first);
+                first.len_utf8()
+            }
+        };
+        rest = &rest[length..];
+    }
+    masked
+}
+
+/// Returns the length of the quoted or bracketed text at the start of `text`.
+fn enclosed(text: &str) -> usize {
+    let (mut depth, mut quoted, mut escaped) = (0usize, false, false);
+    for (at, c) in text.char_indices() {
+        match c {
+            _ if std::mem::take(&mut escaped) => {}
+            '\\' if quoted => escaped = true,
+            '"' => quoted = !quoted,
+            '(' | '[' | '{' if !quoted => depth += 1,
+            ')' | ']' | '}' if !quoted => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        if depth == 0 && !quoted {
+            return at + c.len_utf8();
+        }
+    }
+    text.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_masked_and_words_are_kept() {
+        for (message, masked) in [
+            ("attempt to subtract with overflow", "attempt to subtract with overflow"),
+            ("the len is 3 but the index is -17", "the len is _ but the index is _"),
+            ("n2 has 1.5s, of 10.0.0.1:80.", "_ has _, of _."),
+            (r#"no key "a \" (" in [1, [2]] or Some({ x })"#, "no key _ in _ or Some(_)"),
+            ("called `Option::unwrap()` on a `None`", "called `Option::unwrap()` on a `None`"),
+            ("assertion `a == b` failed\n  left: 1\n right: 2", "assertion `a == b` failed"),
+            ("assertion failed: has(x) > 1", "assertion failed: has(x) > 1"),
+            ("größe (never closed", "größe (_)"),
+        ] {
+            assert_eq!(mask(message), masked);
+        }
+    }
+
+    #[test]
+    fn a_signature_survives_a_moved_line_and_separates_messages() {
+        let signature = |at, message| panic_anomaly("n1", at, message).signature();
+        assert_eq!(signature("a.rs:7", "no slot 3"), "panic / panic / a.rs: no slot _");
+        assert_eq!(signature("a.rs:7", "no slot 3"), signature("a.rs:9", "no slot 41"));
+        assert_ne!(signature("a.rs:7", "no slot 3"), signature("a.rs:7", "no term 3"));
+        assert_ne!(signature("a.rs:7", "no slot 3"), signature("b.rs:7", "no slot 3"));
+    }
+
+    #[test]
+    fn signatures_with_a_line_still_match() {
+        let (old, moved) = ("panic / panic / a.rs:7", panic_anomaly("", "a.rs:9", "no slot 4"));
+        assert!(matches(&panic_anomaly("n0", "a.rs:7", "anything"), old));
+        assert!(!matches(&moved, old));
+        assert!(matches(&moved, &current(old, "panic: n1 panics at a.rs:7: no slot 3")));
+        assert!(!matches(&moved, &current(old, "panic: n1 panics at a.rs:7: no term 3")));
+    }
+}

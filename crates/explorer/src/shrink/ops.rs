@@ -1,0 +1,172 @@
+//! Simplifies the operations of a case without leaving the scenario's strategy. If amounts start at
+//! 1, a failure with an amount of 0 is not a bug in the protocol.
+//!
+//! Every candidate comes from a proptest value tree, and then passes through `Scenario::fit`:
+//!
+//! 1. If the case's seed drew the operation, its own tree is shrunk as proptest would.
+//! 2. The operation is then replaced by similar but simpler ones from a pool of other trees. This
+//!    also covers cases that a strategy, a fuzzer or a file supplied.
+
+use super::Shrinker;
+use crate::case::erased::{AnyCase, AnyOp, Erased, test_runner};
+use crate::case::runner::Runner;
+use crate::run::panic::catch;
+use node::{Dice, Map};
+use proptest::test_runner::TestRunner;
+
+/// The number of operations that are drawn for the pool.
+const DRAWS: usize = 512;
+/// How many of those are simplified too, and the maximum steps for each.
+const SIMPLIFIED: (usize, usize) = (128, 48);
+/// The maximum number of steps in an operation's own tree.
+const OWN_STEPS: usize = 256;
+/// How many of the most similar, and of the simplest, operations are tried in place of one.
+const TRIES: (usize, usize) = (24, 4);
+
+/// An operation's `Debug` text, split into words and numbers.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Words(Vec<Word>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Word {
+    Number(u128),
+    Text(String),
+}
+
+impl Words {
+    fn of(op: &AnyOp) -> Self {
+        let text = format!("{op:?}");
+        let words = text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
+        Self(words.map(|word| word.parse().map_or(Word::Text(word.into()), Word::Number)).collect())
+    }
+
+    /// Returns a key that sorts simpler operations first: fewer words, then smaller ones.
+    fn complexity(&self) -> (usize, &[Word]) {
+        (self.0.len(), &self.0)
+    }
+
+    /// Counts the words of `self` that `other` does not have at either end or at the same place.
+    fn distance(&self, other: &Self) -> usize {
+        let (a, b) = (&self.0, &other.0);
+        if a.len() == b.len() {
+            return a.iter().zip(b).filter(|(a, b)| a != b).count();
+        }
+        let start = a.iter().zip(b).take_while(|(a, b)| a == b).count();
+        let ends = a[start..].iter().rev().zip(b[start..].iter().rev());
+        a.len() - start - ends.take_while(|(a, b)| a == b).count()
+    }
+}
+
+/// Operations that the strategy drew or reached by simplifying, simplest first.
+pub(super) struct Pool(Vec<(Words, AnyOp)>);
+
+impl Pool {
+    fn of(scenario: &dyn Erased) -> Self {
+        let (draw, mut runner, mut dice) = (scenario.op_tree(), test_runner(0), Dice::new(0));
+        let mut ops = Vec::new();
+        for nth in 0..DRAWS {
+            // A filtered strategy can panic when it finds no acceptable simplification.
+            let _exhausted = catch(|| {
+                let Ok(mut tree) = draw(&mut runner) else { return };
+                ops.push(tree.current());
+                for _ in 0..if nth < SIMPLIFIED.0 { SIMPLIFIED.1 } else { 0 } {
+                    // Rejecting some steps leads to values in which only some parts are simple.
+                    if !(dice.below(4) == 0 && tree.complicate() || tree.simplify()) {
+                        return;
+                    }
+                    ops.push(tree.current());
+                }
+            });
+        }
+        let mut ops: Vec<_> = ops.into_iter().map(|op| (Words::of(&op), op)).collect();
+        ops.sort_by(|(a, _), (b, _)| a.complexity().cmp(&b.complexity()));
+        ops.dedup_by(|(_, a), (_, b)| a == b);
+        Self(ops)
+    }
+
+    /// Returns operations that are simpler than `op`: the simplest, the most similar, and then some
+    /// ever closer to it, for a failure that needs a large value.
+    fn candidates(&self, op: &Words, similar: usize) -> Vec<AnyOp> {
+        let count = self.0.partition_point(|(other, _)| other.complexity() < op.complexity());
+        let (simplest, rest) = self.0[..count].split_at(count.min(TRIES.1));
+        let mut nearest: Vec<_> = rest.iter().collect();
+        nearest.sort_by_cached_key(|(other, _)| other.distance(op));
+        nearest.truncate(similar);
+        if rest.len() > similar {
+            let lengths = rest.chunk_by(|(a, _), (b, _)| a.0.len() == b.0.len());
+            // The largest of each shorter length. That of its own length would be a tiny step.
+            let shorter =
+                lengths.filter_map(<[_]>::last).filter(|(last, _)| last.0.len() < op.0.len());
+            nearest.extend(shorter.take(similar / 6));
+            nearest
+                .extend((1..=similar / 3).filter_map(|k| rest.get(rest.len() - (rest.len() >> k))));
+        }
+        simplest.iter().chain(nearest).map(|(_, op)| op.clone()).collect()
+    }
+}
+
+/// Returns, for each call whose operation the case's seed drew, the generator's state before that.
+pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> Map<u32, TestRunner> {
+    let (scenario, mut draws) = (runner.scenario(), Map::new());
+    let shape = runner.engine().map_or(scenario.shape(), |engine| engine.shape(scenario.shape()));
+    // A seed draws the cluster first, and then one operation after another.
+    let (draw, mut state) = (scenario.op(), test_runner(case.seed.0));
+    let _cluster = scenario.cluster(&shape, &mut state);
+    for _ in 0..shape.calls {
+        let before = state.clone();
+        let Ok(mut op) = draw(&mut state) else { break };
+        scenario.fit(&mut op, &case.nodes);
+        for call in case.calls.iter().filter(|call| call.op == op) {
+            draws.insert(call.id, before.clone());
+        }
+    }
+    draws
+}
+
+impl Shrinker<'_> {
+    /// Replaces the operation of a call by a simpler one of the scenario's strategy.
+    pub(super) fn simplify_op(&mut self, index: usize) {
+        if let Some(state) = self.draws.get(&self.best.calls[index].id).cloned() {
+            let _exhausted = catch(|| self.shrink_tree(index, state));
+        }
+        let is_expensive = self.runner.engine().is_some_and(|engine| !engine.sees_effects());
+        let similar = if is_expensive { TRIES.0 / 4 } else { TRIES.0 };
+        while !self.is_exhausted() {
+            let pool = self.pool.get_or_init(|| Pool::of(self.runner.scenario()));
+            let now = Words::of(&self.best.calls[index].op);
+            let mut candidates = pool.candidates(&now, similar).into_iter();
+            let replaced = candidates.any(|op| {
+                let case = self.with_op(index, op);
+                Words::of(&case.calls[index].op).complexity() < now.complexity() && self.offer(case)
+            });
+            if !replaced {
+                return;
+            }
+        }
+    }
+
+    /// Shrinks the tree that `state` draws, and keeps each failing value that is simpler.
+    fn shrink_tree(&mut self, index: usize, mut state: TestRunner) {
+        let scenario = self.runner.scenario();
+        let Ok(mut tree) = scenario.op_tree()(&mut state) else { return };
+        let mut fails = true;
+        for _ in 0..OWN_STEPS {
+            if self.is_exhausted() || !if fails { tree.simplify() } else { tree.complicate() } {
+                return;
+            }
+            let case = self.with_op(index, tree.current());
+            fails = case == self.best || self.fails(self.runner, &case).is_some();
+            let [new, old] = [&case, &self.best].map(|case| Words::of(&case.calls[index].op));
+            if fails && new.complexity() < old.complexity() {
+                self.best = case;
+            }
+        }
+    }
+
+    fn with_op(&self, index: usize, mut op: AnyOp) -> AnyCase {
+        let mut case = self.best.clone();
+        self.runner.scenario().fit(&mut op, &case.nodes);
+        case.calls[index].op = op;
+        case
+    }
+}

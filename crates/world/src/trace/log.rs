@@ -1,0 +1,56 @@
+//! Log lines of the code under test. They appear in a recorded trace, but never in its digest.
+//!
+//! [`Happening`] is exhaustive, so such an event is a [`Happening::Mark`] with a reserved `nth`.
+
+use super::event::{Happening, TraceEvent};
+use std::cell::RefCell;
+
+const LOG: u32 = u32::MAX;
+const PANIC: u32 = u32::MAX - 1;
+
+thread_local! {
+    /// The lines that the running handler has logged.
+    static PENDING: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Queues a line for the trace of the handler that is running on this thread.
+pub fn queue_log(line: String) {
+    PENDING.with_borrow_mut(|lines| lines.push(line));
+}
+
+/// Takes the queued lines.
+pub(crate) fn take_logs() -> Vec<String> {
+    PENDING.take()
+}
+
+impl TraceEvent {
+    /// Returns whether this event is a line that the code under test logged with `tracing`.
+    pub fn is_log(&self) -> bool {
+        (self.what, self.nth) == (Happening::Mark, LOG)
+    }
+
+    /// Returns whether this event names the input that a node was handling when it panicked.
+    pub fn is_panic(&self) -> bool {
+        (self.what, self.nth) == (Happening::Mark, PANIC)
+    }
+
+    /// Returns the name of the event's kind, such as `send` or `log`.
+    pub fn kind_name(&self) -> String {
+        match self.what {
+            _ if self.is_log() => "log".to_owned(),
+            _ if self.is_panic() => "panic".to_owned(),
+            what => what.to_string(),
+        }
+    }
+
+    /// Turns this event into a log line.
+    #[doc(hidden)]
+    pub fn set_log(&mut self, line: String) {
+        (self.what, self.nth, self.text) = (Happening::Mark, LOG, line);
+    }
+
+    /// Turns this event into the note of a panic while handling `input`.
+    pub(crate) fn set_panic(&mut self, input: String) {
+        (self.what, self.nth, self.text) = (Happening::Mark, PANIC, input);
+    }
+}
