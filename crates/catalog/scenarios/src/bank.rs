@@ -1,7 +1,7 @@
 //! A bank over two-phase commit: transfers between accounts at different participants, and
 //! `read_all`, which must always see the same sum.
 
-use crate::commit::{self, Cast, Commit};
+use crate::commit::{self, Commit, Roles};
 use crate::paxos_commit;
 use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
@@ -34,7 +34,7 @@ const PLAIN: Bank = Bank { locking: Locking::NoWait, acceptors: |_| 0 };
 
 /// The bank over presumed abort.
 pub fn bank() -> Trial<TwoPhaseCommit, Bank> {
-    let about = "transfers over two-phase commit: money is conserved in every sum that is read";
+    let about = "transfers over two-phase commit: every read sees the same total";
     Trial::new("bank", about, shape(), PLAIN)
 }
 
@@ -47,14 +47,13 @@ pub fn wound_wait() -> Trial<TwoPhaseCommit, Bank> {
 
 /// Broken: waits for locks with no deadlock handling.
 pub fn in_any_order() -> Trial<TwoPhaseLocking, Bank> {
-    let about = "locks are waited for in any order, and nothing ends a deadlock";
+    let about = "locks are taken in any order, with no deadlock handling";
     Trial::exhibit("naive::two_phase_locking", about, shape(), PLAIN)
 }
 
 /// The bank over Paxos Commit, with permanent node failures.
 pub fn agreed() -> Trial<PaxosCommit, Bank> {
-    let about =
-        "transfers over Paxos Commit: money is conserved, also when nodes are lost for good";
+    let about = "transfers over Paxos Commit: money is conserved despite permanent node failures";
     let setup = Bank { acceptors: paxos_commit::acceptors, ..PLAIN };
     Trial::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
 }
@@ -91,7 +90,7 @@ fn op(dice: &mut Dice) -> Op {
 }
 
 fn accounts(nodes: &[Config]) -> impl Iterator<Item = (u16, Key, i64)> {
-    let participants = Cast::of(nodes).participants;
+    let participants = Roles::of(nodes).participants;
     (0..).zip(participants).flat_map(|(at, node)| {
         let balances = match &nodes[node.index()].role {
             Role::Participant { balances } => balances.as_slice(),
@@ -133,7 +132,7 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
             *op = Op::read_all(accounts(nodes).map(|(at, key, _)| (at, key)));
             return;
         }
-        let participants = Cast::of(nodes).participants.len().max(1) as u16;
+        let participants = Roles::of(nodes).participants.len().max(1) as u16;
         op.items.iter_mut().for_each(|item| item.at %= participants);
         if let [from, to] = &mut op.items[..]
             && let (Action::Add(amount), Action::Add(_)) = (from.action, to.action)
@@ -154,7 +153,7 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
     }
 
     fn role(&self, nodes: &[Config], node: NodeId) -> String {
-        Cast::of(nodes).role(node)
+        Roles::of(nodes).role(node)
     }
 
     /// Requires every operation to conserve money.

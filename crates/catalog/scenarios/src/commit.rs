@@ -103,14 +103,14 @@ pub fn in_doubt<N: Commit>(scene: &dyn Scene<N>) -> Vec<Pending> {
 /// Returns the nodes that may all fail permanently: every coordinator and participant, and the
 /// first F of 2F+1 acceptors.
 pub fn losable(nodes: &[Config]) -> Vec<NodeId> {
-    let acceptors = Cast::of(nodes).acceptors;
+    let acceptors = Roles::of(nodes).acceptors;
     let kept = acceptors.get(acceptors.len().saturating_sub(1) / 2..).unwrap_or_default();
     (0..nodes.len() as u16).map(NodeId).filter(|node| !kept.contains(node)).collect()
 }
 
 /// Returns whether a majority of the acceptors, if there are any, survives.
 pub fn has_majority(case: &Case<Op, Config>) -> bool {
-    let acceptors = Cast::of(&case.nodes).acceptors;
+    let acceptors = Roles::of(&case.nodes).acceptors;
     let lost = acceptors.iter().filter(|acceptor| case.lost().any(|lost| lost == **acceptor));
     acceptors.is_empty() || lost.count() < acceptors.len().div_ceil(2)
 }
@@ -162,7 +162,7 @@ impl fmt::Display for Part {
 
 /// The nodes of a cluster, grouped by role.
 #[derive(Clone, Debug, Default)]
-pub struct Cast {
+pub struct Roles {
     pub coordinators: Vec<NodeId>,
     /// In the order in which operations index them.
     pub participants: Vec<NodeId>,
@@ -170,7 +170,7 @@ pub struct Cast {
     pub acceptors: Vec<NodeId>,
 }
 
-impl Cast {
+impl Roles {
     /// Groups nodes by their configured roles.
     pub fn of<'a>(nodes: impl IntoIterator<Item = &'a Config>) -> Self {
         let mut cast = Self::default();
@@ -237,7 +237,7 @@ impl Cast {
 
 /// Removes `node`, unless that leaves fewer than `least` coordinators and participants.
 pub fn without_node(nodes: &[Config], node: NodeId, least: (usize, usize)) -> Option<Vec<Config>> {
-    let cast = Cast::of(nodes);
+    let cast = Roles::of(nodes);
     let coordinator = cast.coordinators.contains(&node);
     let (coordinators, participants) = (cast.coordinators.len(), cast.participants.len());
     let enough = match coordinator {
@@ -267,7 +267,7 @@ pub fn without_node(nodes: &[Config], node: NodeId, least: (usize, usize)) -> Op
 /// Returns whether the roles match the coordinators' lists, and every call goes to a coordinator
 /// and names existing participants.
 pub fn is_addressed(case: &Case<Op, Config>) -> bool {
-    let cast = Cast::of(&case.nodes);
+    let cast = Roles::of(&case.nodes);
     let known = (0..).map(NodeId).zip(&case.nodes).all(|(node, config)| match &config.role {
         Role::Coordinator { participants, acceptors } => {
             (participants, acceptors) == (&cast.participants, &cast.acceptors)
@@ -291,7 +291,7 @@ pub fn is_addressed(case: &Case<Op, Config>) -> bool {
 macro_rules! commit_methods {
     () => {
         fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
-            Cast::of(nodes).coordinators
+            Roles::of(nodes).coordinators
         }
 
         fn invariant(&self) -> impl FnMut(&dyn world::Scene<Self::Node>) -> Verdict {

@@ -8,7 +8,7 @@
 //! - **At the end**: each record's history, with a final read of the origin, is linearizable.
 //!   Acknowledged updates are durable, and every operation has finished.
 
-use crate::is_drawn;
+use crate::is_well_formed;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use crate::updates::Updates;
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
@@ -45,13 +45,13 @@ pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
 
 /// Broken: writes have no condition.
 pub fn on_reads() -> Trial<EtagOnReads, Records> {
-    let about = "conditions on reads alone: the second of two writers wipes out the first";
+    let about = "only reads are conditional: the second of two writers overwrites the first";
     Trial::exhibit("naive::etag_on_reads", about, shape(), Records)
 }
 
 /// Broken: a rejected write is retried.
 pub fn retried() -> Trial<EtagRetried, Records> {
-    let about = "412 taken for not done: a write whose answer was lost is done twice";
+    let about = "412 is taken to mean not applied: a retried write is applied twice";
     Trial::exhibit("naive::etag_retried", about, shape(), Records)
 }
 
@@ -122,19 +122,20 @@ where
 
     /// Allows an agent to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
-        is_drawn(case, &self.entries(&case.nodes, 0), |node, first| {
+        is_well_formed(case, &self.entries(&case.nodes, 0), |node, first| {
             let role = if node == ORIGIN { Role::Origin } else { Role::Agent };
             Config { role, origin: ORIGIN, ..first }
         }) && (case.nodes.len() > 2 || case.lost().next().is_none())
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
-            let judged = seen.hear(&scene.history().events).and_then(|()| match scene.changed() {
-                Some(ORIGIN) => seen.look(&N::durable(scene.durable(ORIGIN))),
-                _ => Ok(()),
-            });
+            let judged =
+                seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
+                    Some(ORIGIN) => seen.check_log(&N::durable(scene.durable(ORIGIN))),
+                    _ => Ok(()),
+                });
             Verdict::from(judged)
         }
     }
@@ -145,19 +146,23 @@ where
 
     fn check(&self, run: &Run<N>) -> Verdict {
         let durable = N::durable(run.durable(ORIGIN));
-        linearizable(&Chains, &with_last_look(run.history(), &durable, run.now())).and_then(|| {
-            let mut seen = Seen::default();
-            let judged = seen.hear(&run.history().events);
-            Verdict::from(
-                judged.and_then(|()| seen.look(&durable)).and_then(|()| seen.updates.checker.end()),
-            )
-        })
+        linearizable(&Chains, &with_final_reads(run.history(), &durable, run.now())).and_then(
+            || {
+                let mut seen = Observed::default();
+                let judged = seen.check_events(&run.history().events);
+                Verdict::from(
+                    judged
+                        .and_then(|()| seen.check_log(&durable))
+                        .and_then(|()| seen.updates.checker.end()),
+                )
+            },
+        )
     }
 }
 
 /// Returns the history with unknown appends resolved from the origin's log, and a final read of
 /// every record.
-fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
+fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
     let mut records = Map::new();
     for written in &durable.written {
         records.insert(written.patient, &written.entries);
@@ -188,18 +193,18 @@ fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> His
 
 /// The invariant's state: the requests, responses and writes checked so far.
 #[derive(Default)]
-struct Seen {
+struct Observed {
     updates: Updates<Op, Ret>,
     records: Map<Patient, Vec<Entry>>,
     looked: usize,
 }
 
-impl Seen {
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+impl Observed {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         self.updates.read(events, |op| matches!(op, Op::Look { .. }))
     }
 
-    fn look(&mut self, durable: &Durable) -> Judged {
+    fn check_log(&mut self, durable: &Durable) -> Judged {
         for written in &durable.written[self.looked..] {
             let before = self.records.entry(written.patient).or_default();
             match written.entries.strip_prefix(&before[..]) {

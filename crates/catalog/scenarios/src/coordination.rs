@@ -9,7 +9,7 @@
 //!   lowest znode, and each waiter watches its predecessor, so a release wakes one worker.
 //! - **At the end**: items and decisions are linearizable, nobody waits, and no lock is left.
 
-use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{LogCursor, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use node::{Map, Node, NodeId, Observe, Set};
@@ -67,7 +67,7 @@ pub fn without_sync() -> Trial<ZooKeeper, Coordination> {
 
 /// Broken: lock znodes are not ephemeral.
 pub fn plain_nodes() -> Trial<ZooKeeper, Coordination> {
-    let about = "a lock is a plain node, not an ephemeral one: who dies with it has it for ever";
+    let about = "the lock znode is not ephemeral: a dead holder keeps the lock forever";
     let setup = Coordination { ephemeral: false, ..CORRECT };
     Trial::exhibit("naive::lock_plain_node", about, shape(), setup)
 }
@@ -194,11 +194,11 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let (mut items, mut looked) = (Items::default(), Looked::default());
+        let (mut items, mut looked) = (Items::default(), LogCursor::default());
         let ephemeral = self.setup.ephemeral;
         move |scene: &dyn Scene<N>| {
             let judged = match scene.changed() {
-                Some(STORE) => items.look(looked.news(scene, STORE)),
+                Some(STORE) => items.check_log(looked.news(scene, STORE)),
                 Some(server) if server < STORE => look_at_locks(scene, ephemeral),
                 _ => Ok(()),
             };
@@ -269,7 +269,7 @@ struct Items {
 }
 
 impl Items {
-    fn look(&mut self, accesses: Vec<Access>) -> Judged {
+    fn check_log(&mut self, accesses: Vec<Access>) -> Judged {
         for Access { item, fence, write } in accesses {
             let (last, holds) = self.items.get(&item).copied().unwrap_or((0, INITIAL));
             if fence < last {

@@ -11,7 +11,7 @@
 //! A replica whose timestamps are too far ahead is rejected for as long as its clock is wrong, even
 //! after faults heal. If that lasts to the end, convergence is not required, but safety still is.
 
-use crate::is_drawn;
+use crate::is_well_formed;
 use crate::trial::{Trial, common_methods};
 use checkers::clock::Clock;
 use checkers::convergence::Siblings;
@@ -37,8 +37,7 @@ pub struct DataSync;
 
 /// Dotted versions, digests, and stamps of a hybrid logical clock.
 pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
-    let about =
-        "replicas written to alone and synchronised by anti-entropy, under wrong wall clocks";
+    let about = "independent replicas synchronized by anti-entropy, with faulty wall clocks";
     let marks = &[
         "a message whose stamp was too far ahead was refused",
         "a restarted replica served what it had synced",
@@ -60,7 +59,7 @@ pub fn wall_clock() -> Trial<SyncWallClock, DataSync> {
 
 /// Broken: the last writer wins by a Lamport counter that can tie.
 pub fn lamport() -> Trial<SyncLamport, DataSync> {
-    let about = "the last writer by a count without a node's number wins: replicas stay apart";
+    let about = "last writer wins by a counter with no node id: replicas diverge";
     Trial::exhibit("naive::sync_lamport", about, shape(), DataSync)
 }
 
@@ -115,7 +114,7 @@ where
         let replicas = case.nodes.len();
         let all: Vec<NodeId> = (0..replicas as u16).map(NodeId).collect();
         let told = |_, config| Config { replicas: replicas as u16, ..config };
-        replicas >= 2 && is_drawn(case, &all, told) && case.lost().next().is_none()
+        replicas >= 2 && is_well_formed(case, &all, told) && case.lost().next().is_none()
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
@@ -128,11 +127,11 @@ where
                 let durable = N::durable(scene.durable(node));
                 judged = facts.write(node, &durable).and_then(|()| facts.store(node, &durable));
             }
-            let judged = judged.and_then(|()| facts.hear(&scene.history().events));
+            let judged = judged.and_then(|()| facts.check_events(&scene.history().events));
             let running = |id| scene.state(id).map(|state| (id, state.view()));
             let mut views = scene.ids().filter_map(running);
             Verdict::from(
-                judged.and_then(|()| views.try_for_each(|(id, view)| shown.look(id, view))),
+                judged.and_then(|()| views.try_for_each(|(id, view)| shown.check_log(id, view))),
             )
         }
     }
@@ -147,7 +146,7 @@ where
                 return Verdict::violated("progress", "operation never ends", message);
             }
         }
-        if refused_of_late(run) {
+        if rejected_recently(run) {
             return Verdict::Holds;
         }
         Verdict::from(at_the_end(run).and_then(|facts| facts.sync.end()))
@@ -192,7 +191,7 @@ where
 }
 
 /// Returns whether a replica rejected a message too late for convergence to be required.
-fn refused_of_late<N>(run: &Run<N>) -> bool
+fn rejected_recently<N>(run: &Run<N>) -> bool
 where
     N: Node<Config = Config> + Observe<View = View>,
 {
@@ -225,7 +224,7 @@ where
     for (id, durable) in &durable {
         facts.store(*id, durable)?;
     }
-    facts.hear(&run.history().events)?;
+    facts.check_events(&run.history().events)?;
     Ok(facts)
 }
 
@@ -294,7 +293,7 @@ impl Facts {
     }
 
     /// Checks the client responses since the last call.
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         let new = &events[self.events..];
         self.events = events.len();
         for event in new {
@@ -337,7 +336,7 @@ struct Shown {
 }
 
 impl Shown {
-    fn look(&mut self, node: NodeId, view: View) -> Judged {
+    fn check_log(&mut self, node: NodeId, view: View) -> Judged {
         let View { life, seen, stamps, recent, .. } = view;
         if let Some(before) = self.seen.get(&node).filter(|before| !seen.covers(before)) {
             let message = format!("{node} had seen {before:?}, and has seen {seen:?}");

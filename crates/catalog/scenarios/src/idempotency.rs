@@ -8,7 +8,7 @@
 //! - **At the end**: acknowledged payments are credited, and charged if by card, with the requested
 //!   amounts. Every payment has finished.
 
-use crate::is_drawn;
+use crate::is_well_formed;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Verdict};
@@ -32,7 +32,7 @@ pub struct Payments;
 
 /// The correct protocol.
 pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
-    let about = "payments under idempotency keys: each intent is paid once, and told alike";
+    let about = "payments with idempotency keys: each is made once, with one response";
     let marks = &[
         "a charge came again",
         "a copy met a payment under way",
@@ -49,13 +49,13 @@ pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
 
 /// Broken: looks up the key, pays, then stores the key.
 pub fn check_then_act() -> Trial<IdempotencyCheckThenAct, Payments> {
-    let about = "the key is looked up, and remembered after the effect: copies pay twice";
+    let about = "the key is checked first and stored after the effect: duplicates pay twice";
     Trial::exhibit("naive::idempotency_check_then_act", about, shape(), Payments)
 }
 
 /// Broken: stores the key, then pays.
 pub fn key_first() -> Trial<IdempotencyKeyFirst, Payments> {
-    let about = "the key is recorded before the effect: a crash between loses the payment";
+    let about = "the key is stored before the effect: a crash in between loses the payment";
     Trial::exhibit("naive::idempotency_key_first", about, shape(), Payments)
 }
 
@@ -132,19 +132,20 @@ where
     /// Allows a worker to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let workers: Vec<NodeId> = (2..case.nodes.len() as u16).map(NodeId).collect();
-        is_drawn(case, &workers, |node, first| {
+        is_well_formed(case, &workers, |node, first| {
             let told = Config { store: STORE, provider: PROVIDER, ..role_of(node, &first) };
             Config { workers: workers.clone(), ..told }
         }) && (workers.len() > 1 || case.lost().next().is_none())
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
-            let judged = seen.hear(&scene.history().events).and_then(|()| match scene.changed() {
-                Some(node) => seen.look(&N::durable(scene.durable(node))),
-                None => Ok(()),
-            });
+            let judged =
+                seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
+                    Some(node) => seen.check_log(&N::durable(scene.durable(node))),
+                    None => Ok(()),
+                });
             Verdict::from(judged)
         }
     }
@@ -161,10 +162,10 @@ where
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
-        let mut seen = Seen::default();
-        let judged = seen.hear(&run.history().events).and_then(|()| {
+        let mut seen = Observed::default();
+        let judged = seen.check_events(&run.history().events).and_then(|()| {
             for node in run.ids() {
-                seen.look(&N::durable(run.durable(node)))?;
+                seen.check_log(&N::durable(run.durable(node)))?;
             }
             seen.credits.end()?;
             seen.charges.end()
@@ -184,7 +185,7 @@ fn role_of(node: NodeId, config: &Config) -> Config {
 
 /// The invariant's state: the requests, responses and payments checked so far.
 #[derive(Default)]
-struct Seen {
+struct Observed {
     credits: Idempotency<Key, Body, Ret>,
     charges: Idempotency<Key, Body, ()>,
     asked: Map<u32, Op>,
@@ -193,8 +194,8 @@ struct Seen {
     counted: [Map<Key, usize>; 2],
 }
 
-impl Seen {
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+impl Observed {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         let new = &events[self.heard..];
         self.heard = events.len();
         for event in new {
@@ -223,7 +224,7 @@ impl Seen {
         Ok(())
     }
 
-    fn look(&mut self, durable: &Durable) -> Judged {
+    fn check_log(&mut self, durable: &Durable) -> Judged {
         let [credited, charged] = &mut self.counted;
         for (key, amounts) in &durable.credits {
             for _ in news(credited, *key, amounts.len()) {

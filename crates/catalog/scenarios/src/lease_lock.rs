@@ -60,25 +60,25 @@ pub fn lease_lock() -> Trial<LeaseLock, LeaseLocks> {
 
 /// Broken: the store ignores fencing tokens.
 pub fn unfenced() -> Trial<Lock<Unfenced>, LeaseLocks> {
-    let about = "whoever has the lock writes, and nobody checks a fence: updates are lost";
+    let about = "a lease without fencing: a paused holder overwrites later updates";
     Trial::exhibit("naive::lease_lock_unfenced", about, shape(), LeaseLocks)
 }
 
 /// Broken: any client can delete the lock's Redis key.
 pub fn redis() -> Trial<Lock<Redis>, LeaseLocks> {
-    let about = "a key set if it is not there, and deleted by whoever once had it: two holders";
+    let about = "SET NX, then DEL without checking the owner: two holders";
     Trial::exhibit("naive::lock_redis", about, shape(), LeaseLocks)
 }
 
 /// Broken: the lock goes to the smallest random id.
 pub fn smallest_id() -> Trial<Lock<SmallestId>, LeaseLocks> {
-    let about = "the smallest of random ids is the holder, also while another one holds";
+    let about = "the smallest random id gets the lock, even while it is held";
     Trial::exhibit("naive::lock_smallest_id", about, shape(), LeaseLocks)
 }
 
 /// Broken: the lock table ignores the key.
 pub fn first_free_node() -> Trial<Lock<FirstFreeNode>, LeaseLocks> {
-    let about = "whoever finds a free node has the lock, whichever key it is for";
+    let about = "the first free node grants the lock, regardless of the key";
     Trial::exhibit("naive::lock_first_free_node", about, shape(), LeaseLocks)
 }
 

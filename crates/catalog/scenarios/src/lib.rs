@@ -30,7 +30,7 @@ use node::{NodeId, RequestId};
 
 /// Returns whether a case could have been generated: each node's configuration is `told` applied to
 /// the first node's, and every call goes to one of the `entries`.
-fn is_drawn<Op, C: Clone + PartialEq>(
+fn is_well_formed<Op, C: Clone + PartialEq>(
     case: &world::Case<Op, C>,
     entries: &[NodeId],
     told: impl Fn(NodeId, C) -> C,

@@ -29,8 +29,7 @@ pub struct Logins;
 
 /// Session epochs as fencing tokens.
 pub fn login() -> Trial<Sessions, Logins> {
-    let about =
-        "exclusive logins: the newest session has the account, by its epoch at the resource";
+    let about = "exclusive login: session epochs fence off older sessions at the resource";
     let marks = &[
         "nobody was logged in here",
         "a copy of a login got the same epoch",
@@ -45,7 +44,7 @@ pub fn login() -> Trial<Sessions, Logins> {
 
 /// Broken: a login is a lock with a TTL.
 pub fn lock() -> Trial<LoginLock, Logins> {
-    let about = "a login that is a lock with a TTL: a late act comes after the next user's";
+    let about = "login as a lock with a TTL: a late action lands in the next user's session";
     Trial::exhibit("naive::login_lock", about, shape(), Logins)
 }
 
@@ -170,7 +169,7 @@ where
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
-        told_once(run.history())
+        epochs_are_unique(run.history())
     }
 }
 
@@ -188,7 +187,7 @@ fn devices(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
 }
 
 /// Checks that no two logins got the same epoch.
-fn told_once(history: &History<Op, Ret>) -> Verdict {
+fn epochs_are_unique(history: &History<Op, Ret>) -> Verdict {
     let mut told = Map::new();
     for operation in history.operations() {
         if let history::Outcome::Ok(Ret::LoggedIn { epoch }) = operation.outcome {
@@ -395,7 +394,7 @@ mod tests {
             [line(op, What::Invoke(Op::Login(U))), line(op, What::Ok(Ret::LoggedIn { epoch }))]
         };
         let history = |epoch| History { events: [login(0, 1), login(1, epoch)].concat() };
-        assert!(told_once(&history(2)).holds());
-        assert!(told_once(&history(1)).is_violated());
+        assert!(epochs_are_unique(&history(2)).holds());
+        assert!(epochs_are_unique(&history(1)).is_violated());
     }
 }

@@ -8,7 +8,7 @@
 //! - **At the end**: every order has finished. A completed one is paid, sold and shipped; any other
 //!   is fully refunded and released. Each service's counts match its log.
 
-use crate::is_drawn;
+use crate::is_well_formed;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::conservation::{Ledger, Reservations};
 use checkers::idempotency::{Answer, Idempotency};
@@ -53,7 +53,7 @@ pub struct Orders {
 
 /// A saga.
 pub fn saga() -> Trial<Saga, Orders> {
-    let about = "orders by saga: paid, sold and shipped, or compensated as if they had never been";
+    let about = "orders as sagas: each is paid, sold and shipped, or fully compensated";
     let marks = &[
         "a compensation came again",
         "a compensation came before its step",
@@ -74,7 +74,7 @@ pub fn saga() -> Trial<Saga, Orders> {
 
 /// Leases, fences, and a row for each step.
 pub fn locked() -> Trial<OrdersLock, Orders> {
-    let about = "orders by lock, fence and dedupe: each is processed once, whatever leases run out";
+    let about = "orders with a lock, fencing and deduplication: each is processed once";
     let marks = &[
         "a grant came too late to be used",
         "a lease ran out at the lock server",
@@ -95,7 +95,7 @@ pub fn locked() -> Trial<OrdersLock, Orders> {
 
 /// Try, confirm, cancel.
 pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
-    let about = "orders by try, confirm, cancel: all is set aside, then all is taken or given back";
+    let about = "orders by try-confirm-cancel: all reservations are confirmed or all cancelled";
     let marks = &[
         "a call came again",
         "a cancel came before its try",
@@ -114,21 +114,21 @@ pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
 
 /// Broken: keeps its compensation list in memory.
 pub fn undo_in_memory() -> Trial<SagaUndoInMemory, Orders> {
-    let about = "undo without a log: a crash forgets what is to be undone, a lost answer too";
+    let about = "a saga without a log: a crash or a lost response skips compensation";
     let entry = Entry::Orchestrator;
     Trial::exhibit("naive::saga_undo_in_memory", about, shape(entry), Orders { entry })
 }
 
 /// Broken: services do not deduplicate calls.
 pub fn without_rows() -> Trial<TryWithoutRows, Orders> {
-    let about = "try, confirm and cancel without a row for the order: late and doubled calls count";
+    let about = "try-confirm-cancel without deduplication: late and repeated calls take effect";
     let entry = Entry::Coordinator;
     Trial::exhibit("naive::try_without_rows", about, shape(entry), Orders { entry })
 }
 
 /// Broken: relies on a lock alone.
 pub fn lock_only() -> Trial<OrderLockOnly, Orders> {
-    let about = "a lock alone: its lease runs out in the middle of an order, which is done twice";
+    let about = "only a lock: its lease expires mid-order, and the order runs twice";
     // No duplicates, so that a repeated step is caused by the lease and not the network.
     let spared = Faults::of(&[FaultKind::Duplicate]);
     let entry = Entry::Workers;
@@ -218,7 +218,7 @@ where
         let Some(locks) = &first.locks else {
             return self.setup.entry != Entry::Workers
                 && nodes.len() == ROLES.len()
-                && is_drawn(case, &[NodeId(0)], |node, first| Config {
+                && is_well_formed(case, &[NodeId(0)], |node, first| Config {
                     role: ROLES[node.index()],
                     stock: NodeId(1),
                     payment: NodeId(2),
@@ -255,14 +255,15 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let (mut seen, entry) = (Seen::default(), self.setup.entry);
+        let (mut seen, entry) = (Observed::default(), self.setup.entry);
         move |scene: &dyn Scene<N>| {
-            let judged = seen.hear(&scene.history().events).and_then(|()| match scene.changed() {
-                // With parallel calls, payment can be reserved before the stock, or without it.
-                Some(node) if entry == Entry::Coordinator => seen.look_at(scene, node),
-                Some(node) => seen.look_at(scene, node).and_then(|()| seen.paid_is_reserved()),
-                None => Ok(()),
-            });
+            let judged =
+                seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
+                    // With parallel calls, payment can be reserved before the stock, or without it.
+                    Some(node) if entry == Entry::Coordinator => seen.look_at(scene, node),
+                    Some(node) => seen.look_at(scene, node).and_then(|()| seen.paid_is_reserved()),
+                    None => Ok(()),
+                });
             Verdict::from(judged)
         }
     }
@@ -285,8 +286,8 @@ where
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
-        let mut seen = Seen::default();
-        let judged = seen.hear(&run.history().events).and_then(|()| {
+        let mut seen = Observed::default();
+        let judged = seen.check_events(&run.history().events).and_then(|()| {
             run.ids().try_for_each(|node| seen.look_at(run.scene, node))?;
             if open(run).is_none() {
                 seen.end()?; // what is set aside for an order under way is no leak
@@ -392,7 +393,7 @@ impl Book {
 
 /// The invariant's state: the requests, responses and steps checked so far.
 #[derive(Default)]
-struct Seen {
+struct Observed {
     orders: Idempotency<u32, (), Ret>,
     asked: Map<u32, u32>,
     heard: usize,
@@ -403,8 +404,8 @@ struct Seen {
     ends: Map<u32, End>,
 }
 
-impl Seen {
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+impl Observed {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         for event in &events[self.heard..] {
             match event.what {
                 What::Invoke(op) => {
@@ -435,13 +436,13 @@ impl Seen {
         N: Node<Config = Config> + Observe<Durable = Durable>,
     {
         match scene.config(node) {
-            Some(config) => self.look(config, &N::durable(scene.durable(node))),
+            Some(config) => self.check_log(config, &N::durable(scene.durable(node))),
             None => Ok(()),
         }
     }
 
     /// Checks the new records in a node's log.
-    fn look(&mut self, config: &Config, durable: &Durable) -> Judged {
+    fn check_log(&mut self, config: &Config, durable: &Durable) -> Judged {
         let book = self.books.entry(config.role).or_insert_with(|| Book::new(config));
         let moves = durable.moves.get(book.moves..).unwrap_or_default();
         book.moves = durable.moves.len();

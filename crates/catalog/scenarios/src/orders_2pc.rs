@@ -9,7 +9,7 @@
 //! the amounts sold, paid and shipped agree, and each order is exactly one of open, shipped and
 //! cancelled.
 
-use crate::commit::{self, Cast, Commit};
+use crate::commit::{self, Commit, Roles};
 use crate::trial::{Trial, common_methods};
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -54,7 +54,7 @@ pub fn orders_2pc() -> Trial<TwoPhaseCommit, Orders> {
 
 /// Broken: leaves prepared participants without a decision.
 pub fn forgetful() -> Trial<TwoPhaseCommitD, Orders> {
-    let about = "an order is refused, and nobody tells who has set its items aside";
+    let about = "a refused order leaves the prepared participants waiting forever";
     Trial::exhibit("naive::orders_2pc", about, shape(), Orders)
 }
 
@@ -164,16 +164,16 @@ impl<N: Commit> Scenario for Trial<N, Orders> {
     }
 
     fn role(&self, nodes: &[Config], node: NodeId) -> String {
-        let cast = Cast::of(nodes);
-        let place = cast.participants.iter().position(|other| *other == node);
+        let roles = Roles::of(nodes);
+        let place = roles.participants.iter().position(|other| *other == node);
         match place.and_then(|place| ["stock", "payment", "orders"].get(place)) {
             Some(name) => (*name).to_owned(),
-            None => cast.role(node),
+            None => roles.role(node),
         }
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {
-        let coordinators = Cast::of(&case.nodes).coordinators.len() as u16;
+        let coordinators = Roles::of(&case.nodes).coordinators.len() as u16;
         let Some(timing) = case.nodes.first() else { return false };
         coordinators > 0
             && case.nodes == cluster(coordinators, timing)
@@ -205,7 +205,7 @@ fn reports<N: Commit>(run: &Run<N>) -> Verdict {
 
 /// Returns the final durable balances.
 fn left<N: Commit>(run: &Run<N>) -> Books {
-    let participants = Cast::of(&run.case.nodes).participants;
+    let participants = Roles::of(&run.case.nodes).participants;
     let balances = |(at, node): (u16, NodeId)| {
         let balances = N::durable(run.durable(node)).balances;
         balances.into_iter().map(move |(key, sum)| ((at, key), sum))

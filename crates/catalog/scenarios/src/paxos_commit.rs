@@ -21,7 +21,7 @@ const MARKS: &[&str] = &[
 
 /// Gray and Lamport's protocol.
 pub fn paxos_commit() -> Trial<PaxosCommit, FreeVotes> {
-    let about = "Paxos Commit: nobody waits for the lost, F of 2F+1 acceptors and any other node";
+    let about = "Paxos Commit: non-blocking despite losing F of 2F+1 acceptors and any other node";
     Trial::new("paxos_commit", about, shape(), FreeVotes { acceptors, ..FreeVotes::PLAIN })
 }
 

@@ -9,7 +9,7 @@
 //!   before it is acknowledged.
 //! - **At the end**: no transaction is open, and every input has its output.
 
-use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{LogCursor, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::delivery::Delivery;
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
@@ -53,14 +53,14 @@ pub fn transactional() -> Trial<PartitionedLog, Pipeline> {
 
 /// Broken: producer epochs are not checked.
 pub fn unfenced() -> Trial<PartitionedLog, Pipeline> {
-    let about = "nobody looks at epochs: a worker that was replaced goes on and writes again";
+    let about = "epochs are not checked: a replaced worker keeps writing";
     let setup = Pipeline { fencing: false, ..CORRECT };
     Trial::exhibit("naive::pipeline_unfenced", about, shape(), setup)
 }
 
 /// Broken: offsets are committed after the transaction.
 pub fn offsets_apart() -> Trial<PartitionedLog, Pipeline> {
-    let about = "offsets are committed behind the transaction: a crash between doubles outputs";
+    let about = "offsets are committed after the transaction: a crash duplicates outputs";
     let setup = Pipeline { offsets: Offsets::Apart, ..CORRECT };
     Trial::exhibit("naive::pipeline_offsets_apart", about, shape(), setup)
 }
@@ -201,10 +201,10 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
-            let judged = scene.changed().map_or(Ok(()), |node| seen.look(scene, node));
-            Verdict::from(judged.and_then(|()| seen.hear(&scene.history().events)))
+            let judged = scene.changed().map_or(Ok(()), |node| seen.check_log(scene, node));
+            Verdict::from(judged.and_then(|()| seen.check_events(&scene.history().events)))
         }
     }
 
@@ -217,7 +217,7 @@ where
                 return violated("transaction never ends", message);
             }
         }
-        let seen = Seen::of(run);
+        let seen = Observed::of(run);
         for (input, (partition, offset)) in &seen.inputs {
             if !seen.has_committed(*input) && is_served(run, *partition) {
                 let message = format!("{input}, at {offset} in {partition:?}, has no output");
@@ -251,7 +251,7 @@ fn is_served<N: Node<Config = Config>>(run: &Run<N>, partition: Partition) -> bo
 type Output = (Partition, u32);
 
 /// The invariant's state: the broker logs and client responses checked so far.
-struct Seen {
+struct Observed {
     /// The partition and offset of each input.
     inputs: Map<u32, (Partition, u32)>,
     /// An output counts as delivered once it is committed and visible. Order is checked per pair of
@@ -265,7 +265,7 @@ struct Seen {
     /// The minimum number of records that each `Read` must return.
     reads: Map<u32, (Partition, usize)>,
     heard: usize,
-    looked: Looked,
+    looked: LogCursor,
 }
 
 /// A partition, reconstructed from its log entries.
@@ -281,7 +281,7 @@ struct Log {
     epochs: Map<u8, u32>,
 }
 
-impl Default for Seen {
+impl Default for Observed {
     fn default() -> Self {
         Self {
             inputs: Map::new(),
@@ -291,12 +291,12 @@ impl Default for Seen {
             added: Map::new(),
             reads: Map::new(),
             heard: 0,
-            looked: Looked::default(),
+            looked: LogCursor::default(),
         }
     }
 }
 
-impl Seen {
+impl Observed {
     /// Reads the final state of a run. The invariant has already reported any violation.
     fn of<N>(run: &Run<N>) -> Self
     where
@@ -312,7 +312,7 @@ impl Seen {
         seen
     }
 
-    fn look<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+    fn check_log<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
     where
         N: Node + Observe<Durable = Vec<Appended>>,
     {
@@ -397,7 +397,7 @@ impl Seen {
         self.committed(partition).contains(&output)
     }
 
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         let new = &events[self.heard..];
         self.heard = events.len();
         for event in new {

@@ -9,7 +9,7 @@
 //! - **At the end**: caches hold the newest versions or nothing, acknowledged writes are durable,
 //!   and every operation has finished.
 
-use crate::is_drawn;
+use crate::is_well_formed;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::cache::Cache;
 use checkers::idempotency::{Answer, Idempotency};
@@ -52,13 +52,13 @@ pub fn product_page() -> Trial<VersionedCache, ProductPages> {
 
 /// Broken: deletes the cache entry, then writes.
 pub fn delete_then_write() -> Trial<CacheDeleteThenWrite, ProductPages> {
-    let about = "the entry is deleted, then the page written: who reads between puts it back";
+    let about = "delete the cache entry, then write: a reader in between caches the old page";
     Trial::exhibit("naive::cache_delete_then_write", about, shape(), ProductPages)
 }
 
 /// Broken: also deletes the entry again after a delay.
 pub fn double_delete() -> Trial<CacheDoubleDelete, ProductPages> {
-    let about = "the entry is deleted before the write and a while after: a reader may be slower";
+    let about = "delayed double delete: a slow reader still caches the old page";
     Trial::exhibit("naive::cache_double_delete", about, shape(), ProductPages)
 }
 
@@ -141,7 +141,7 @@ where
         let lost: Vec<NodeId> = case.lost().collect();
         let fronts: Vec<NodeId> = with_role(&case.nodes, Role::Front).collect();
         let caches = (case.nodes.len() - fronts.len()).saturating_sub(1) as u16;
-        is_drawn(case, &fronts, |node, first| {
+        is_well_formed(case, &fronts, |node, first| {
             let role = match node {
                 DATABASE => Role::Database,
                 NodeId(at) if at <= caches => Role::Cache,
@@ -154,12 +154,12 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
             let events = &scene.history().events;
             seen.ask(events);
             let judged = match scene.changed() {
-                Some(DATABASE) => seen.look(&N::durable(scene.durable(DATABASE)), scene.now()),
+                Some(DATABASE) => seen.check_log(&N::durable(scene.durable(DATABASE)), scene.now()),
                 _ => Ok(()),
             };
             if let Some(database) = scene.state(DATABASE) {
@@ -168,14 +168,14 @@ where
             let mut cached = caches(scene).flat_map(|(_, view)| view.cached);
             let judged = judged
                 .and_then(|()| cached.try_for_each(|(page, content)| seen.cached(page, content)));
-            Verdict::from(judged.and_then(|()| seen.hear(events)))
+            Verdict::from(judged.and_then(|()| seen.check_events(events)))
         }
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         seen.ask(&run.history().events);
-        let judged = seen.look(&N::durable(run.durable(DATABASE)), run.now());
+        let judged = seen.check_log(&N::durable(run.durable(DATABASE)), run.now());
         let mut cached = caches(run.scene).flat_map(|(_, view)| view.cached);
         let judged = judged.and_then(|()| {
             cached.try_for_each(|(page, content)| seen.pages.at_rest(&page, Some(content.version)))
@@ -184,11 +184,11 @@ where
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         let events = &run.history().events;
         seen.ask(events);
-        let judged = seen.look(&N::durable(run.durable(DATABASE)), run.now());
-        let judged = judged.and_then(|()| seen.hear(events));
+        let judged = seen.check_log(&N::durable(run.durable(DATABASE)), run.now());
+        let judged = judged.and_then(|()| seen.check_events(events));
         Verdict::from(judged.and_then(|()| seen.operations.end()))
     }
 }
@@ -230,7 +230,7 @@ where
 
 /// The invariant's state: the requests, commits and responses checked so far.
 #[derive(Default)]
-struct Seen {
+struct Observed {
     /// What each client read and wrote.
     pages: Cache<Actor, Page>,
     /// Keyed by call number, which is unique in a case.
@@ -245,7 +245,7 @@ struct Seen {
     events: [usize; 2],
 }
 
-impl Seen {
+impl Observed {
     fn ask(&mut self, events: &[Event<Op, Ret>]) {
         for event in &events[self.events[0]..] {
             if let What::Invoke(op) = event.what {
@@ -257,7 +257,7 @@ impl Seen {
     }
 
     /// Checks the commits since the last call.
-    fn look(&mut self, durable: &Durable, now: u64) -> Judged {
+    fn check_log(&mut self, durable: &Durable, now: u64) -> Judged {
         for commit in &durable.commits[self.commits..] {
             let Content { version, price } = commit.content;
             self.operations.effect(commit.operation.call)?;
@@ -295,7 +295,7 @@ impl Seen {
         Err(Box::new(Anomaly::new("cache", "not committed", message)))
     }
 
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         let new = &events[self.events[1]..];
         self.events[1] = events.len();
         for event in new {

@@ -8,7 +8,7 @@
 //! - **At the end**: every accepted job is done or dead-lettered, the queues and the outbox are
 //!   empty, and nobody waits.
 
-use crate::is_drawn;
+use crate::is_well_formed;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::delivery::Delivery;
 use checkers::{Anomaly, Judged, Verdict};
@@ -32,7 +32,7 @@ pub struct Jobs;
 
 /// A durable queue.
 pub fn queue() -> Trial<DurableQueue, Jobs> {
-    let about = "jobs through a durable queue: what is accepted is done once and in order, or dead";
+    let about = "a durable queue: each accepted job is done once and in order, or dead-lettered";
     let marks = &[
         "a job was done and given up, and the first one stands",
         "a job was given back",
@@ -147,7 +147,7 @@ where
     /// Allows a worker to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
         let fronts: Vec<NodeId> = with_role(&case.nodes, Role::Front).collect();
-        is_drawn(case, &fronts, |node, first| {
+        is_well_formed(case, &fronts, |node, first| {
             let role = match node {
                 BROKER => Role::Broker,
                 STORE => Role::Store,
@@ -163,7 +163,7 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         let mut order = Order::default();
         move |scene: &dyn Scene<N>| {
             let events = &scene.history().events;
@@ -171,10 +171,10 @@ where
             let durable = scene.changed().map(|node| N::durable(scene.durable(node)));
             let judged = durable.map_or(Ok(()), |durable| {
                 order.queued(&durable);
-                let new = seen.look(&durable)?;
+                let new = seen.check_log(&durable)?;
                 new.into_iter().try_for_each(|call| order.done(call))
             });
-            Verdict::from(judged.and_then(|()| seen.hear(events)))
+            Verdict::from(judged.and_then(|()| seen.check_events(events)))
         }
     }
 
@@ -197,12 +197,12 @@ where
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         let events = &run.history().events;
         seen.ask(events);
         let mut durable = run.ids().map(|node| N::durable(run.durable(node)));
-        let judged = durable.try_for_each(|durable| seen.look(&durable).map(|_| ()));
-        let judged = judged.and_then(|()| seen.hear(events)).and_then(|()| seen.jobs.end());
+        let judged = durable.try_for_each(|durable| seen.check_log(&durable).map(|_| ()));
+        let judged = judged.and_then(|()| seen.check_events(events)).and_then(|()| seen.jobs.end());
         Verdict::from(judged)
     }
 }
@@ -223,7 +223,7 @@ impl fmt::Debug for Call {
 }
 
 /// The invariant's state: the requests, effects and responses checked so far.
-struct Seen {
+struct Observed {
     /// A delivery is a line on a statement.
     jobs: Delivery<Call, ()>,
     asked: Map<Call, Job>,
@@ -232,7 +232,7 @@ struct Seen {
     events: [usize; 2],
 }
 
-impl Default for Seen {
+impl Default for Observed {
     fn default() -> Self {
         Self {
             jobs: Delivery::exactly_once(),
@@ -243,7 +243,7 @@ impl Default for Seen {
     }
 }
 
-impl Seen {
+impl Observed {
     fn ask(&mut self, events: &[Event<Op, Ret>]) {
         for event in &events[self.events[0]..] {
             if let What::Invoke(op) = event.what {
@@ -255,7 +255,7 @@ impl Seen {
     }
 
     /// Checks the effects since the last call, and returns their jobs.
-    fn look(&mut self, durable: &Durable) -> Result<Vec<Call>, Box<Anomaly>> {
+    fn check_log(&mut self, durable: &Durable) -> Result<Vec<Call>, Box<Anomaly>> {
         let mut new = Vec::new();
         for (account, lines) in &durable.done {
             let known = self.lines.entry(*account).or_default();
@@ -277,7 +277,7 @@ impl Seen {
         Ok(new)
     }
 
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         let new = &events[self.events[1]..];
         self.events[1] = events.len();
         for event in new {

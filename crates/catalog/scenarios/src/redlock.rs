@@ -66,7 +66,7 @@ pub struct Redlocks {
 
 /// Redlock under the assumptions that make it safe.
 pub fn redlock() -> Trial<Redlock, Redlocks> {
-    let about = "Redlock where no clock jumps and nothing is forgotten: one holder at a time";
+    let about = "Redlock with delayed restarts and no clock jumps: one holder at a time";
     let marks = &[
         "a key had run out",
         "a Release met another's key",
@@ -83,21 +83,21 @@ pub fn redlock() -> Trial<Redlock, Redlocks> {
 
 /// Broken: Redlock with wall-clock jumps.
 pub fn clock_jump() -> Trial<Redlock, Redlocks> {
-    let about = "Redlock where a wall clock jumps: keys run out early, two holders";
+    let about = "Redlock with a wall-clock jump: keys expire early, two holders";
     let profile = Profile::Jumps;
     Trial::exhibit("naive::redlock_clock_jump", about, shape(profile), Redlocks { profile })
 }
 
 /// Broken: Redlock with servers that forget their keys and answer right after a restart.
 pub fn amnesiac() -> Trial<Redlock, Redlocks> {
-    let about = "Redlock whose servers keep keys in memory and start again at once: two holders";
+    let about = "Redlock with volatile keys and immediate restarts: two holders";
     let profile = Profile::Amnesia;
     Trial::exhibit("naive::redlock_amnesiac", about, shape(profile), Redlocks { profile })
 }
 
 /// Broken: Redlock checked for lost updates, which it cannot prevent without fencing.
 pub fn unfenced() -> Trial<Redlock, Redlocks> {
-    let about = "Redlock before a store: it has no fence, and a late write loses an update";
+    let about = "Redlock has no fencing token: a late write loses an update";
     let profile = Profile::Effects;
     Trial::exhibit("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
 }

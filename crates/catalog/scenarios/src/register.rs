@@ -96,13 +96,13 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
             let verdict = match scene.changed() {
-                Some(node) => seen.look(node, &N::durable(scene.durable(node))),
+                Some(node) => seen.check_log(node, &N::durable(scene.durable(node))),
                 None => Verdict::Holds,
             };
-            verdict.and_then(|| seen.hear(&scene.history().events, scene.nodes()))
+            verdict.and_then(|| seen.check_events(&scene.history().events, scene.nodes()))
         }
     }
 
@@ -121,7 +121,7 @@ where
 /// The invariant's state. It checks that equal timestamps have equal values, that timestamps never
 /// go back, and that an acknowledged write is durable on a majority.
 #[derive(Default)]
-struct Seen {
+struct Observed {
     values: Map<(u8, Ts), u32>,
     stamps: Map<(u8, u32), Ts>,
     writes: Map<u32, (u8, u32)>,
@@ -130,8 +130,8 @@ struct Seen {
     recorded: Map<NodeId, Ts>,
 }
 
-impl Seen {
-    fn look(&mut self, node: NodeId, durable: &Durable) -> Verdict {
+impl Observed {
+    fn check_log(&mut self, node: NodeId, durable: &Durable) -> Verdict {
         for (key, cell) in &durable.cells {
             let before = self.cells.insert((node, *key), cell.ts).unwrap_or(Ts::ZERO);
             if before > cell.ts {
@@ -160,7 +160,7 @@ impl Seen {
     }
 
     /// Checks the client responses since the last call.
-    fn hear(&mut self, events: &[Event<Op, Ret>], nodes: usize) -> Verdict {
+    fn check_events(&mut self, events: &[Event<Op, Ret>], nodes: usize) -> Verdict {
         for event in &events[self.heard..] {
             match (&event.what, self.writes.get(&event.op)) {
                 (What::Invoke(Op::Write { key, value }), _) => {

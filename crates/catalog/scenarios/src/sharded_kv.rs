@@ -8,7 +8,7 @@
 //! - **At the end**: each key's history is linearizable, every operation has finished, and each
 //!   range is where the authority assigned it.
 
-use crate::trial::{Looked, NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{LogCursor, NO_WALL_CLOCKS, Trial, common_methods};
 use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
@@ -32,7 +32,7 @@ pub struct KeyValue;
 
 /// Ownership with epochs and durable handovers.
 pub fn sharded() -> Trial<Shards, KeyValue> {
-    let about = "a sharded key-value store: ranges move while clients write, by maps that are old";
+    let about = "a sharded key-value store: ranges move while clients write with stale maps";
     let marks = &[
         "a client came before its range",
         "a client's map was old",
@@ -47,7 +47,7 @@ pub fn sharded() -> Trial<Shards, KeyValue> {
 
 /// Broken: moves have no epochs.
 pub fn without_epochs() -> Trial<ShardsWithoutEpochs, KeyValue> {
-    let about = "ranges move and nobody counts how often: late data makes a second owner";
+    let about = "ranges move without epochs: a delayed transfer creates a second owner";
     Trial::exhibit("naive::shards_without_epochs", about, shape(), KeyValue)
 }
 
@@ -150,13 +150,13 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
             let judged = match scene.changed() {
-                Some(node) => seen.look(scene, node),
+                Some(node) => seen.check_log(scene, node),
                 None => Ok(()),
             };
-            Verdict::from(judged.and_then(|()| seen.hear(&scene.history().events)))
+            Verdict::from(judged.and_then(|()| seen.check_events(&scene.history().events)))
         }
     }
 
@@ -192,7 +192,7 @@ where
 
 /// The invariant's state: the server logs and client responses checked so far.
 #[derive(Default)]
-struct Seen {
+struct Observed {
     /// Each range's owner, or `None` while it is in transit.
     owners: Map<Range, Option<NodeId>>,
     /// The current value of each key.
@@ -200,11 +200,11 @@ struct Seen {
     written: Set<u32>,
     asked: Map<u32, u32>,
     heard: usize,
-    looked: Looked,
+    looked: LogCursor,
 }
 
-impl Seen {
-    fn look<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+impl Observed {
+    fn check_log<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
     where
         N: Node<Config = Config> + Observe<Durable = Vec<Step>>,
     {
@@ -257,7 +257,7 @@ impl Seen {
     }
 
     /// Checks that every acknowledged write is durable.
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         for event in &events[self.heard..] {
             match (&event.what, self.asked.get(&event.op)) {
                 (What::Invoke(Op::Write { value, .. }), _) => {

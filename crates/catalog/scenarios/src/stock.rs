@@ -7,7 +7,7 @@
 //! - **At the end**: each item's history, with a final read of the store, is linearizable.
 //!   Acknowledged updates are durable, and every operation has finished.
 
-use crate::is_drawn;
+use crate::is_well_formed;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
 use crate::updates::Updates;
 use checkers::conservation::Ledger;
@@ -44,8 +44,7 @@ pub fn optimistic() -> Trial<Optimistic, Stock> {
 
 /// Redis transactions: WATCH, MULTI, EXEC.
 pub fn watch() -> Trial<Watch, Stock> {
-    let about =
-        "WATCH, read, MULTI, EXEC on a connection of one's own, operation ids: linearizable";
+    let about = "WATCH, read, MULTI, EXEC on a dedicated connection, operation ids: linearizable";
     let marks = &[
         "a closed connection was used",
         "a read found its operation done",
@@ -59,7 +58,7 @@ pub fn watch() -> Trial<Watch, Stock> {
 
 /// Row locks: SELECT … FOR UPDATE.
 pub fn row_lock() -> Trial<RowLock, Stock> {
-    let about = "SELECT FOR UPDATE, UPDATE, COMMIT on a connection of one's own: linearizable";
+    let about = "SELECT FOR UPDATE, UPDATE, COMMIT on a dedicated connection: linearizable";
     let marks = &[
         "a COMMIT was not answered",
         "a closed connection was used",
@@ -74,25 +73,25 @@ pub fn row_lock() -> Trial<RowLock, Stock> {
 
 /// Broken: GET, then an unconditional SET.
 pub fn get_set() -> Trial<OptimisticGetSet, Stock> {
-    let about = "GET, then SET, without a version: the second of two writers wipes out the first";
+    let about = "GET, then SET, without a version: the second of two writers overwrites the first";
     Trial::exhibit("naive::optimistic_get_set", about, shape(), Stock)
 }
 
 /// Broken: compares values instead of versions.
 pub fn by_value() -> Trial<OptimisticByValue, Stock> {
-    let about = "compares the value and not a version: what is the same again passes for unchanged";
+    let about = "compares the value instead of a version: the ABA problem";
     Trial::exhibit("naive::optimistic_by_value", about, shape(), Stock)
 }
 
 /// Broken: never sends EXEC.
 pub fn without_exec() -> Trial<WatchWithoutExec, Stock> {
-    let about = "WATCH, MULTI, SET and no EXEC: what is told to be done is queued, and never done";
+    let about = "WATCH, MULTI, SET and no EXEC: acknowledged writes are never applied";
     Trial::exhibit("naive::watch_without_exec", about, shape(), Stock)
 }
 
 /// Broken: takes a session lock through a connection pool.
 pub fn pooled() -> Trial<RowLockPooled, Stock> {
-    let about = "a session's lock through a pool of connections: whoever shares the session has it";
+    let about = "a session lock through a connection pool: tasks that share a session all get it";
     Trial::exhibit("naive::row_lock_pooled", about, shape(), Stock)
 }
 
@@ -162,19 +161,20 @@ where
 
     /// Allows a worker to fail permanently only if another remains.
     fn valid(&self, case: &CaseFor<Self>) -> bool {
-        is_drawn(case, &self.entries(&case.nodes, 0), |node, first| {
+        is_well_formed(case, &self.entries(&case.nodes, 0), |node, first| {
             let role = if node == STORE { Role::Store } else { Role::Worker };
             Config { role, store: STORE, ..first }
         }) && (case.nodes.len() > 2 || case.lost().next().is_none())
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
-            let judged = seen.hear(&scene.history().events).and_then(|()| match scene.changed() {
-                Some(STORE) => seen.look(&N::durable(scene.durable(STORE))),
-                _ => Ok(()),
-            });
+            let judged =
+                seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
+                    Some(STORE) => seen.check_log(&N::durable(scene.durable(STORE))),
+                    _ => Ok(()),
+                });
             Verdict::from(judged)
         }
     }
@@ -196,18 +196,20 @@ where
 
     fn check(&self, run: &Run<N>) -> Verdict {
         let durable = N::durable(run.durable(STORE));
-        linearizable(&Books, &with_last_look(run.history(), &durable, run.now())).and_then(|| {
-            let mut seen = Seen::default();
-            let judged = seen.hear(&run.history().events);
+        linearizable(&Books, &with_final_reads(run.history(), &durable, run.now())).and_then(|| {
+            let mut seen = Observed::default();
+            let judged = seen.check_events(&run.history().events);
             Verdict::from(
-                judged.and_then(|()| seen.look(&durable)).and_then(|()| seen.updates.checker.end()),
+                judged
+                    .and_then(|()| seen.check_log(&durable))
+                    .and_then(|()| seen.updates.checker.end()),
             )
         })
     }
 }
 
 /// Returns the history with a final read of every written item appended.
-fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
+fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
     let mut rows = Map::new();
     for written in &durable.written {
         rows.insert(written.item, written.row);
@@ -223,24 +225,24 @@ fn with_last_look(history: &History<Op, Ret>, durable: &Durable, at: u64) -> His
 }
 
 /// The invariant's state: the requests, responses and writes checked so far.
-struct Seen {
+struct Observed {
     updates: Updates<Op, Ret>,
     stock: Ledger<Item>,
     looked: usize,
 }
 
-impl Default for Seen {
+impl Default for Observed {
     fn default() -> Self {
         Self { updates: Updates::default(), stock: Ledger::new([]), looked: 0 }
     }
 }
 
-impl Seen {
-    fn hear(&mut self, events: &[Event<Op, Ret>]) -> Judged {
+impl Observed {
+    fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         self.updates.read(events, Op::only_reads)
     }
 
-    fn look(&mut self, durable: &Durable) -> Judged {
+    fn check_log(&mut self, durable: &Durable) -> Judged {
         for written in &durable.written[self.looked..] {
             self.updates.checker.effect(written.operation.call)?;
             self.stock.balance(&written.item, written.row.stock)?;

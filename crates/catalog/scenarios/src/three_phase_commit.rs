@@ -63,14 +63,14 @@ pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
         ])),
         ..Shape::default()
     };
-    let about = "three-phase commit without synchrony: false suspicions split it, and no crash";
+    let about = "three-phase commit without synchrony: false suspicions split the outcome";
     let setup = FreeVotes { timing, ..FreeVotes::PLAIN };
     Trial::exhibit("naive::three_phase_commit_asynchronous", about, shape, setup)
 }
 
 /// Broken: confirms only after executing.
 pub fn version_a() -> Trial<ThreePhaseCommitA, FreeVotes> {
-    let about = "each participant is asked three times and decides, last after it has executed";
+    let about = "no decision: each participant acts on its own answer in every round";
     FreeVotes::exhibit("naive::three_phase_commit_a", about)
 }
 
@@ -82,7 +82,7 @@ pub fn version_b() -> Trial<ThreePhaseCommitB, FreeVotes> {
 
 /// Broken: reports a committed transaction as failed.
 pub fn version_c() -> Trial<ThreePhaseCommitC, FreeVotes> {
-    let about = "commits, and has failed if a confirmation of that is missing";
+    let about = "commits, then reports failure if a confirmation is missing";
     FreeVotes::exhibit("naive::three_phase_commit_c", about)
 }
 

@@ -29,7 +29,7 @@ use history::{Actor, Event, History, Outcome, What};
 use moments::judge;
 use node::{Dice, Map, Node, NodeId, Observe, RequestId};
 use parcels::Parcels;
-use parties::Seen;
+use parties::Observed;
 use patients::Patients;
 use proptest::prelude::*;
 use protocols::Percolator;
@@ -101,26 +101,26 @@ pub fn percolator() -> Trial<Percolator, Transactions> {
 
 /// Percolator on registers, whose writes overwrite earlier values.
 pub fn registers() -> Trial<Percolator, Transactions> {
-    let about = "the same on registers, where a write leaves nothing of the one before";
+    let about = "Percolator on registers, whose writes overwrite earlier values";
     Trial::new("percolator_registers", about, shape(), Transactions::snapshot(Workload::Registers))
 }
 
 /// The bank over Percolator, with snapshot reads of all accounts.
 pub fn bank() -> Trial<Percolator, Transactions> {
-    let about = "the bank over the same: a sum is read from a snapshot, and locks nothing";
+    let about = "the bank over Percolator: sums are read from snapshots, without locks";
     Trial::new("percolator_bank", about, shape(), Transactions::snapshot(Workload::Bank))
 }
 
 /// Percolator made serializable by also writing the keys that it reads.
 pub fn serializable() -> Trial<Percolator, Transactions> {
-    let about = "the same with its serializable option: what is read is written back, as it was";
+    let about = "Percolator made serializable by writing back the keys that it reads";
     let setup = Transactions::serializable(Workload::Lists);
     Trial::new("percolator_serializable", about, shape(), setup)
 }
 
 /// Broken: snapshot isolation checked for serializability, which finds write skew.
 pub fn write_skew() -> Trial<Percolator, Transactions> {
-    let about = "snapshot isolation taken for serializable: two read what the other one writes";
+    let about = "snapshot isolation mistaken for serializability: write skew";
     let setup = Transactions {
         level: Level::STRICT_SERIALIZABLE,
         ..Transactions::snapshot(Workload::Lists)
@@ -149,7 +149,8 @@ pub fn patients() -> Trial<Percolator, Transactions> {
 
 /// Broken: the on-call rule under snapshot isolation.
 pub fn both_leave() -> Trial<Percolator, Transactions> {
-    let about = "doctors on call under snapshot isolation: each leaves, for another one stays";
+    let about =
+        "doctors on call under snapshot isolation: each leaves, expecting the other to stay";
     let setup = Transactions::snapshot(Workload::Patients);
     Trial::exhibit("naive::on_call_snapshot", about, shape(), setup)
 }
@@ -162,7 +163,7 @@ pub fn parcels() -> Trial<Percolator, Transactions> {
 
 /// Broken: the last scan to arrive wins.
 pub fn last_event() -> Trial<Percolator, Transactions> {
-    let about = "parcels whose status is what the last event says, however late that comes";
+    let about = "a parcel's status is set by the last event to arrive, however stale";
     let setup = Transactions::snapshot(Workload::Parcels { looks: false });
     Trial::exhibit("naive::parcels_last_event", about, shape(), setup)
 }
@@ -357,10 +358,10 @@ where
     }
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         move |scene: &dyn Scene<N>| {
-            let judged = seen.hear(scene).and_then(|()| match scene.changed() {
-                Some(node) => seen.look(scene, node),
+            let judged = seen.check_events(scene).and_then(|()| match scene.changed() {
+                Some(node) => seen.check_log(scene, node),
                 None => Ok(()),
             });
             Verdict::from(judged)
@@ -387,17 +388,19 @@ where
         let versions = versions(&written);
         match self.setup.workload {
             Workload::Lists => {
-                let history = last_look(run, &versions, |step, element, list| match step.action {
-                    Action::Append => ListOp::Append(step.key, element),
-                    _ => ListOp::Read(step.key, list.map(<[i64]>::to_vec)),
-                });
+                let history =
+                    with_final_reads(run, &versions, |step, element, list| match step.action {
+                        Action::Append => ListOp::Append(step.key, element),
+                        _ => ListOp::Read(step.key, list.map(<[i64]>::to_vec)),
+                    });
                 judged(&list_append(&history), self.setup.level)
             }
             Workload::Registers => {
-                let history = last_look(run, &versions, |step, element, list| match step.action {
-                    Action::Write => RwOp::Write(step.key, element),
-                    _ => RwOp::Read(step.key, list.and_then(|list| list.last().copied())),
-                });
+                let history =
+                    with_final_reads(run, &versions, |step, element, list| match step.action {
+                        Action::Write => RwOp::Write(step.key, element),
+                        _ => RwOp::Read(step.key, list.and_then(|list| list.last().copied())),
+                    });
                 let orders: Lists =
                     versions.iter().map(|(key, lists)| (*key, lists.concat())).collect();
                 let orders = orders.iter().map(|(key, order)| (key, order.as_slice()));
@@ -449,7 +452,7 @@ fn versions(written: &Written) -> Map<Key, Vec<Vec<i64>>> {
 }
 
 /// Translates the history for the isolation checker, and appends a final read of all keys.
-fn last_look<N, M>(
+fn with_final_reads<N, M>(
     run: &Run<N>,
     versions: &Map<Key, Vec<Vec<i64>>>,
     word: impl Fn(Step, i64, Option<&[i64]>) -> M,

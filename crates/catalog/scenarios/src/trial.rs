@@ -73,9 +73,9 @@ pub(crate) use common_methods;
 
 /// The number of log records already checked, per node.
 #[derive(Default)]
-pub(crate) struct Looked(Map<NodeId, usize>);
+pub(crate) struct LogCursor(Map<NodeId, usize>);
 
-impl Looked {
+impl LogCursor {
     /// Returns the durable state of the records that `node` has logged since the last call.
     pub(crate) fn news<N: Observe>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> N::Durable {
         let log = scene.durable(node);

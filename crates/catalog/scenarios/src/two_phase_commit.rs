@@ -1,7 +1,7 @@
 //! Two-phase commit with presumed abort or presumed commit: free votes on up to four participants,
 //! checked for AC1 to AC5.
 
-use crate::commit::{self, Cast, Commit};
+use crate::commit::{self, Commit, Roles};
 use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -65,7 +65,7 @@ pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
         ],
         ..Shape::default()
     };
-    let about = "two-phase commit, presumed commit: no acks for it, and none is without a record";
+    let about = "two-phase commit, presumed commit: commits need no acks, aborts are logged";
     let timing = |dice: &mut Dice| Config { presume: Presume::Commit, ..commit::timing(dice) };
     Trial::new("presumed_commit", about, shape, FreeVotes { timing, ..FreeVotes::PLAIN })
 }
@@ -78,7 +78,7 @@ pub fn version_a() -> Trial<TwoPhaseCommitA, FreeVotes> {
 
 /// Broken: executes before deciding.
 pub fn version_b() -> Trial<TwoPhaseCommitB, FreeVotes> {
-    let about = "decides by the results, when all have executed";
+    let about = "participants execute before the coordinator decides";
     FreeVotes::exhibit("naive::two_phase_commit_b", about)
 }
 
@@ -90,7 +90,7 @@ pub fn version_c() -> Trial<TwoPhaseCommitC, FreeVotes> {
 
 /// Broken: leaves prepared participants without a decision.
 pub fn version_d() -> Trial<TwoPhaseCommitD, FreeVotes> {
-    let about = "a No ends it, and nobody tells those that are prepared";
+    let about = "after a No, the prepared participants are never told";
     FreeVotes::exhibit("naive::two_phase_commit_d", about)
 }
 
@@ -138,7 +138,7 @@ impl<N: Commit> Scenario for Trial<N, FreeVotes> {
     }
 
     fn fit(&self, op: &mut Op, nodes: &[Config]) {
-        let participants = Cast::of(nodes).participants.len().max(1) as u16;
+        let participants = Roles::of(nodes).participants.len().max(1) as u16;
         op.items.iter_mut().for_each(|item| item.at %= participants);
     }
 
@@ -151,7 +151,7 @@ impl<N: Commit> Scenario for Trial<N, FreeVotes> {
     }
 
     fn role(&self, nodes: &[Config], node: NodeId) -> String {
-        Cast::of(nodes).role(node)
+        Roles::of(nodes).role(node)
     }
 
     fn valid(&self, case: &CaseFor<Self>) -> bool {

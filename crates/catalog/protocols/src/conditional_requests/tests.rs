@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::conditions::evaluate;
 use super::*;
@@ -36,7 +36,7 @@ fn some(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-/// A request with these two conditions; an empty one is none.
+/// Builds a request with these two conditions. An empty string omits the header.
 fn request(method: Method, if_match: &str, if_none_match: &str) -> Request {
     Request {
         exchange: exchange(1, 1),
@@ -52,7 +52,7 @@ fn response(nth: u32, status: u16, tag: &str, entries: Option<Vec<Entry>>) -> Re
     Response { exchange: exchange(1, nth), status, tag: some(tag), entries }
 }
 
-/// It says nothing of marks.
+/// Creates a node whose effects omit marks.
 fn machine(role: Role) -> Machine<ConditionalRequests> {
     let mut machine = Machine::new(AGENT, config(role));
     machine.ignore = &[EffectKind::Mark];
@@ -63,7 +63,7 @@ fn answer(agent: &mut Machine<ConditionalRequests>, response: Response) -> Effec
     agent.deliver(AGENT, Msg::Response(response))
 }
 
-/// The status that an origin answers, and the tag that is there then.
+/// Returns the status and entity tag of the origin's response.
 fn status(origin: &mut Machine<ConditionalRequests>, request: Request) -> (u16, String) {
     let effects = origin.deliver(AGENT, Msg::Request(request));
     match effects.last() {
@@ -104,7 +104,7 @@ fn conditions_hold_as_the_standard_says() {
         // 9.5
         (Get, "\"2\"", "\"1\"", "\"1\"", Err(412)),
         (Put, "\"1\"", "*", "\"1\"", Err(412)),
-        // what is no tag is nobody's, and what is no header's text is refused
+        // A malformed tag matches nothing, and invalid header text is rejected.
         (Put, "1", "", "\"1\"", Err(412)),
         (Put, "\n", "", "\"1\"", Err(400)),
     ];
@@ -156,7 +156,7 @@ fn writing(tag: &str, entries: Vec<Entry>) -> Machine<ConditionalRequests> {
     agent
 }
 
-/// 9.2: in place of what was read; where nothing was, only if nothing is.
+/// 9.2: a write is conditional on the tag that was read, or on the record's absence.
 #[test]
 fn an_agent_says_what_it_has_read() {
     let put = |status, entries: Option<Vec<Entry>>, tag: &str| {
@@ -176,7 +176,7 @@ fn an_agent_says_what_it_has_read() {
     assert_eq!(nothing.entries, Some(vec![entry(1)]));
 }
 
-/// That a write was refused does not say that it was not done.
+/// A rejected write may still have been applied.
 #[test]
 fn after_412_the_record_says_whether_it_was_done() {
     let mut agent = writing("\"4\"", vec![entry(7)]);
@@ -188,7 +188,7 @@ fn after_412_the_record_says_whether_it_was_done() {
     assert_eq!(effects, [Effect::CancelTimer(Timer::Next(id(1))), done]);
 }
 
-/// After so many conflicts, and a read without the entry, it fails.
+/// An agent fails after too many conflicts and a read without its entry.
 #[test]
 fn an_agent_gives_up_after_conflicts() {
     let mut agent = writing("\"4\"", vec![]);
@@ -223,7 +223,7 @@ fn a_copy_is_taken_for_the_tag_that_it_has() {
     assert_eq!(effects, [Effect::CancelTimer(Timer::Next(id(1))), seen]);
 }
 
-/// 9.4: who does not say what it has seen is refused.
+/// 9.4: a write without a condition is rejected.
 #[test]
 fn an_unconditional_write_is_refused() {
     let mut agent = machine(Role::Agent);

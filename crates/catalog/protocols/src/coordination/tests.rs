@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::tree::{Kind, Result};
 use super::*;
@@ -37,7 +37,7 @@ fn swap(value: u32) -> Op {
     Op::Swap { item: ITEM, value }
 }
 
-/// What the clients of a worker were told.
+/// Returns the responses that a worker has sent to clients.
 fn told(cluster: &Cluster<ZooKeeper>, worker: NodeId) -> Vec<Ret> {
     let ret = |(_, answer)| match answer {
         node::Answer::Ok(ret) => ret,
@@ -88,7 +88,7 @@ fn one_holder_comes_after_the_other() {
     assert!(locks.is_empty(), "5.15: {locks:?}");
 }
 
-/// The first decision stands, and who comes later hears it.
+/// The first decision wins, and later proposals receive it.
 #[test]
 fn a_transaction_has_one_outcome() {
     let mut cluster = cluster();
@@ -103,7 +103,7 @@ fn a_transaction_has_one_outcome() {
     assert_eq!(told(&cluster, WORKERS[0]), [Ret::Undecided, decided, decided, decided]);
 }
 
-/// Its ephemeral nodes go in the same change, and it makes no others.
+/// Closing a session deletes its ephemeral znodes in the same change, and prevents new ones.
 #[test]
 fn nothing_outlives_a_session() {
     let mut tree = Tree::default();
@@ -135,7 +135,6 @@ fn a_release_wakes_one_worker() {
     assert!(matches!(looks[..], [Msg::Look { look, .. }] if look == list), "{looks:?}");
 }
 
-/// 5.13
 #[test]
 fn a_worker_whose_node_has_gone_begins_again() {
     let asks = answer_to(&mut in_line(), children(&[8]));
@@ -143,7 +142,7 @@ fn a_worker_whose_node_has_gone_begins_again() {
     assert!(asks.iter().all(create) && asks.len() == 1, "{asks:?}");
 }
 
-/// Until the client asks for something else: messages are lost.
+/// A notification may be lost, so it is repeated until the client's next request.
 #[test]
 fn a_watch_is_told_until_it_is_heard() {
     let mut cluster = cluster();

@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -29,7 +29,7 @@ fn seen(dots: &[Dot]) -> Seen {
     seen
 }
 
-/// It says nothing of marks.
+/// Creates a replica whose effects omit marks.
 fn replica(me: NodeId) -> Machine<AntiEntropy> {
     let mut replica = Machine::new(me, config());
     assert_eq!(replica.done, [ROUND]);
@@ -41,7 +41,7 @@ fn replica(me: NodeId) -> Machine<AntiEntropy> {
 const ROUND: Effect<AntiEntropy> =
     Effect::SetTimer { after: INTERVAL, timer: Timer::Round, background: true };
 
-/// What it sends upon a message, which is at most one.
+/// Delivers a message, and returns the reply if there is one.
 fn answer(replica: &mut Machine<AntiEntropy>, from: NodeId, msg: Msg) -> Option<Msg> {
     let sent = sent(&replica.deliver(from, msg));
     assert!(sent.len() <= 1 && sent.iter().all(|(to, _)| *to == from), "{sent:?}");
@@ -57,12 +57,12 @@ fn edit(replica: &mut Machine<AntiEntropy>, call: u32, value: u32) {
     replica.fire(Timer::Save(request(call)));
 }
 
-/// Whom it tells in a round, and what.
+/// Runs a round, and returns the digest and its recipient.
 fn digest(replica: &mut Machine<AntiEntropy>) -> (NodeId, Msg) {
     sent(&replica.fire(Timer::Round)).pop().expect("a round tells somebody")
 }
 
-/// The values that stand there.
+/// Returns the values of the record's siblings.
 fn values(replica: &mut Machine<AntiEntropy>) -> Vec<u32> {
     let effects = replica.request(request(99), Op::Read { key: KEY });
     let [Effect::Reply(_, Answer::Ok(Ret::Siblings(siblings)))] = &effects[..] else {
@@ -75,7 +75,7 @@ fn thinks(call: u32) -> Effect<AntiEntropy> {
     Effect::SetTimer { after: THOUGHT, timer: Timer::Save(request(call)), background: false }
 }
 
-/// The other one turns to this one, until nobody has anything to say.
+/// Runs an exchange between two replicas to completion.
 fn sync(here: &mut Machine<AntiEntropy>, there: &mut Machine<AntiEntropy>) -> Vec<&'static str> {
     let mut msg = Some(digest(here).1);
     let mut said = Vec::new();
@@ -89,7 +89,7 @@ fn sync(here: &mut Machine<AntiEntropy>, there: &mut Machine<AntiEntropy>) -> Ve
     said
 }
 
-/// Upon a write: force it, and say so. The bound of its stamp is forced before it.
+/// A write is forced before it is acknowledged, after the bound on its timestamp.
 #[test]
 fn a_write_is_on_disk_before_it_is_acknowledged() {
     let mut ann = replica(ANN);
@@ -116,7 +116,7 @@ fn a_write_is_on_disk_before_it_is_acknowledged() {
     assert_eq!(values(&mut ann), [7, 8]);
 }
 
-/// Upon an edit: keep in mind what has been seen; that is what the version takes the place of.
+/// An edit replaces exactly the versions that it read.
 #[test]
 fn an_edit_replaces_what_its_editor_has_read() {
     let mut ann = replica(ANN);
@@ -192,7 +192,7 @@ fn what_has_come_is_on_disk_before_it_is_told_of() {
     assert_eq!(bob.node.store.seen.of(BOB), 2, "its own writes go on from where they were");
 }
 
-/// From time to time, to one of the others after another.
+/// Successive rounds go to each other replica in turn.
 #[test]
 fn rounds_go_round() {
     let mut bob = replica(BOB);
@@ -213,7 +213,7 @@ fn who_is_too_far_ahead_is_refused() {
     assert_eq!(values(&mut ann), [1]);
 }
 
-/// The bound below which a life's stamps stay is forced before a stamp goes out.
+/// The bound on an incarnation's timestamps is forced before any is sent.
 #[test]
 fn a_later_life_stamps_later() {
     let mut ann = replica(ANN);

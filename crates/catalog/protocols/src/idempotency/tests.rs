@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::idempotency::Body;
@@ -114,7 +114,7 @@ fn a_late_worker_is_fenced_off() {
     );
 }
 
-/// 8.7: what is done is forgotten after its TTL, and never done again; what runs stays.
+/// 8.7: a finished key expires after its TTL and is never run again. A running one stays.
 #[test]
 fn an_expired_key_does_nothing() {
     let mut store = machine(Role::Store);

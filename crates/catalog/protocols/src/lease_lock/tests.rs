@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::ms;
@@ -34,7 +34,7 @@ fn ask(machine: &mut Machine<LeaseLock>, id: RequestId) -> Effects {
     machine.request(id, Op::Increment(X))
 }
 
-/// As [`sent`], of a handler that writes nothing.
+/// Like [`sent`], but for a handler that must not force anything.
 fn unforced(effects: &[Effect<LeaseLock>]) -> Vec<(NodeId, Msg)> {
     let writes = |effect: &Effect<LeaseLock>| {
         matches!(effect, Effect::Force(_) | Effect::Persist(_) | Effect::Snapshot(_))

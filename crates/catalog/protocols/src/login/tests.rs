@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -126,7 +126,7 @@ fn l5_a_session_that_has_ended_never_begins() {
     assert_eq!(sessions(&device), [], "a copy of the login, behind the logout");
 }
 
-/// What a session's end was is forgotten in a crash, and so is what it began with.
+/// A crash forgets that a session ended, so grants from before it are ignored.
 #[test]
 fn l5_a_later_life_hears_no_granted_to_an_earlier_one() {
     let mut device = with_session();

@@ -31,7 +31,7 @@ pub trait Version: Default + 'static {
 
 /// A coordinator or a participant that follows the rules `V`.
 pub struct Site<V> {
-    pub(super) desk: Desk,
+    pub(super) txs: TxTable,
     pub(super) store: Store,
     pub(super) timeout: Duration,
     pub(super) state: V,
@@ -40,7 +40,7 @@ pub struct Site<V> {
 impl<V: Version> Site<V> {
     /// Starts a transaction, and sends each participant its work.
     pub(super) fn begin(&mut self, request: RequestId, op: Op, cx: &mut Cx<Self>) {
-        let Some((tx, parts)) = self.desk.begin(request, op, cx) else { return };
+        let Some((tx, parts)) = self.txs.begin(request, op, cx) else { return };
         for (to, work) in parts {
             cx.send(to, V::first_message(tx, request, work));
         }
@@ -56,8 +56,8 @@ impl<V: Version> Node for Site<V> {
     type Timer = TxId;
 
     fn new(_: NodeId, config: &Config) -> Self {
-        let (desk, store) = (Desk::new(config), Store::new(config));
-        Self { desk, store, timeout: config.vote_timeout, state: V::default() }
+        let (txs, store) = (TxTable::new(config), Store::new(config));
+        Self { txs, store, timeout: config.vote_timeout, state: V::default() }
     }
 
     fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {
@@ -89,8 +89,8 @@ impl<V: Version> Observe for Site<V> {
 
     fn view(&self) -> View {
         View {
-            undecided: self.desk.running.keys().copied().collect(),
-            decisions: self.desk.decisions.iter().map(|(tx, outcome)| (*tx, *outcome)).collect(),
+            undecided: self.txs.running.keys().copied().collect(),
+            decisions: self.txs.decisions.iter().map(|(tx, outcome)| (*tx, *outcome)).collect(),
             in_doubt: self.store.prepared.keys().copied().collect(),
             locks: self.store.locks.iter().map(|(key, holder)| (*key, *holder)).collect(),
             ..View::default()
@@ -245,7 +245,7 @@ impl Store {
 }
 
 /// A coordinator's table of transactions.
-pub(super) struct Desk {
+pub(super) struct TxTable {
     participants: Vec<NodeId>,
     next: u32,
     running: Map<TxId, Running>,
@@ -263,7 +263,7 @@ pub(super) struct Running {
     answers: Map<NodeId, Option<Vec<i64>>>,
 }
 
-impl Desk {
+impl TxTable {
     pub(super) fn new(config: &Config) -> Self {
         let participants = match &config.role {
             Role::Coordinator { participants, .. } => participants.clone(),

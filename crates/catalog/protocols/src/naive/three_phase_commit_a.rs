@@ -58,7 +58,7 @@ impl Version for Rules {
             }
             // The answers are ignored: each participant checks again when it executes.
             Msg::Ack { tx, can: _ } => {
-                let Some(running) = site.desk.running(tx) else { return };
+                let Some(running) = site.txs.running(tx) else { return };
                 let acks = site.state.acks.entry(tx).or_default();
                 if acks.insert(from) && acks.len() == running.parts.len() {
                     running.parts.iter().for_each(|to| cx.send(*to, Msg::Execute { tx }));
@@ -79,8 +79,8 @@ impl Version for Rules {
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {
-                if site.desk.answer(tx, from, values).is_some()
-                    && let Some(running) = site.desk.running(tx)
+                if site.txs.answer(tx, from, values).is_some()
+                    && let Some(running) = site.txs.running(tx)
                 {
                     running.parts.iter().for_each(|to| cx.send(*to, Msg::Confirm { tx }));
                 }
@@ -100,16 +100,16 @@ impl Version for Rules {
 
 impl ThreePhaseCommitA {
     fn on_confirmed(&mut self, tx: TxId, from: NodeId, can: bool, cx: &mut Cx<Self>) {
-        let Some(running) = self.desk.running(tx) else { return };
+        let Some(running) = self.txs.running(tx) else { return };
         let confirms = self.state.confirms.entry(tx).or_default();
         confirms.insert(from, can);
         if confirms.len() < running.parts.len() {
             return;
         }
         let everywhere = confirms.values().all(|can| *can);
-        let Some(running) = self.desk.close(tx, None) else { return };
+        let Some(running) = self.txs.close(tx, None) else { return };
         match everywhere {
-            true => cx.reply(running.request, self.desk.committed(&running)),
+            true => cx.reply(running.request, self.txs.committed(&running)),
             false => cx.fail(running.request, "not confirmed everywhere"),
         }
     }

@@ -50,7 +50,7 @@ impl Version for Rules {
                 cx.send(from, Msg::Ready { tx, values });
             }
             Msg::Ready { tx, values } => {
-                if let Some(all) = site.desk.answer(tx, from, values) {
+                if let Some(all) = site.txs.answer(tx, from, values) {
                     site.finish(tx, all, cx);
                 }
             }
@@ -68,12 +68,12 @@ impl Version for Rules {
 impl ThreePhaseCommitB {
     fn finish(&mut self, tx: TxId, ready: bool, cx: &mut Cx<Self>) {
         let decision = if ready { Outcome::Commit } else { Outcome::Abort };
-        let Some(running) = self.desk.close(tx, Some(decision)) else { return };
+        let Some(running) = self.txs.close(tx, Some(decision)) else { return };
         if !ready {
             return cx.fail(running.request, "not all are ready");
         }
         running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx }));
         running.parts.iter().for_each(|to| cx.send(*to, Msg::Rollback { tx }));
-        cx.reply(running.request, self.desk.committed(&running));
+        cx.reply(running.request, self.txs.committed(&running));
     }
 }

@@ -67,9 +67,9 @@ impl Version for Rules {
                 cx.send(from, Msg::Ready { tx, values });
             }
             Msg::Ready { tx, values } => {
-                let Some(ready) = site.desk.answer(tx, from, values) else { return };
+                let Some(ready) = site.txs.answer(tx, from, values) else { return };
                 let decision = ready.then_some(Outcome::Commit);
-                let Some(running) = site.desk.close(tx, decision) else { return };
+                let Some(running) = site.txs.close(tx, decision) else { return };
                 if ready {
                     return site.commit(tx, running, cx);
                 }
@@ -91,7 +91,7 @@ impl Version for Rules {
                 if confirms.len() == running.parts.len()
                     && let Some((running, _)) = site.state.confirms.remove(&tx)
                 {
-                    cx.reply(running.request, site.desk.committed(&running));
+                    cx.reply(running.request, site.txs.committed(&running));
                 }
             }
         }

@@ -52,7 +52,7 @@ impl Version for Rules {
             }
             // The answers are ignored: each participant checks again when it executes.
             Msg::Ack { tx, can: _ } => {
-                let Some(running) = site.desk.running(tx) else { return };
+                let Some(running) = site.txs.running(tx) else { return };
                 let acks = site.state.acks.entry(tx).or_default();
                 if !acks.contains(&from) {
                     acks.push(from);
@@ -76,11 +76,11 @@ impl Version for Rules {
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {
-                let Some(everywhere) = site.desk.answer(tx, from, values) else { return };
-                let Some(running) = site.desk.close(tx, None) else { return };
+                let Some(everywhere) = site.txs.answer(tx, from, values) else { return };
+                let Some(running) = site.txs.close(tx, None) else { return };
                 site.state.acks.remove(&tx);
                 match everywhere {
-                    true => cx.reply(running.request, site.desk.committed(&running)),
+                    true => cx.reply(running.request, site.txs.committed(&running)),
                     false => cx.fail(running.request, "not executed everywhere"),
                 }
             }

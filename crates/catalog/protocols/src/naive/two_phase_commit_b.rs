@@ -51,7 +51,7 @@ impl Version for Rules {
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {
-                if let Some(all) = site.desk.answer(tx, from, values) {
+                if let Some(all) = site.txs.answer(tx, from, values) {
                     site.decide(tx, all, cx);
                 }
             }
@@ -65,12 +65,12 @@ impl Version for Rules {
 impl TwoPhaseCommitB {
     fn decide(&mut self, tx: TxId, agree: bool, cx: &mut Cx<Self>) {
         let decision = if agree { Outcome::Commit } else { Outcome::Abort };
-        let Some(running) = self.desk.close(tx, Some(decision)) else { return };
+        let Some(running) = self.txs.close(tx, Some(decision)) else { return };
         for to in &running.parts {
             cx.send(*to, if agree { Msg::Confirm { tx } } else { Msg::Cancel { tx } });
         }
         match decision {
-            Outcome::Commit => cx.reply(running.request, self.desk.committed(&running)),
+            Outcome::Commit => cx.reply(running.request, self.txs.committed(&running)),
             Outcome::Abort => cx.fail(running.request, "the results do not agree"),
         }
     }

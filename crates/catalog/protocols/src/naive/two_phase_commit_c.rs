@@ -48,9 +48,9 @@ impl Version for Rules {
             },
             // Commits on the first `Prepared`, without waiting for the others.
             Msg::Prepared { tx, values } => {
-                site.desk.answer(tx, from, Some(values));
-                if let Some(running) = site.desk.close(tx, Some(Outcome::Commit)) {
-                    cx.reply(running.request, site.desk.committed(&running));
+                site.txs.answer(tx, from, Some(values));
+                if let Some(running) = site.txs.close(tx, Some(Outcome::Commit)) {
+                    cx.reply(running.request, site.txs.committed(&running));
                 }
                 cx.send(from, Msg::Committed { tx });
             }

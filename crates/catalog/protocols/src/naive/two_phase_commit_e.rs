@@ -51,15 +51,15 @@ impl Version for Rules {
             },
             // Decided, logged, and told to the client alone.
             Msg::Commit { tx, values } => {
-                site.desk.answer(tx, from, Some(values));
-                if let Some(running) = site.desk.close(tx, Some(Outcome::Commit)) {
+                site.txs.answer(tx, from, Some(values));
+                if let Some(running) = site.txs.close(tx, Some(Outcome::Commit)) {
                     let (request, writers) = (running.request, running.writers.clone());
                     cx.force(Record::Decided { tx, request, writers });
-                    cx.reply(request, site.desk.committed(&running));
+                    cx.reply(request, site.txs.committed(&running));
                 }
             }
             Msg::Rollback { tx } => {
-                if let Some(running) = site.desk.close(tx, Some(Outcome::Abort)) {
+                if let Some(running) = site.txs.close(tx, Some(Outcome::Abort)) {
                     cx.fail(running.request, "rolled back");
                 }
             }

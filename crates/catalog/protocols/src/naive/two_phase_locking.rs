@@ -50,7 +50,7 @@ impl Version for Rules {
                 site.lock(cx);
             }
             Msg::Locked { tx, values } => {
-                if let Some(all) = site.desk.answer(tx, from, values) {
+                if let Some(all) = site.txs.answer(tx, from, values) {
                     site.finish(tx, all, cx);
                 }
             }
@@ -86,12 +86,12 @@ impl TwoPhaseLocking {
 
     fn finish(&mut self, tx: TxId, all: bool, cx: &mut Cx<Self>) {
         let decision = if all { Outcome::Commit } else { Outcome::Abort };
-        let Some(running) = self.desk.close(tx, Some(decision)) else { return };
+        let Some(running) = self.txs.close(tx, Some(decision)) else { return };
         for to in &running.parts {
             cx.send(*to, if all { Msg::Commit { tx } } else { Msg::Abort { tx } });
         }
         match all {
-            true => cx.reply(running.request, self.desk.committed(&running)),
+            true => cx.reply(running.request, self.txs.committed(&running)),
             false => cx.fail(running.request, "somebody cannot"),
         }
     }

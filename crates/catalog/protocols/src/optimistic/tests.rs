@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::stock::OPENING;
@@ -29,7 +29,7 @@ fn sale(expected: Version) -> Update {
     Update { item: ITEM, expected, row, ret }
 }
 
-/// It says nothing of marks.
+/// Creates a node whose effects omit marks.
 fn machine(role: Role) -> Machine<Optimistic> {
     let mut machine = Machine::new(WORKER, config(role));
     machine.ignore = &[EffectKind::Mark];
@@ -89,7 +89,7 @@ fn a_value_that_is_the_same_again_is_a_conflict() {
     assert_eq!(effects, [told(Msg::Conflict { attempt: attempt(3, 1) })]);
 }
 
-/// 6.2: on conflict repeat the whole, with fresh reads; capped.
+/// 6.2: a conflict restarts from a fresh read, a limited number of times.
 #[test]
 fn a_conflict_begins_from_the_read_and_not_for_ever() {
     let mut worker = writing();

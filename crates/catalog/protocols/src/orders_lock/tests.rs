@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::orders::{self, NUMBER, ORDER, SHIPPING};
@@ -19,7 +19,7 @@ fn config(role: Role) -> Config {
     Config { patience: Duration::from_millis(50), locks: Some(locks), ..orders::config(role) }
 }
 
-/// It says what is forced, sent and replied.
+/// Creates a node whose effects include only forces, sends and replies.
 fn machine(role: Role) -> Machine<OrdersLock> {
     use EffectKind::{CancelTimer, Complete, Invoke, Mark, Persist, SetTimer};
     let mut machine = Machine::new(WORKERS[0], config(role));
@@ -110,7 +110,7 @@ fn an_order_that_is_called_off_is_undone_from_the_charge_on() {
     assert_eq!(worker.deliver(WORKERS[0], undone(Step::Reserve)), [write(stage, 2)]);
 }
 
-/// What is paid is completed, whoever calls it off.
+/// A paid order completes even if it is cancelled.
 #[test]
 fn a_paid_order_goes_on() {
     let (mut worker, effects) = worker(2, Some((ORDER, Stage::Paid)));
@@ -167,7 +167,7 @@ fn a_step_that_comes_late_is_refused() {
     assert_eq!(payment.durable(), Durable::default());
 }
 
-/// What is undone is not done by a copy.
+/// A duplicate does not redo an undone step.
 #[test]
 fn an_undone_step_stays_undone() {
     let (step, order) = (Step::Reserve, ORDER);
@@ -182,7 +182,7 @@ fn an_undone_step_stays_undone() {
     assert_eq!(stock.durable().moves, moves);
 }
 
-/// An order only goes on, and what is left alone is handed to one worker after the other.
+/// An order's stage only advances, and an idle order goes to each worker in turn.
 #[test]
 fn the_state_of_an_order_only_goes_on() {
     let mut shipping = machine(Role::Shipping);

@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::orders::{NUMBER, ORDER, PAYMENT, SHIPPING, STOCK, config};
@@ -40,7 +40,7 @@ fn compensated(orchestrator: &mut Machine<Saga>, step: Step) -> Effects {
     orchestrator.deliver(from, Msg::Compensated { step, number: NUMBER })
 }
 
-/// At a service: what it answers to a call, and what it has forced before.
+/// Calls a service, and returns its response and the records forced before it.
 fn called(service: &mut Machine<Saga>, msg: Msg) -> (Vec<Record>, Vec<(NodeId, Msg)>) {
     let effects = service.deliver(ORCHESTRATOR, msg);
     (forced(&effects), sent(&effects))
@@ -54,7 +54,7 @@ fn told(call: u32, ret: Ret) -> (RequestId, Answer<Ret>) {
     (request(call), Answer::Ok(ret))
 }
 
-/// Without marks: what is written and sent, in order.
+/// Returns the writes and sends among the effects, in order.
 fn acts(effects: &[Effect<Saga>]) -> Vec<Effect<Saga>> {
     let acts = |effect: &&Effect<Saga>| matches!(effect, Effect::Force(_) | Effect::Send(..));
     effects.iter().filter(acts).cloned().collect()
@@ -150,7 +150,7 @@ fn what_may_be_done_is_compensated() {
     }
 }
 
-/// 11.4: when the pivot is done, nothing but the end is left.
+/// 11.4: after the pivot, the order can only complete.
 #[test]
 fn after_the_pivot_there_is_no_way_back() {
     let mut orchestrator = forward(Step::Sell);
@@ -235,7 +235,7 @@ fn a_compensation_before_its_step_leaves_a_tombstone() {
     assert_eq!(payment.durable(), Durable::default());
 }
 
-/// What checks look at: what was done and undone, and how orders end.
+/// The durable state lists the steps done and undone, and the outcomes.
 #[test]
 fn a_log_tells_what_was_done() {
     let mut stock = machine(Role::Stock);

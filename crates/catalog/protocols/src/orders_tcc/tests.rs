@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::orders::{NUMBER, ORDER, PAYMENT, SHIPPING, STOCK, config};
@@ -17,7 +17,7 @@ fn stock() -> Machine<TryConfirmCancel> {
     Machine::new(STOCK, config(Role::Stock))
 }
 
-/// A branch is told something: what it has forced, and whether it is done.
+/// Calls a branch, and returns the number of forces and whether the call succeeded.
 fn told(branch: &mut Machine<TryConfirmCancel>, call: Call, order: Order) -> (usize, bool) {
     let effects = branch.deliver(COORDINATOR, Msg::Call { call, order });
     match sent(&effects)[..] {
@@ -107,7 +107,7 @@ fn a_refused_try_may_succeed_later() {
     assert_eq!(taken(&stock), 0);
 }
 
-/// What is decided is decided: nobody calls off what is confirmed.
+/// A confirmed order cannot be cancelled.
 #[test]
 fn after_the_decision_there_is_no_way_back() {
     let mut cluster = cluster();
@@ -125,7 +125,7 @@ fn after_the_decision_there_is_no_way_back() {
     assert_eq!(cluster[STOCK].durable().moves.len(), 2, "it is sold");
 }
 
-/// Patience, and a client that calls the order off, cancel what nobody has answered.
+/// A timeout or a client's cancellation aborts an order whose branches are silent.
 #[test]
 fn an_order_without_answers_is_given_up() {
     for cause in [Cause::Late, Cause::Cancelled] {

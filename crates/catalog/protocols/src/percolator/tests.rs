@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 //!
 //! The result of an odd-numbered request is stored on the first tablet, like the key `X`.
 
@@ -18,7 +18,7 @@ const OTHER_TABLET: NodeId = NodeId(2);
 const WORKER: NodeId = NodeId(3);
 const OTHER_WORKER: NodeId = NodeId(4);
 const LOCK_TTL: Duration = Duration::from_millis(100);
-/// At the first tablet, and at the second.
+/// A key on the first tablet. `Y` is on the second.
 const X: Key = Key(0);
 const Y: Key = Key(1);
 
@@ -57,14 +57,14 @@ fn told(reads: &[&[i64]]) -> Answer<Ret> {
     Answer::Ok(Ret { reads: reads.iter().map(|list| list.to_vec()).collect() })
 }
 
-/// The answers of a worker to a request, in all its lives.
+/// Returns a worker's responses to a request, across all its incarnations.
 fn answered(cluster: &Cluster<Percolator>, worker: NodeId, call: u32) -> Vec<Answer<Ret>> {
     let mut answers = answers(&cluster[worker].done);
     answers.retain(|(request, _)| request.call == call);
     answers.into_iter().map(|(_, answer)| answer).collect()
 }
 
-/// A tablet is told something, and says this.
+/// Delivers a message to a tablet, and returns its response.
 fn says(tablet: &mut Machine<Percolator>, msg: Msg) -> Option<Msg> {
     let effects = tablet.deliver(WORKER, msg);
     sent(&effects).pop().map(|(_, msg)| msg)
@@ -129,7 +129,7 @@ fn of_two_at_once_one_writes() {
     assert!(prewrite(&mut tablet, tx(9), row));
 }
 
-/// Upon `Get`: the last that was written by then, unless somebody who began earlier has the lock.
+/// `Get` returns the snapshot's value, unless an older transaction holds the lock.
 #[test]
 fn a_read_sees_the_moment_at_which_it_began() {
     let mut tablet = tablet();
@@ -216,7 +216,7 @@ fn an_operation_is_done_once_whoever_is_asked() {
     assert_eq!(answered(&cluster, OTHER_WORKER, 1), [told(&[&[10]])]);
 }
 
-/// Until a worker that writes `X` and `Y` dies: when this message is under way to that node.
+/// Runs a write of `X` and `Y`, and kills its worker while this message is in flight.
 fn dies_before(kind: &str, to: NodeId) -> Cluster<Percolator> {
     let mut cluster = cluster(Isolation::Snapshot);
     let write = op(&[(X, Action::Write), (Y, Action::Write)]);
@@ -257,7 +257,7 @@ fn what_a_dead_worker_has_not_committed_is_rolled_back() {
     assert_eq!(answered(&cluster, OTHER_WORKER, 2), [told(&[&[], &[]])]);
 }
 
-/// Reply, and tell the other rows, once: when the primary is committed, and not before.
+/// The client and the secondary rows are notified once, after the primary commits.
 #[test]
 fn the_client_hears_when_it_is_decided() {
     let mut cluster = dies_before("Commit", TABLET);
@@ -275,7 +275,7 @@ fn the_client_hears_when_it_is_decided() {
     };
 }
 
-/// A late answer to another question does not count: it would be a moment before the locks.
+/// A late timestamp from an earlier request is ignored, since it could predate the locks.
 #[test]
 fn a_commit_is_stamped_after_its_locks() {
     let mut cluster = cluster(Isolation::Snapshot);
@@ -318,7 +318,7 @@ fn promotion_makes_two_that_read_what_the_other_writes_conflict() {
     }
 }
 
-/// After so many conflicts, fail: and nothing of it is left in the way.
+/// After too many conflicts the operation fails, and leaves no locks.
 #[test]
 fn conflicts_end() {
     let mut cluster = cluster(Isolation::Snapshot);
@@ -371,7 +371,7 @@ fn names_are_given_and_taken_as_posix_says() {
     assert_eq!(answered(&cluster, WORKER, 99), [told(&names)]);
 }
 
-/// The way up from a directory's new place is written back: who moves that one meets it.
+/// A rename writes back the ancestors of its target, so it conflicts with a move of them.
 #[test]
 fn two_directories_are_not_moved_into_each_other() {
     for (isolation, ok) in [(Isolation::Snapshot, 2), (Isolation::Serializable, 1)] {
@@ -386,7 +386,7 @@ fn two_directories_are_not_moved_into_each_other() {
     }
 }
 
-/// Who goes off call relies on another one to stay.
+/// A doctor may go off call only if another stays.
 #[test]
 fn the_last_doctor_stays_on_call() {
     let mut cluster = cluster(Isolation::Serializable);

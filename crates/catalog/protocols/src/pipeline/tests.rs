@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -26,7 +26,7 @@ fn config(role: Role) -> Config {
     }
 }
 
-/// One broker, and Ann, who may have a stand-in.
+/// Creates a cluster with one broker and the worker Ann, optionally with a standby.
 fn cluster(workers: usize) -> Cluster<PartitionedLog> {
     let workers = vec![Role::Worker { partition: 0 }; workers];
     Cluster::new([vec![Role::Coordinator, Role::Broker], workers].concat().into_iter().map(config))
@@ -69,7 +69,7 @@ fn coordinator() -> Machine<PartitionedLog> {
     Machine::new(COORDINATOR, config(Role::Coordinator))
 }
 
-/// Lets workers look for inputs until there are none.
+/// Runs the workers until no inputs are left.
 fn work(cluster: &mut Cluster<PartitionedLog>, worker: NodeId) {
     for _ in 0..3 {
         assert!(cluster.expire(worker, "Next"));
@@ -114,7 +114,7 @@ fn who_starts_aborts_the_transaction_of_the_one_before() {
     assert!(!is_open(&cluster[COORDINATOR]));
 }
 
-/// A stand-in takes over when the epoch has stayed what it is, and then the other one stands by.
+/// A standby takes over when the epoch stalls, and the old worker then stands by.
 #[test]
 fn a_stand_in_takes_over() {
     let mut cluster = cluster(2);
@@ -131,7 +131,7 @@ fn a_stand_in_takes_over() {
     assert_eq!(read(&mut cluster[BROKER]), [2]);
 }
 
-/// A copy of its own record comes behind the marker of its own transaction: nobody else is newer.
+/// A duplicate of its own record arrives after its own marker, which is not a takeover.
 #[test]
 fn a_worker_is_not_fenced_by_its_own_record() {
     let mut cluster = cluster(1);

@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -38,14 +38,14 @@ fn content(version: Version) -> Content {
     Content { version, price: 7 }
 }
 
-/// It says nothing of marks.
+/// Creates a node whose effects omit marks.
 fn machine(role: Role) -> Machine<VersionedCache> {
     let mut machine = Machine::new(CACHE, config(role));
     machine.ignore = &[EffectKind::Mark];
     machine
 }
 
-/// A cache is asked for a page, and says this.
+/// Sends `Get` to a cache, and returns its response.
 fn get(cache: &mut Machine<VersionedCache>, page: Page, minimum: Version) -> Msg {
     let effects = cache.deliver(ASKER, Msg::Get { task: task(1, 1), page, minimum });
     let [Effect::Send(ASKER, answer)] = &effects[..] else { panic!("{effects:?}") };
@@ -99,7 +99,7 @@ fn a_page_is_filled_under_a_lease() {
     assert_eq!(cached(&cache), Some(3), "a lease is good for once");
 }
 
-/// 10.1: an invalidation keeps out who has read what was there before it.
+/// 10.1: an invalidation rejects fills that read the previous version.
 #[test]
 fn who_has_read_an_older_version_is_refused() {
     let mut cache = machine(Role::Cache);
@@ -231,7 +231,7 @@ fn a_reader_that_misses_fills_the_cache() {
     assert_eq!(front.deliver(ASKER, row), [&[Effect::Send(CACHE, fill)], &reply[..]].concat());
 }
 
-/// Who is told to wait asks again; who is told nothing asks the database, and fills nothing.
+/// On `Wait` a reader retries. On a timeout it reads the database without filling.
 #[test]
 fn a_reader_waits_for_the_cache_but_not_for_ever() {
     let mut front = machine(Role::Front);
@@ -264,7 +264,7 @@ fn a_client_asks_for_what_it_has_seen_or_newer() {
     assert_eq!(front.request(request(3), READ)[0], Effect::Send(CACHE, get));
 }
 
-/// 10.5: what is forgotten is asked of the database, and nothing that is older than that counts.
+/// 10.5: after a restart, the front end gets the minimum version from the database.
 #[test]
 fn a_later_life_does_not_know_what_its_clients_have_seen() {
     let mut front = machine(Role::Front);

@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -285,7 +285,7 @@ fn a_worker_acknowledges_what_is_committed() {
     assert_eq!(sent(&worker.fire(Timer::Poll)), [take]);
 }
 
-/// 7.3: what cannot be done is given back, and given up when it has been tried often enough.
+/// 7.3: a failing job is rejected, and dead-lettered after too many attempts.
 #[test]
 fn poison_becomes_a_dead_letter() {
     let mut worker = machine(Role::Worker);
@@ -303,7 +303,7 @@ fn poison_becomes_a_dead_letter() {
     assert_eq!(sent(&effects), [(STORE, commit)]);
 }
 
-/// 7.1: a front publishes until it is answered; who does not wait is told when it is.
+/// 7.1: a front end resends until confirmed, then answers a client that does not wait.
 #[test]
 fn a_front_publishes_until_it_is_answered() {
     let mut front = machine(Role::Front);

@@ -54,14 +54,14 @@ fn told(call: u32, value: u32) -> Effect<Server> {
     Effect::Reply(request(9, call), Answer::Ok(Ret::Answer(RegisterAnswer::Value(value))))
 }
 
-/// Server A with this log. It says nothing of timers and marks.
+/// Creates server A with this log. Its effects omit timers and marks.
 fn server(config: Config, log: &[Record<Registers>]) -> Machine<Server> {
     let mut server = Machine::with_log(A, config, log.to_vec());
     server.ignore = &[EffectKind::SetTimer, EffectKind::CancelTimer, EffectKind::Mark];
     server
 }
 
-/// In term 1, with these entries.
+/// Creates a server in term 1 with these entries.
 fn with(entries: &[Entry<Command>]) -> Machine<Server> {
     let term = Record::Term { term: 1, voted_for: None };
     let entries = entries.iter().cloned().map(Record::Entry);
@@ -87,7 +87,7 @@ fn ask(server: &mut Machine<Server>, call: u32, op: Op<Command>) -> Effects {
     server.request(request(9, call), op)
 }
 
-/// A leader of term 2 says something.
+/// Builds an `Append` from the leader of term 2.
 fn append(
     server: &mut Machine<Server>,
     prev: Position,

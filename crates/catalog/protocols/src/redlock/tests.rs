@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::ms;
@@ -35,7 +35,7 @@ fn answer(server: &mut Machine<Redlock>, msg: Msg) -> Option<bool> {
     }
 }
 
-/// A holder whose first request came at 0, and who has asked for its lock.
+/// Creates a holder that has requested its lock at time 0.
 fn asking() -> Machine<Redlock> {
     let mut holder = machine(Role::Holder);
     let asked = holder.request(RequestId { client: NodeId(9), call: 0 }, Op::Increment(X));
@@ -43,7 +43,7 @@ fn asking() -> Machine<Redlock> {
     holder
 }
 
-/// What a holder does upon the answer of this server.
+/// Delivers a server's answer to a holder, and returns the effects.
 fn hear(holder: &mut Machine<Redlock>, from: u16, round: u32, done: bool) -> Vec<Effect<Redlock>> {
     holder.deliver(NodeId(from), Msg::Answer { token: token(1), round, done })
 }
@@ -52,7 +52,7 @@ fn to_all(msg: &Msg) -> Vec<(NodeId, Msg)> {
     (0..3).map(|server| (NodeId(server), msg.clone())).collect()
 }
 
-/// The bound of the hold that begins or goes on here.
+/// Returns the end of the hold that these effects begin or extend.
 fn bound(effects: &[Effect<Redlock>]) -> Option<Duration> {
     effects.iter().find_map(|effect| match effect {
         Effect::Complete(_, Step::Ok(Ret::Held { until, .. })) => Some(*until),
@@ -161,7 +161,7 @@ fn r6_waits_longer_after_each_that_came_to_nothing() {
         .collect();
     let Config { back_off, patience, .. } = config(Role::Holder);
     assert!(waits[0] < back_off && back_off < patience * 4, "{waits:?}");
-    // The same dice, and so the same share of the longest.
+    // The same random draw, so the same fraction of the maximum backoff.
     assert!(waits[0] < waits[1], "{waits:?}");
     assert!(waits.iter().all(|wait| *wait < patience * 4) && waits[38] == waits[39], "{waits:?}");
 }

@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::register::INITIAL;
@@ -51,7 +51,7 @@ fn round(a: &Replica, number: u32) -> Round {
     Round { incarnation: a.incarnation, number }
 }
 
-/// What a round that begins looks like.
+/// Returns the effects expected at the start of a round.
 fn begins(a: &Replica, client: u16, msg: &Msg) -> Effects {
     let replicas = a.config.replicas.iter();
     let mut effects: Vec<_> = replicas.map(|&to| Effect::Send(to, msg.clone())).collect();

@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -35,7 +35,7 @@ fn committed(call: u32) -> Record {
     Record::Committed { operation: request(call), item: ITEM, row, ret }
 }
 
-/// It says nothing of marks and timers.
+/// Creates a node whose effects omit marks and timers.
 fn machine(role: Role) -> Machine<RowLock> {
     let config = Config {
         role,
@@ -86,7 +86,7 @@ fn update(row: Row) -> Statement {
     Statement::Update { row, ret }
 }
 
-/// Who is first has the lock; the next one has it after COMMIT, and reads the row as it is.
+/// The next waiter gets the lock after COMMIT, and reads the updated row.
 #[test]
 fn a_row_is_read_when_it_is_locked() {
     let mut store = store(2);
@@ -116,7 +116,7 @@ fn a_connection_that_ends_rolls_back_and_releases() {
     }
 }
 
-/// Who has gone away while it waited is not waited for.
+/// A connection that closes while waiting leaves the queue.
 #[test]
 fn a_closed_connection_leaves_the_line() {
     let mut store = store(3);

@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -48,7 +48,7 @@ fn take(epoch: u32, value: u32) -> Msg {
     Msg::Take { range: RANGE, epoch, shard }
 }
 
-/// What the client was told to each of its requests.
+/// Returns the response to each of the client's requests.
 fn answered(cluster: &Cluster<Shards>) -> Vec<(u32, Ret)> {
     let ret = |(request, answer): (RequestId, Answer<Ret>)| match answer {
         Answer::Ok(ret) => (request.call, ret),
@@ -94,7 +94,7 @@ fn who_gave_a_range_away_says_who_has_it() {
     }
 }
 
-/// 13.1: a router whose epoch is not older has come before the range, and asks again.
+/// 13.1: a request that arrives before its range is ignored, and the router retries.
 #[test]
 fn who_comes_before_the_range_is_not_sent_back() {
     let mut bob = server(BOB);
@@ -176,7 +176,7 @@ fn moves_of_a_range_come_one_after_the_other() {
     assert_eq!(cluster[AUTHORITY].view().moving, []);
 }
 
-/// 13.2: who does not have the range yet keeps silent, and is told again.
+/// 13.2: a server that does not have the range yet ignores `Give`, which is resent.
 #[test]
 fn a_range_goes_on_when_it_has_come() {
     let mut bob = server(BOB);

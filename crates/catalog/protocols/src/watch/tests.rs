@@ -1,4 +1,4 @@
-//! Each test quotes the rule that it is about.
+//! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
 use crate::testing::request;
@@ -42,7 +42,7 @@ fn write(call: u32) -> Vec<Command> {
     commands
 }
 
-/// It says nothing of marks.
+/// Creates a node whose effects omit marks.
 fn machine(role: Role) -> Machine<Watch> {
     let config = Config {
         role,
@@ -128,7 +128,7 @@ fn a_connection_runs_each_pipeline_once_and_in_order() {
     assert_eq!(pipe(&mut store, 2, 0, read(2)), [closed(2)]);
 }
 
-/// 6.4: on an exclusive connection: nobody else's, and not one of before.
+/// 6.4: each attempt uses a fresh connection of its own.
 #[test]
 fn a_worker_uses_one_connection_for_one_attempt() {
     let mut worker = machine(Role::Worker);
@@ -167,7 +167,7 @@ fn an_operation_that_is_done_is_answered_from_the_store() {
     assert_eq!(effects, [close, cancel, reply]);
 }
 
-/// 6.2: capped, and 6.3: the last conflict may have been with an EXEC of its own.
+/// 6.2, 6.3: it reads once more before failing, since its own EXEC may have caused the conflict.
 #[test]
 fn conflicts_end_an_operation_after_one_more_look() {
     for found in [None, Some(Value::Answer(SOLD))] {

@@ -1,4 +1,4 @@
-//! What is wrong with each exhibit: seed errors 2, 4, 8, 10, 13 and 21.
+//! Demonstrates the bug in each naive commit protocol.
 
 use crate::net::{COORDINATOR, Commit, answers, ask, bank, call, fire, heal, key};
 use node::testing::Cluster;
@@ -16,7 +16,7 @@ fn transfer() -> Op {
     Op::transfer((0, key(0)), (1, key(0)), 3)
 }
 
-/// A calm run of a transfer that B will not have.
+/// Runs a transfer that B vetoes, without faults.
 fn one_no<N: Commit>() -> Cluster<N> {
     let mut net = bank(2);
     let mut op = transfer();
@@ -26,7 +26,7 @@ fn one_no<N: Commit>() -> Cluster<N> {
     net
 }
 
-/// A calm run of a transfer that everybody wants.
+/// Runs a transfer on which all vote Yes, without faults.
 fn all_yes<N: Commit>() -> Cluster<N> {
     let mut net = bank(2);
     ask(&mut net, 0, &transfer());

@@ -1,4 +1,4 @@
-//! Clusters of commit protocols, and what their tests ask of one.
+//! Cluster builders and helpers for the commit protocol tests.
 
 use node::testing::{self, Cluster};
 use node::{Answer, Dice, Effect, Node, NodeId, Observe, RequestId, variant};
@@ -31,12 +31,12 @@ pub fn bank<N: Commit>(participants: u16) -> Cluster<N> {
     with(1, participants, &Config::default())
 }
 
-/// The same with more coordinators, which come first.
+/// Like [`bank`], with several coordinators, which come first.
 pub fn with<N: Commit>(coordinators: u16, participants: u16, timing: &Config) -> Cluster<N> {
     agreed(coordinators, participants, 0, timing)
 }
 
-/// The same with acceptors, which come last.
+/// Like [`with`], with acceptors, which come last.
 pub fn agreed<N: Commit>(
     coordinators: u16,
     participants: u16,
@@ -66,13 +66,13 @@ pub fn ask<N: Commit>(net: &mut Cluster<N>, number: u32, op: &Op) {
     net.request(COORDINATOR, call(number), op.clone());
 }
 
-/// Lets the timer at this place run out.
+/// Fires the timer at this index.
 pub fn fire<N: Commit>(net: &mut Cluster<N>, id: NodeId, place: usize) {
     let timer = net[id].timers[place].clone();
     net.fire(id, timer);
 }
 
-/// Starts whoever is down; lets messages arrive and timers run out until nothing waits.
+/// Restarts every node that is down, then delivers messages and fires timers until all are idle.
 pub fn heal<N: Commit>(net: &mut Cluster<N>) -> bool {
     let ids: Vec<NodeId> = net.machines.iter().map(|machine| machine.id).collect();
     for &id in &ids {
@@ -93,12 +93,12 @@ pub fn heal<N: Commit>(net: &mut Cluster<N>) -> bool {
     ids.iter().all(|id| net[*id].view().is_idle())
 }
 
-/// What clients were told, by one node after the other.
+/// Returns all client responses, node by node.
 pub fn answers<N: Commit>(net: &Cluster<N>) -> Vec<(RequestId, Answer<Ret>)> {
     net.machines.iter().flat_map(|machine| testing::answers(&machine.done)).collect()
 }
 
-/// What was marked, at one node after the other.
+/// Returns all marks, node by node.
 pub fn marks<N: Commit>(net: &Cluster<N>) -> Vec<&'static str> {
     let mark = |effect: &Effect<N>| match effect {
         Effect::Mark(label) => Some(*label),

@@ -1,4 +1,4 @@
-//! The rules of Paxos Commit, one by one: each test quotes what it holds the protocol to.
+//! Tests for each rule of Paxos Commit, numbered as in its module documentation.
 
 use crate::net::{
     COORDINATOR, agreed, answers, ask, call, count, forces, free_votes, heal, key, marks, sent,
@@ -28,7 +28,7 @@ fn three() -> Agreed {
     cluster(2, 3)
 }
 
-/// The same, asked for two votes, and both participants have voted: their 2a are on the wire.
+/// Like [`three`], after both participants have voted. Their 2a messages are in flight.
 fn voted() -> Agreed {
     let mut net = three();
     ask(&mut net, 0, &free_votes(2, None));
@@ -48,7 +48,7 @@ fn accepted_by(net: &mut Agreed, from: NodeId, acceptors: &[NodeId]) {
     net.wire.retain(|(sender, _, _)| *sender != from);
 }
 
-/// Nothing is under way, and these are down permanently.
+/// Drops all messages in flight, and stops these nodes permanently.
 fn lose(net: &mut Agreed, lost: &[NodeId]) {
     net.wire.clear();
     for id in lost {
@@ -56,7 +56,7 @@ fn lose(net: &mut Agreed, lost: &[NodeId]) {
     }
 }
 
-/// Participants in doubt inquire, each of one after the other, until nobody is any more.
+/// Fires the participants' inquiry timers until none is in doubt.
 fn inquire(net: &mut Agreed) {
     for _ in 0..8 {
         for id in [P1, P2] {
@@ -291,7 +291,7 @@ fn two_b_of_another_ballot_do_not_count() {
     assert_eq!(answers(&net).len(), 1);
 }
 
-/// P2 asks this one, whatever it knows itself.
+/// Delivers an inquiry from P2 to this node.
 fn inquired(net: &mut Agreed, to: NodeId) {
     let (participants, acceptors) = (vec![P1, P2], vec![A1, A2, A3]);
     let group = protocols::paxos_commit::Group { participants, acceptors };

@@ -1,4 +1,4 @@
-//! The rules of three-phase commit, one by one: each test quotes what it holds the protocol to.
+//! Tests for each rule of three-phase commit, numbered as in its module documentation.
 
 use crate::net::{
     COORDINATOR, answers, ask, bank, call, count, fire, forces, free_votes, heal, key, marks, sent,
@@ -25,7 +25,7 @@ fn waiting() -> Tpc {
     net
 }
 
-/// The same, but all votes have arrived, and PreCommit at these alone.
+/// Like [`waiting`], but all votes have arrived, and PreCommit has reached only these nodes.
 fn pre_committed(at: &[NodeId]) -> Tpc {
     let mut net = waiting();
     for _ in 0..3 {
@@ -37,7 +37,7 @@ fn pre_committed(at: &[NodeId]) -> Tpc {
     net
 }
 
-/// The coordinator is down, and nothing is under way.
+/// Crashes the coordinator, and drops all messages in flight.
 fn orphaned(mut net: Tpc) -> Tpc {
     net[COORDINATOR].crash(0);
     net.wire.clear();
@@ -320,7 +320,7 @@ fn rule_2_6_without_every_ack_in_time_the_coordinator_commits() {
     assert_eq!(outcomes(&net), [COMMITTED[0], COMMITTED[1], None]);
 }
 
-/// The oracle's "async, skeen": nobody crashes, two are suspected who live.
+/// Nobody crashes, but two live nodes are suspected.
 #[test]
 fn it_cannot_be_safe_without_synchrony() {
     let mut net = pre_committed(&[P1]);

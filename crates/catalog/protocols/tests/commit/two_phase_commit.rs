@@ -1,4 +1,4 @@
-//! The rules of two-phase commit, one by one: each test quotes what it holds the protocol to.
+//! Tests for each rule of two-phase commit, numbered as in its module documentation.
 
 use crate::net::{
     COORDINATOR, answers, ask, bank, call, count, forces, free_votes, heal, key, marks, with,
@@ -37,7 +37,7 @@ fn balance(net: &Tpc, id: NodeId, wanted: Key) -> i64 {
     durable.balances.iter().find(|(key, _)| *key == wanted).map_or(0, |(_, balance)| *balance)
 }
 
-/// Up to the two Yes votes, which have not arrived.
+/// Runs a transfer until both Yes votes are in flight.
 fn voted(net: &mut Tpc, number: u32) {
     ask(net, number, &transfer());
     for (kind, to) in [
@@ -52,7 +52,7 @@ fn voted(net: &mut Tpc, number: u32) {
     }
 }
 
-/// Decided and told, but neither has heard.
+/// Runs a transfer until the decision is in flight to both participants.
 fn decided(net: &mut Tpc, number: u32) {
     voted(net, number);
     assert!(net.pass("Vote", COORDINATOR) && net.pass("Vote", COORDINATOR));

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const PARTICIPANTS: u16 = 3;
 const CALLS: u32 = 6;
 
-/// What was ever seen, because nodes may forget.
+/// Every outcome observed so far, since nodes may forget theirs.
 #[derive(Default)]
 struct Seen {
     committed: BTreeSet<TxId>,
@@ -54,7 +54,7 @@ fn judge<N: Commit>(net: &Cluster<N>, seen: &mut Seen) -> Result<(), String> {
     Ok(())
 }
 
-/// What clients have read: transfers do not change the sum.
+/// Checks that every sum read by a client is the same.
 fn sums<N: Commit>(net: &Cluster<N>) -> Result<(), String> {
     for (request, answer) in answers(net) {
         if let Answer::Ok(Ret::Committed { values }) = answer {
@@ -154,7 +154,7 @@ fn walk<N: Commit>(
     Ok(answers(&net).iter().filter(|(_, answer)| matches!(answer, Answer::Ok(_))).count() as u32)
 }
 
-/// Balances are what the applied operations make of the opening ones; what was told ok is applied.
+/// Checks that balances match the applied operations, and that acknowledged ones are applied.
 fn ledger<N: Commit>(
     net: &Cluster<N>,
     coordinators: u16,
@@ -226,7 +226,7 @@ fn wound_wait_holds_on_every_walk() {
     holds_on_every_walk(Locking::WoundWait, &labels);
 }
 
-/// The walks are no evidence unless they find something.
+/// The walks must find the naive protocols' bugs, or they prove nothing.
 #[test]
 fn the_exhibits_do_not_survive() {
     use protocols::naive::{

@@ -1,4 +1,4 @@
-//! Rules 5.20 to 5.22, one by one: each test quotes what it holds the protocol to.
+//! Tests for each rule of wound-wait, numbered as in its module documentation.
 
 use crate::net::{Commit, answers, call, count, heal, key, marks, with};
 use node::testing::Cluster;
@@ -141,8 +141,7 @@ fn a_wound_finds_an_abort_whose_news_was_lost() {
     assert!(matches!(answers[..], [(request, Answer::Ok(_)), _] if request == call(0)));
 }
 
-/// 5.21: one that comes when its transaction has committed, and everybody has forgotten it who only
-/// read, aborts nothing.
+/// 5.21: a late wound for a committed and forgotten transaction aborts nothing.
 #[test]
 fn a_wound_that_finds_nothing_is_not_answered() {
     let mut net = net();
@@ -162,7 +161,7 @@ fn a_wound_that_finds_nothing_is_not_answered() {
     assert_eq!((answers(&net).len(), count(&net, &["Wound"])), (2, 1));
 }
 
-/// A crash forgets who waits: nothing was promised to them.
+/// The lock queue is volatile, since waiters were promised nothing.
 #[test]
 fn a_restarted_participant_has_no_queue() {
     let mut net = net();

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use std::path::Path;
 use world::{FaultKind, Faults};
 
-/// As fuzzers' inputs go: of any length, and without meaning.
+/// Returns random inputs of varying length, like a fuzzer's.
 fn corpus(inputs: u64) -> impl Iterator<Item = Vec<u8>> {
     (0..inputs).map(|input| {
         let length = 1 << (4 + input % 8);
@@ -39,7 +39,7 @@ proptest! {
         }
     }
 
-    /// What fuzzers are fond of: one byte over and over, and an early end.
+    /// Typical fuzzer inputs: one repeated byte, and early truncation.
     #[test]
     fn so_is_every_dull_input(byte in any::<u8>(), length in 0..=4096usize) {
         for scenario in registry::all() {

@@ -1,4 +1,4 @@
-//! Two-phase commit and the bank: what calm runs cost, small campaigns, and what must be found.
+//! Two-phase commit and the bank: costs without faults, small campaigns, and bugs to find.
 
 use crate::{
     breaks, calls, campaign, copies_do_no_harm, holds, holds_with_few, jittery_case, ms, planted,
@@ -20,7 +20,7 @@ use world::{Address, Edge, Fault, Faults, Happening, Kind, Origin, Place};
 
 const COORDINATOR: NodeId = NodeId(0);
 
-/// One client, one call after another, and no trouble at all.
+/// Builds a fault-free case with one client and sequential calls.
 fn calm(participants: u16, ops: Vec<Op>) -> Case<Op, Config> {
     let ids = (1..=participants).map(NodeId).collect();
     let config = |role| Config {
@@ -37,7 +37,7 @@ fn calm(participants: u16, ops: Vec<Op>) -> Case<Op, Config> {
     jittery_case("two_phase_commit", nodes, calls, Duration::from_secs(60))
 }
 
-/// An action of every participant, on a key that no other one of them uses.
+/// Builds an operation with one action at each participant.
 pub(crate) fn votes(actions: &[Action]) -> Op {
     let items = (0..).zip(actions).map(|(at, action)| Item { at, key: Key(0), action: *action });
     Op { items: items.collect() }
@@ -226,7 +226,7 @@ fn verdict(case: &Case<Op, Config>) -> String {
     judge(&two_phase_commit(), case).verdict.to_string()
 }
 
-/// The oracle's A1 has one fault: the coordinator's crash, or an inquiry before the force.
+/// Bug A1 needs one fault: a coordinator crash, or an inquiry before the force.
 #[test]
 fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     let crash = Kind::Restart { node: COORDINATOR };
@@ -239,7 +239,7 @@ fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     assert!(!found.contains(&"commit / AC1 agreement".to_owned()), "{found:?}");
 }
 
-/// The oracle's A2 has two faults: the participant's crash and a timeout. (A delay counts as none.)
+/// Bug A2 needs two faults: a participant crash and a timeout. A delay does not count.
 #[test]
 fn a2_yes_sent_before_it_is_forced_needs_a_crash_and_a_timeout() {
     let mutant = "send_before_force(Prepared)";

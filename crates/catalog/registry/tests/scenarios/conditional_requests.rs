@@ -1,4 +1,4 @@
-//! Records behind HTTP: what calm requests cost, a small campaign, and what must be found.
+//! Conditional requests: costs without faults, a small campaign, and bugs to find.
 
 use crate::{breaks, calls, calm_case, effects, ms, run_ok};
 use node::NodeId;
@@ -24,7 +24,7 @@ fn calm(ops: &[Op]) -> Case<Op, Config> {
     calm_case("conditional_requests", nodes.to_vec(), calls(AGENT, ms(0), ms(100), ops))
 }
 
-/// What the last call of a calm case costs, in order: who sends or writes what.
+/// Asserts the sends and log writes of the last call, in order.
 #[track_caller]
 fn costs(ops: &[Op], expected: &[(NodeId, Happening, &str)]) {
     let (_, record) = run_ok(&conditional_requests(), &calm(ops));

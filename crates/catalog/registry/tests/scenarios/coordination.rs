@@ -1,5 +1,4 @@
-//! What locks and decisions cost, their trial in small, and what comes of plain nodes and of reads
-//! without a sync.
+//! Coordination: costs without faults, a small campaign, and bugs to find.
 
 use crate::{calls, calm_case, campaign, costs, ms, paid, run_ok, signatures};
 use explorer::Narrow;
@@ -34,8 +33,7 @@ fn case(ops: &[Op]) -> Case<Op, Config> {
     calm_case("coordination", nodes.to_vec(), calls(NodeId(4), ms(300), ms(300), ops))
 }
 
-/// What the last of some calm operations costs, but for what servers say to each other and for
-/// pings.
+/// Asserts the cost of the last operation, excluding Raft traffic and pings.
 #[track_caller]
 fn last_costs(ops: &[Op], expected: &[(&str, usize)]) {
     let (_, record) = run_ok(&coordination(), &case(ops));
@@ -70,8 +68,7 @@ fn what_calm_operations_cost() {
 
 small_campaigns!(coordination());
 
-/// A follower has not heard of the decision yet. Its saved case is as small as it gets: to make one
-/// small takes as long as all other tests of this file.
+/// A follower has not learned the decision yet. The case is not shrunk here, since that is slow.
 #[test]
 fn a_decision_that_is_read_without_a_sync_is_missed() {
     let found = signatures(&campaign(&without_sync(), 1_000, Narrow::default()));

@@ -1,4 +1,4 @@
-//! Data synchronisation: what calm writes and rounds cost, a small campaign, what must be found.
+//! Data synchronization: costs without faults, a small campaign, and bugs to find.
 
 use crate::{breaks, calm_case, campaign, costs, finds, ms, paid, run_ok};
 use explorer::{AnyScenario, Narrow};
@@ -28,7 +28,7 @@ fn calm(ops: &[(Duration, Op)], rounds: u32) -> Case<Op, Config> {
     Case { heal_at: end_at, end_at, ..calm_case("data_sync", vec![config; 2], calls.collect()) }
 }
 
-/// What these calls and rounds cost, of what goes back to one of these.
+/// Asserts the cost of the events caused by `origins`.
 #[track_caller]
 fn pays(ops: &[(Duration, Op)], rounds: u32, origins: &[Origin], expected: &[(&str, usize)]) {
     let (_, record) = run_ok(&data_sync(), &calm(ops, rounds));
@@ -36,7 +36,7 @@ fn pays(ops: &[(Duration, Op)], rounds: u32, origins: &[Origin], expected: &[(&s
     assert_eq!(paid(record.events.iter().filter(of)), costs(expected));
 }
 
-/// And the bound of stamps, once for 100 units of them: here for the first stamp.
+/// The first timestamp also forces a reservation of 100 units.
 #[test]
 fn a_write_costs_1_force_and_a_read_nothing() {
     let ops = [(ms(10), WRITE), (ms(20), WRITE), (ms(30), EDIT), (ms(40), READ)];
@@ -53,7 +53,7 @@ fn a_round_that_finds_nothing_new_costs_1_message() {
     pays(&[], 9, &[Origin::Boot(0)], &round(9));
 }
 
-/// Both turn to each other at once: who asks has it first, and what comes again is not forced.
+/// Both replicas start a round at once. The duplicate delta is not forced.
 #[test]
 fn a_write_is_synced_for_2_or_3_messages_and_1_force() {
     let two = [(ms(10), WRITE), (ms(20), WRITE)];

@@ -57,7 +57,7 @@ fn a_cut_divides_the_clients_in_half_of_the_cases() {
     assert!((25..75).contains(&(100 * with / cuts)), "{with} of {cuts} cuts");
 }
 
-/// A case in which the last node plays the first one's part, if its nodes play parts.
+/// Returns the case with the last node given the first one's role, if nodes have roles.
 fn miscast(mut case: toml::Table) -> Option<toml::Table> {
     let nodes = case.get_mut("nodes")?.as_array_mut()?;
     let part = nodes.first()?.get("role")?.clone();

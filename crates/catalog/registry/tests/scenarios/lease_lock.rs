@@ -1,4 +1,4 @@
-//! The lease lock's costs, its trial in small, and what its checks must and must not say.
+//! The lease lock: costs without faults, a small campaign, and tests of its checks.
 
 use crate::{breaks, calm_case, effects, holds, ms, run, signature};
 use explorer::Outcome;

@@ -1,4 +1,4 @@
-//! What exclusive logins cost, their trial in small, and the lock that is none.
+//! Exclusive login: costs without faults, a small campaign, and bugs to find.
 
 use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
 use node::NodeId;
@@ -32,7 +32,7 @@ fn case(calls: &[(u16, Duration, Op)]) -> Case<Op, Config> {
     }
 }
 
-/// What the last call of a calm case costs, nodes together.
+/// Asserts the total cost of the last call.
 #[track_caller]
 fn last_costs(ops: &[(u16, Op)], expected: &[(&str, usize)]) {
     let calls: Vec<_> = (0..).zip(ops).map(|(nth, (who, op))| (*who, ms(20) * nth, *op)).collect();

@@ -1,4 +1,4 @@
-//! Scenarios on trial in small: what calm runs cost, what holds, and what must be found.
+//! Scenario tests: costs without faults, small campaigns, and bugs that must be found.
 
 /// Defines the tests that correct scenarios hold, also when a handler runs twice.
 macro_rules! small_campaigns {
@@ -129,7 +129,7 @@ fn holds(scenario: &dyn AnyScenario) {
     campaign(scenario, 2_000, Narrow::default()).assert_holds();
 }
 
-/// Where three faults are all that happens, and a judge that needs calm is asked more often.
+/// Asserts that a scenario holds with at most three faults, where progress checks apply more often.
 #[track_caller]
 fn holds_with_few(scenario: &dyn AnyScenario) {
     let few = Narrow { max_faults: Some(3), ..Narrow::default() };
@@ -140,8 +140,8 @@ fn planted(mutant: &str) -> Narrow {
     Narrow { mutant: Some(mutant.parse().expect("a planted bug")), ..Narrow::default() }
 }
 
-/// A planted bug is found within 1,000 cases, among others as this. Most are found by the first
-/// few: the rest runs only if it must, because cases of a livelock take long.
+/// Asserts that a planted bug is found with this signature within 1,000 cases. Smaller budgets are
+/// tried first, because livelocked cases are slow.
 #[track_caller]
 fn finds(scenario: &dyn AnyScenario, mutant: &str, signature: &str) {
     let mut found = Vec::new();
@@ -152,15 +152,14 @@ fn finds(scenario: &dyn AnyScenario, mutant: &str, signature: &str) {
     assert!(shown, "{mutant}: {found:?}");
 }
 
-/// A handler that has run twice has changed nothing: links make copies of messages anyway.
+/// Asserts that running a handler twice is harmless, as a duplicated message must be.
 #[track_caller]
 fn copies_do_no_harm(scenario: &dyn AnyScenario) {
     let report = campaign(scenario, 1_000, planted("handle_twice"));
     assert!(report.findings.is_empty(), "{}", report.verdict());
 }
 
-/// The right protocols hold where machines begin their clocks anew, too, and their checks go by the
-/// clock that ran when something was said.
+/// Correct protocols also hold when a reboot resets a machine's clock.
 #[test]
 fn reboots_do_no_harm() {
     let kinds = [FaultKind::Reboot, FaultKind::Crash, FaultKind::Cut, FaultKind::Delay];
@@ -188,8 +187,8 @@ fn signatures(report: &Report) -> Vec<String> {
     report.findings.iter().map(|finding| finding.anomaly.signature()).collect()
 }
 
-/// An exhibit breaks each of these within so many cases, and what is left of a case is small:
-/// operations and faults.
+/// Asserts that a naive protocol shows each of `errors` within `within` cases, and shrinks to at
+/// most `small` operations and faults.
 #[track_caller]
 fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize, usize)) {
     let mut report = campaign(exhibit, within / 20, Narrow::default());

@@ -1,4 +1,4 @@
-//! What an operator watches is measured in every scenario that it belongs to.
+//! Checks that each scenario reports its expected metrics.
 
 use crate::campaign;
 use explorer::Narrow;

@@ -1,4 +1,4 @@
-//! Orders: what a calm saga costs, a small campaign, and what must be found.
+//! Orders: costs without faults, small campaigns, and bugs to find.
 
 use crate::{breaks, calm_case, effects, finds, holds_with_few, ms, run_ok};
 use explorer::Scenario;
@@ -12,7 +12,7 @@ const STOCK: NodeId = NodeId(1);
 const PAYMENT: NodeId = NodeId(2);
 const SHIPPING: NodeId = NodeId(3);
 
-/// So many items and coins, a message takes 1 ms and no fault strikes.
+/// Builds a fault-free case with this much stock and this many coins.
 fn calm(stock: u32, coins: u32) -> Case<Op, Config> {
     let order = Order { number: 1, customer: 0, item: 0, quantity: 2 };
     let roles = [(Role::Orchestrator, 0), (Role::Stock, stock), (Role::Payment, coins)];
@@ -33,7 +33,7 @@ fn calm(stock: u32, coins: u32) -> Case<Op, Config> {
     )
 }
 
-/// What a calm case costs, in order: who sends, forces or writes what.
+/// Asserts the saga's sends and log writes, in order.
 #[track_caller]
 fn costs(case: &Case<Op, Config>, expected: &[(NodeId, Happening, &str)]) {
     paid(&saga(), case, expected);
@@ -173,13 +173,13 @@ fn a_refused_charge_under_a_lock_costs_15_messages_and_7_forces() {
 
 const BRANCHES: [NodeId; 3] = [STOCK, PAYMENT, SHIPPING];
 
-/// What the coordinator has logged first, and what it then tells every branch.
+/// Returns the coordinator's force of `record`, followed by its call to every branch.
 fn told(record: &'static str) -> Vec<(NodeId, Happening, &'static str)> {
     let calls = BRANCHES.map(|_| (ORCHESTRATOR, Happening::Send, "Call"));
     [vec![(ORCHESTRATOR, Happening::Force, record)], calls.to_vec()].concat()
 }
 
-/// What branches write and answer, but for those that refuse.
+/// Returns each branch's force and response. A branch that refuses forces nothing.
 fn done(refuses: Option<NodeId>) -> Vec<(NodeId, Happening, &'static str)> {
     let mut done = Vec::new();
     for node in BRANCHES {
@@ -221,14 +221,14 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
     }
 }
 
-/// The exhibit shows its errors, and small.
+/// The naive saga's bugs are found and shrunk.
 #[test]
 fn undo_in_memory_is_found_and_made_small() {
     let errors = ["conservation / leaked reservation", "conservation / reserved twice"];
     breaks(&undo_in_memory(), 1_000, &errors, (4, 3));
 }
 
-/// What comes twice is done twice, and what is overtaken is done too late.
+/// A duplicate call runs twice, and an overtaken one runs too late.
 #[test]
 fn calls_without_rows_are_found_and_made_small() {
     breaks(&without_rows(), 100, &["conservation / more than reserved"], (2, 0));

@@ -1,4 +1,4 @@
-//! Orders by two-phase commit: what calm ones cost, a small campaign, and what must be found.
+//! Orders over two-phase commit: costs without faults, a small campaign, and bugs to find.
 
 use crate::{
     breaks, calls, calm_case, campaign, costs, holds, holds_with_few, ms, paid, run_ok, signatures,
@@ -9,7 +9,7 @@ use protocols::commit::{Config, Op};
 use scenarios::orders_2pc::{cancel, cluster, forgetful, orders_2pc, place, report};
 use world::Case;
 
-/// One client, one call after another, and no trouble at all.
+/// Builds a fault-free case with one client and sequential calls.
 fn calm(ops: &[Op]) -> Case<Op, Config> {
     let timing = Config {
         vote_timeout: ms(400),
@@ -52,7 +52,7 @@ fn an_order_costs_18_messages_and_7_forces() {
     calm_costs(&[place(0)], &expected);
 }
 
-/// An order that is called off concerns its own book alone; a report changes nothing.
+/// A cancellation involves only the order participant, and a report writes nothing.
 #[test]
 fn a_report_costs_12_messages_and_no_force() {
     let expected = [("send Done", 3), ("send Prepare", 3), ("send Vote", 3), ("send Work", 3)];

@@ -1,4 +1,4 @@
-//! Paxos Commit: what calm runs cost, that it holds, and that nobody waits for the lost.
+//! Paxos Commit: costs without faults, a small campaign, and non-blocking progress.
 
 use crate::commit::{forces, sends, votes};
 use crate::{calls, copies_do_no_harm, holds, jittery_case, ms, planted, run_ok};
@@ -14,7 +14,7 @@ use world::{Edge, Fault, Kind, Place};
 
 const COORDINATOR: NodeId = NodeId(0);
 
-/// One client, one call, an action of every participant, so many acceptors, and no trouble at all.
+/// Builds a fault-free case with one call that has one action per participant.
 fn calm(actions: &[Action], acceptors: u16) -> Case<Op, Config> {
     let participants = actions.len() as u16;
     let ids = |first: u16, count: u16| (first..first + count).map(NodeId).collect();
@@ -101,8 +101,8 @@ fn the_bank_holds_over_it() {
     holds(&bank::agreed());
 }
 
-/// What two-phase commit cannot: a commit of two over three acceptors, and the coordinator and any
-/// other node lost permanently, each before any of its first effects. Those who live end it.
+/// The coordinator and any other node fail permanently, before any of their first effects. The
+/// survivors still finish, unlike in two-phase commit.
 #[test]
 fn nobody_waits_for_the_coordinator_and_another_one_wherever_they_are_lost() {
     let all_yes = calm(&[Action::Add(1); 2], 3);

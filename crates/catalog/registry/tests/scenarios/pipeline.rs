@@ -1,5 +1,4 @@
-//! What a transaction over a partitioned log costs, its trial in small, and what comes of epochs at
-//! which nobody looks, and of offsets that are committed apart.
+//! The pipeline: costs without faults, a small campaign, and bugs to find.
 
 use crate::{breaks, calm_case, costs, ms, paid, run_ok};
 use node::NodeId;

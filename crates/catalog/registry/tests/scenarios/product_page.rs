@@ -1,5 +1,4 @@
-//! A cache beside a database: what calm reads and writes cost, a small campaign, and what must be
-//! found.
+//! Cached product pages: costs without faults, a small campaign, and bugs to find.
 
 use crate::{breaks, calls, calm_case, effects, finds, ms, run_ok};
 use node::NodeId;
@@ -59,7 +58,7 @@ fn a_hit_costs_2_messages() {
     costs(&[READ, WRITE, READ, READ], &hit);
 }
 
-/// And the record that the cache has heard of it is not forced.
+/// The record of the acknowledged invalidation is not forced.
 #[test]
 fn a_write_costs_4_messages_and_1_force() {
     let write = [

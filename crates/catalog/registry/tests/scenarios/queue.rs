@@ -1,4 +1,4 @@
-//! The queue: what a calm job costs, a small campaign, and what must be found.
+//! The queue: costs without faults, a small campaign, and bugs to find.
 
 use crate::{
     breaks, calls, costs, finds, holds_with_few, jittery_case, ms, paid as cost_of, run_ok,

@@ -1,4 +1,4 @@
-//! Raft: what calm runs cost, small campaigns, what must be found, and what its checks must say.
+//! Raft: costs without faults, small campaigns, bugs to find, and tests of its checks.
 
 use crate::{
     breaks, calls, copies_do_no_harm, costs, finds, holds, jittery_case, ms, paid, run_ok,

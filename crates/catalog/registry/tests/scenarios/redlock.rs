@@ -1,4 +1,4 @@
-//! Redlock's costs, its trial in small, and the three ways in which it breaks.
+//! Redlock: costs without faults, a small campaign, and the three ways in which it breaks.
 
 use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
 use explorer::Scenario;
@@ -121,7 +121,7 @@ fn a_clock_that_jumps_lets_a_second_holder_in() {
     assert!(run(&clock_jump(), &case).0.verdict.holds(), "back is harmless");
 }
 
-/// Where a wall clock stands is nobody's business, and a rate within the allowance is none either.
+/// A wall-clock offset is harmless, and so is drift within the allowance.
 #[test]
 fn an_offset_and_a_drift_are_harmless() {
     let mut case = on_a_bare_majority();

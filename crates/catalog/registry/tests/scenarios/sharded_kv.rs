@@ -1,4 +1,4 @@
-//! What a sharded store costs, its trial in small, and what comes of moves that nobody counts.
+//! The sharded store: costs without faults, a small campaign, and bugs to find.
 
 use crate::{breaks, calls, calm_case, costs, ms, paid, run_ok};
 use node::NodeId;

@@ -1,4 +1,4 @@
-//! What shrinking may cost: candidates whose runs are long, or make no end, are known by a part.
+//! The cost of shrinking: long or endless candidates are judged by a prefix of their run.
 
 use checkers::Verdict;
 use explorer::{Narrow, Run, Scenario, Shape, case_of_seed, judge, seed_of, shrink};
@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use std::time::Duration;
 use world::parts::STEP_LIMIT;
 
-/// A node that winds a clock of its own, forever, once it is asked for so much.
+/// A node that resets a zero timer forever, once a request is large enough.
 struct Restless;
 
 const TOO_MUCH: u8 = 7;

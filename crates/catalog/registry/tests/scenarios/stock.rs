@@ -1,4 +1,4 @@
-//! What stock keepers cost, their trial in small, and the exhibits' findings.
+//! Inventory protocols: costs without faults, small campaigns, and bugs to find.
 
 use crate::{breaks, calls, calm_case, effects, holds, ms, run_ok};
 use node::NodeId;

@@ -1,4 +1,4 @@
-//! Three-phase commit: what calm runs cost, where it holds, and where two suspicions break it.
+//! Three-phase commit: costs without faults, and campaigns with and without synchrony.
 
 use crate::commit::{forces, sends, votes};
 use crate::{breaks, calls, campaign, holds, jittery_case, ms, run_ok, signatures};
@@ -15,7 +15,7 @@ use world::{Edge, Fault, FaultKind, Kind, Place};
 
 const COORDINATOR: NodeId = NodeId(0);
 
-/// One client, one call, an action of every participant, and no trouble at all.
+/// Builds a fault-free case with one call that has one action per participant.
 fn calm(actions: &[Action]) -> Case<Op, Config> {
     let participants = actions.len() as u16;
     let ids = (1..=participants).map(NodeId).collect();
@@ -66,8 +66,8 @@ fn it_holds_in_synchrony() {
     holds(&three_phase_commit());
 }
 
-/// What the oracle does for crashes: a commit of three, and two of the four nodes struck before
-/// any of their effects, all pairs of them. What became of each, and every mark.
+/// Runs a commit of three participants with a fault at each of two nodes, for every pair of nodes
+/// and effects.
 fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<String>) {
     let all_yes = calm(&[Action::Add(1); 3]);
     let strike = |node: u16, nth| {
@@ -102,7 +102,7 @@ fn it_holds_whichever_two_nodes_are_lost_wherever() {
     }
 }
 
-/// 2.5 Outside of the profile, and not forever: two may start again, soon or when all is over.
+/// 2.5: outside the synchronous profile, any two nodes may restart, early or after the end.
 #[test]
 fn it_holds_whichever_two_nodes_start_again_wherever() {
     for down in [1, 150, 400, 1_000].map(Duration::from_millis) {

@@ -1,4 +1,4 @@
-//! What transactions cost, their trial in small, and what snapshot isolation lets through.
+//! Transactions: costs without faults, small campaigns, and the anomalies of snapshot isolation.
 
 use crate::{breaks, calls, calm_case, copies_do_no_harm, costs, holds, ms, paid, run_ok};
 use node::NodeId;
@@ -109,14 +109,14 @@ fn snapshot_isolation_is_not_serializable() {
     breaks(&write_skew(), 100, &["isolation / G2-item"], (2, 0));
 }
 
-/// Each move is right where the other one is not seen, and both together are a cycle. A directory
-/// is removed while something comes into it.
+/// Two renames that are each valid together form a cycle, or a directory is removed while an entry
+/// is added to it.
 #[test]
 fn snapshot_isolation_keeps_no_tree() {
     breaks(&cross_renames(), 1_000, &["file system / cycle", "file system / orphan"], (2, 0));
 }
 
-/// Of two doctors each leaves, for the other one stays.
+/// Two doctors go off call, each relying on the other to stay.
 #[test]
 fn snapshot_isolation_leaves_nobody_on_call() {
     breaks(&both_leave(), 100, &["patients / nobody on call"], (2, 0));

@@ -1,7 +1,7 @@
 //! Incremental checks during a run. Feeds each step's changes to [`checkers::commit`] and
 //! [`checkers::conservation`].
 
-use super::{Account, Call, Cast, Commit, Rules};
+use super::{Account, Call, Commit, Roles, Rules};
 use checkers::commit::{Outcome as Stands, Parties};
 use checkers::conservation::Ledger;
 use checkers::{Judged, Verdict};
@@ -12,7 +12,7 @@ use world::Scene;
 
 /// Checks one run, step by step.
 pub struct Judge {
-    cast: Cast,
+    roles: Roles,
     rules: Rules,
     ledger: Ledger<Account>,
     /// For each node, the number of log rewrites and records already checked.
@@ -26,7 +26,7 @@ pub struct Judge {
 impl Default for Judge {
     fn default() -> Self {
         Self {
-            cast: Cast::default(),
+            roles: Roles::default(),
             rules: Rules::new(Vec::new()),
             ledger: Ledger::new([]),
             seen: Vec::new(),
@@ -47,17 +47,17 @@ impl Judge {
             self.begin(scene);
         }
         let judged = self.listen(scene).and_then(|()| match scene.changed() {
-            Some(node) => self.look(scene, node),
+            Some(node) => self.check_log(scene, node),
             None => Ok(()),
         });
         Verdict::from(judged)
     }
 
     fn begin<N: Commit>(&mut self, scene: &dyn Scene<N>) {
-        self.cast = Cast::of(scene.ids().filter_map(|id| scene.config(id)));
-        self.rules = Rules::new(self.cast.parts(scene.nodes()));
+        self.roles = Roles::of(scene.ids().filter_map(|id| scene.config(id)));
+        self.rules = Rules::new(self.roles.parts(scene.nodes()));
         let configs = scene.ids().filter_map(|id| scene.config(id));
-        self.ledger = Ledger::new(self.cast.accounts(configs));
+        self.ledger = Ledger::new(self.roles.accounts(configs));
         self.seen = vec![(0, 0); scene.nodes()];
     }
 
@@ -72,10 +72,10 @@ impl Judge {
                 What::Invoke(op) => {
                     self.asked.push((call, event));
                     let veto = op.items.iter().find(|item| item.action == Action::Veto);
-                    let vetoes = veto.map(|item| self.cast.party(item.at)).into_iter();
+                    let vetoes = veto.map(|item| self.roles.party(item.at)).into_iter();
                     let writes = |item: &&Item| matches!(item.action, Action::Add(_));
                     let writers = op.items.iter().filter(writes);
-                    let writers = writers.map(|item| self.cast.party(item.at));
+                    let writers = writers.map(|item| self.roles.party(item.at));
                     self.rules.asked(call, writers.collect(), vetoes.collect());
                 }
                 What::Fail(_) => self.rules.failed(call)?,
@@ -87,7 +87,7 @@ impl Judge {
     }
 
     /// Checks a node's log after it has grown or been replaced by a snapshot.
-    fn look<N: Commit>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged {
+    fn check_log<N: Commit>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged {
         let log = scene.durable(node);
         let (rewrites, records) = self.seen[node.index()];
         let whole = rewrites != scene.rewrites(node);
@@ -119,7 +119,7 @@ impl Judge {
         for (request, times) in &durable.applied {
             self.applied(scene, Call(*request), *times, whole, node)?;
         }
-        let number = self.cast.number(node).filter(|_| whole);
+        let number = self.roles.number(node).filter(|_| whole);
         number.map_or(Ok(()), |at| {
             let mut balances = durable.balances.iter();
             balances.try_for_each(|(key, sum)| self.ledger.balance(&Account(at, *key), *sum))
@@ -173,7 +173,7 @@ impl Judge {
     /// presumed commit, the coordinator's log need not have it.
     fn shows_a_decision<N: Commit>(&self, scene: &dyn Scene<N>, party: usize) -> bool {
         let config = scene.config(NodeId(party as u16));
-        !self.cast.acceptors.is_empty()
+        !self.roles.acceptors.is_empty()
             || config.is_some_and(|config| config.presume == Presume::Commit)
     }
 
@@ -201,7 +201,7 @@ impl Judge {
             true => self.rules.contains(call, party, times)?,
             false => self.rules.applied(call, party, times)?,
         };
-        let number = self.cast.number(node).filter(|_| first);
+        let number = self.roles.number(node).filter(|_| first);
         let (Some(at), Some(op)) = (number, self.op(scene, call)) else { return Ok(()) };
         for item in op.items.iter().filter(|item| item.at == at) {
             if let Action::Add(amount) = item.action {

@@ -1,6 +1,6 @@
 //! The checks at the end of a run.
 
-use super::{Account, Call, Cast, Commit, Rules};
+use super::{Account, Call, Commit, Roles, Rules};
 use checkers::commit::{Outcome as Stands, Told};
 use checkers::conservation::Ledger;
 use checkers::{Judged, Verdict};
@@ -32,13 +32,13 @@ pub fn settled<N: Commit>(run: &Run<N>) -> Verdict {
         views.iter().find_map(|(node, view)| Some((class, *node, *first(view)?)))
     });
     let Some((class, node, tx)) = found else { return Verdict::Holds };
-    let who = Cast::of(&run.case.nodes).role(node);
+    let who = Roles::of(&run.case.nodes).role(node);
     Verdict::violated("progress", class, format!("{tx:?} is left at {who} after heal"))
 }
 
 /// Checks AC1 on the final volatile state. Call it first, since a split outcome cannot settle.
 pub fn agreed<N: Commit>(run: &Run<N>) -> Verdict {
-    let mut rules = Rules::new(Cast::of(&run.case.nodes).parts(run.case.nodes.len()));
+    let mut rules = Rules::new(Roles::of(&run.case.nodes).parts(run.case.nodes.len()));
     let believed = run.ids().filter_map(|node| Some((node, run.state(node)?.view().decisions)));
     let mut believed = believed.flat_map(|(node, all)| all.into_iter().map(move |one| (node, one)));
     Verdict::from(believed.try_for_each(|(node, (tx, outcome))| {
@@ -52,14 +52,14 @@ pub fn agreed<N: Commit>(run: &Run<N>) -> Verdict {
 
 /// Checks that responses match the logs, and that each balance matches the applied operations.
 pub fn verdicts<N: Commit>(run: &Run<N>) -> Verdict {
-    let cast = Cast::of(&run.case.nodes);
+    let roles = Roles::of(&run.case.nodes);
     let end = End {
-        rules: Rules::new(cast.parts(run.case.nodes.len())),
+        rules: Rules::new(roles.parts(run.case.nodes.len())),
         operations: run.history().operations(),
-        durable: cast.participants.iter().map(|node| N::durable(run.durable(*node))).collect(),
-        views: cast.participants.iter().map(|node| Some(run.state(*node)?.view())).collect(),
+        durable: roles.participants.iter().map(|node| N::durable(run.durable(*node))).collect(),
+        views: roles.participants.iter().map(|node| Some(run.state(*node)?.view())).collect(),
         case: run.case,
-        cast,
+        roles,
     };
     Verdict::from(end.judge(run))
 }
@@ -67,7 +67,7 @@ pub fn verdicts<N: Commit>(run: &Run<N>) -> Verdict {
 /// The final state of a run.
 struct End<'a> {
     case: &'a Case<Op, Config>,
-    cast: Cast,
+    roles: Roles,
     rules: Rules,
     operations: Vec<Operation<'a, Op, Ret>>,
     /// Each participant's durable state.
@@ -78,7 +78,7 @@ struct End<'a> {
 
 impl End<'_> {
     fn judge<N: Commit>(&self, run: &Run<N>) -> Judged {
-        self.told_the_truth()?;
+        self.check_responses()?;
         self.balanced()?;
         self.no_trivial_abort(run)
     }
@@ -96,7 +96,7 @@ impl End<'_> {
     /// Returns whether `call` is applied, or certain to be. Under presumed commit COMMIT is lazy,
     /// so a logged PREPARE that is no longer in doubt counts as committed.
     fn is_certain(&self, at: u16, call: Call) -> bool {
-        let node = self.cast.participants[usize::from(at)];
+        let node = self.roles.participants[usize::from(at)];
         let presumed = self.case.nodes[node.index()].presume == Presume::Commit;
         let view = self.views[usize::from(at)].as_ref().filter(|_| presumed);
         let ended = |tx| {
@@ -111,7 +111,7 @@ impl End<'_> {
 
     /// Checks that a successful operation is durable at every writer, a failed one at none, and any
     /// other at all or none. A permanently failed writer counts only if it has committed.
-    fn told_the_truth(&self) -> Judged {
+    fn check_responses(&self) -> Judged {
         for operation in &self.operations {
             let Some(call) = self.call(operation) else { continue };
             let writes = |item: &&Item| matches!(item.action, Action::Add(_));
@@ -119,7 +119,7 @@ impl End<'_> {
             let effects = effects.map(|item| (item.at, self.is_certain(item.at, call)));
             let lives = |at: u16| self.views[usize::from(at)].is_some();
             let effects = effects.filter(|(at, applied)| *applied || lives(*at));
-            let effects = effects.map(|(at, applied)| (self.cast.party(at), applied));
+            let effects = effects.map(|(at, applied)| (self.roles.party(at), applied));
             self.rules.ended(call, told(operation), effects)?;
         }
         Ok(())
@@ -127,7 +127,7 @@ impl End<'_> {
 
     /// Checks that each balance is its initial value plus the applied operations.
     fn balanced(&self) -> Judged {
-        let mut ledger = Ledger::new(self.cast.accounts(&self.case.nodes));
+        let mut ledger = Ledger::new(self.roles.accounts(&self.case.nodes));
         // The order of application is unknown here, so allow negative intermediate balances.
         ledger.floor = None;
         for operation in &self.operations {
@@ -181,7 +181,7 @@ impl End<'_> {
             Action::Read | Action::Veto => 0,
         };
         let opening = |item: &Item| {
-            let node = self.cast.participants[usize::from(item.at)];
+            let node = self.roles.participants[usize::from(item.at)];
             match &self.case.nodes[node.index()].role {
                 Role::Participant { balances } => {
                     balances.iter().find(|(key, _)| *key == item.key).map_or(0, |(_, sum)| *sum)

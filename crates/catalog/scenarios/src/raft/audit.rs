@@ -103,7 +103,7 @@ impl<C: Clone + Eq> Audit<C> {
         for id in (0..self.servers.len() as u16).map(NodeId) {
             let Some(view) = scene.state(id).map(Observe::view) else { continue };
             if self.servers[id.index()].view != view {
-                let verdict = self.hear(id, view);
+                let verdict = self.check_view(id, view);
                 if verdict.is_violated() {
                     return verdict;
                 }
@@ -180,7 +180,7 @@ impl<C: Clone + Eq> Audit<C> {
     }
 
     /// Checks a change in a server's volatile state.
-    fn hear(&mut self, id: NodeId, view: View) -> Verdict {
+    fn check_view(&mut self, id: NodeId, view: View) -> Verdict {
         // The only member votes and leads within one step.
         let alone = view.members == Members::default().with(id);
         if alone && view.leads && view.term > self.servers[id.index()].term {

@@ -81,7 +81,7 @@ pub fn raft_decisions() -> Trial<Raft<DecisionLog>, Rafts<DecisionLog>> {
 
 /// Broken: a single server with no durable state.
 pub fn single_server() -> Trial<SingleServer<Registers>, Rafts<Registers>> {
-    let about = "one server without a log or a second copy: a restart forgets what was answered";
+    let about = "one in-memory server: a restart forgets acknowledged writes";
     let setup = Rafts { changes: false, machine: PhantomData };
     Trial::exhibit("naive::single_server", about, shape(), setup)
 }
@@ -194,7 +194,7 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        if can_go_on(run) { has_gone_on(run) } else { Verdict::Holds }
+        if can_progress(run) { check_progress(run) } else { Verdict::Holds }
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
@@ -217,7 +217,7 @@ fn commands<C: Clone, A: Clone>(history: &History<Op<C>, Ret<A>>) -> History<C, 
 
 /// Returns whether every configuration that any server uses, failed ones included, has a live
 /// majority.
-fn can_go_on<N, C>(run: &Run<N>) -> bool
+fn can_progress<N, C>(run: &Run<N>) -> bool
 where
     N: Node<Config = Config> + Observe<Durable = Durable<C>, View = View>,
 {
@@ -250,7 +250,7 @@ where
 }
 
 /// Checks that there is a leader, all live members have caught up, and no request is waiting.
-fn has_gone_on<N>(run: &Run<N>) -> Verdict
+fn check_progress<N>(run: &Run<N>) -> Verdict
 where
     N: Observe<View = View>,
 {

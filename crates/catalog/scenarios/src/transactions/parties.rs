@@ -1,7 +1,7 @@
 //! Checks atomicity during a run, by treating a transaction's rows as participants in a commit.
 
 use crate::commit::Call;
-use crate::trial::Looked;
+use crate::trial::LogCursor;
 use checkers::Judged;
 use checkers::commit::{Commit, Parties};
 use history::{Actor, What};
@@ -36,26 +36,29 @@ fn place(row: Row) -> usize {
 }
 
 /// The invariant's state: the requests, responses and row records checked so far.
-pub(super) struct Seen {
+pub(super) struct Observed {
     rules: Commit<Tx, Call, Place>,
     asked: Map<u32, Call>,
     heard: usize,
-    looked: Looked,
+    looked: LogCursor,
 }
 
-impl Default for Seen {
+impl Default for Observed {
     fn default() -> Self {
         Self {
             rules: Commit::new((0..PARTIES).map(Place).collect()),
             asked: Map::new(),
             heard: 0,
-            looked: Looked::default(),
+            looked: LogCursor::default(),
         }
     }
 }
 
-impl Seen {
-    pub(super) fn hear<N: Node<Op = Op, Ret = Ret>>(&mut self, scene: &dyn Scene<N>) -> Judged {
+impl Observed {
+    pub(super) fn check_events<N: Node<Op = Op, Ret = Ret>>(
+        &mut self,
+        scene: &dyn Scene<N>,
+    ) -> Judged {
         let events = &scene.history().events;
         for event in &events[self.heard..] {
             let Actor::Client(client) = event.actor else { continue };
@@ -78,7 +81,7 @@ impl Seen {
         Ok(())
     }
 
-    pub(super) fn look<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+    pub(super) fn check_log<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
     where
         N: Observe<Durable = Durable>,
     {
