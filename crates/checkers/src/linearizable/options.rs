@@ -54,7 +54,7 @@ pub struct Options {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Method {
-    /// The model's own procedure, [`Model::decide`].
+    /// The model's own procedure, [`Model::decide`](crate::Model::decide).
     Decision,
     /// Just-in-time linearization: tracks all possible states while it reads the history.
     JustInTime,
