@@ -28,7 +28,8 @@ pub enum Consistency {
     Linearizable,
     /// The order respects each process's own order, but not real time. All objects are checked
     /// together, because a history can be sequentially consistent on each object but not as a
-    /// whole. There are no [`orders`](crate::Report::orders) and no [`explanation`](crate::Report::explanation).
+    /// whole. There are no [`orders`](crate::Report::orders) and no
+    /// [`explanation`](crate::Report::explanation).
     Sequential,
 }
 
