@@ -55,16 +55,14 @@ unexpected() {
     def text: gsub("[[:cntrl:]]"; " ") | gsub("(?<c>[^[:alnum:] ])"; "&#\(.c | explode[0]);");
     [inputs | fromjson?] as $lines
     | $lines[] | select(.kind == "report" and .verdict == "violated" and (.expected | not))
-    | .scenario as $name | .strategy as $strategy | .findings[] | .signature as $signature
+    | .scenario as $name | .findings[] | .signature as $signature
     | ([$lines[] | select(.kind == "repro" and .scenario == $name and .signature == $signature)]
        | .[0].saved) as $saved
     | if $what == "saved" then
         $saved // empty
       else
-        # No seed draws the case of a strategy again: its file does, or the campaign up to it.
         (if $saved then "replay \($kept + ($saved | ltrimstr("target/tribunal/repros/")) | @sh)"
-         elif $strategy == "random" then "explore \($name) \($again) --seed \(.seed)"
-         else "explore \($name) \($again) --seeds \(.index + 1)" end) as $command
+         else "explore \($name) \($again) --seed \(.seed)" end) as $command
         | "| \($name) | `\(.seed)` | `\(.digest)` | \($signature | text)"
           + " | `cargo run --release -- \($command)` |"
       end' "$2"

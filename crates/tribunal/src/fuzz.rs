@@ -98,7 +98,7 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     let narrow = &options.narrow;
     let outcome = scenario.fuzz(bytes, narrow);
     let Some(anomaly) = outcome.verdict.anomaly() else { return Ok(()) };
-    if options.except.contains(&anomaly.signature()) {
+    if options.except.iter().any(|known| explorer::signature::matches(anomaly, known)) {
         return Ok(());
     }
     let name = scenario.name();
