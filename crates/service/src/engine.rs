@@ -24,12 +24,12 @@ use world::Faults;
 
 pub use crate::scenario::Service;
 
-/// How cases run.
+/// The settings for a case's process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// How long one may take in real time. Most take some milliseconds.
+    /// The wall-clock time limit. Most cases take a few milliseconds.
     pub deadline: Duration,
-    /// What nodes print is seen.
+    /// Whether to show the nodes' output.
     pub loud: bool,
 }
 
@@ -39,7 +39,7 @@ pub struct Limits {
 struct Request {
     /// The case, as TOML.
     case: String,
-    /// Where nodes have their folders.
+    /// The parent of the nodes' folders.
     folder: PathBuf,
     /// Whether to keep every event.
     recording: bool,
@@ -47,36 +47,36 @@ struct Request {
     logs: bool,
 }
 
-/// Where the cases of a service run.
+/// The engine, which starts a process for each case.
 #[derive(Debug)]
 struct Processes {
     program: PathBuf,
     /// The package's folder, in which tests run.
     home: PathBuf,
-    /// The test.
+    /// The test's path.
     name: String,
     limits: Limits,
-    /// Nodes' folders stand below it; it goes with this value.
+    /// The parent of all cases' folders. It is removed on drop.
     folder: PathBuf,
     cases: AtomicU64,
-    /// The next processes, which start while others run their case.
+    /// Processes that were started in advance, to hide their startup time.
     next: Mutex<Vec<Worker>>,
 }
 
-/// Where the nodes of this process have their folders.
+/// Returns this process's temporary directory.
 fn folder() -> PathBuf {
     std::env::temp_dir().join(format!("tribunal-{:07}", std::process::id()))
 }
 
-/// Lets the trial end when the test does that has started it, with its nodes' folders.
+/// Makes this process clean up and exit when the test that started it does.
 pub(crate) fn end_with_test() {
     exit_with_host(|| remove(&folder()));
 }
 
-/// What a test's body declares, and the engine for its cases.
+/// Returns the service that a test's body declares, and the engine for its cases.
 ///
 /// # Errors
-/// If the body does not come as far as its clients, or the system gives no room.
+/// If the body never starts its clients, or the temporary directory cannot be created.
 pub fn campaign<F, Fut>(
     name: &str,
     body: &F,
@@ -97,10 +97,10 @@ where
     Ok((service, Arc::new(processes)))
 }
 
-/// Runs the one case that this process is asked for.
+/// Reads one case from the parent process, runs it, and sends back the result.
 ///
 /// # Errors
-/// When there is none.
+/// If the request cannot be read, or the result cannot be sent.
 pub fn answer<F, Fut>(body: &F) -> io::Result<()>
 where
     F: Fn(Trial) -> Fut + Sync,
@@ -109,7 +109,7 @@ where
     let mut host = open(CASE)?;
     let mut line = String::new();
     if io::stdin().lock().take(MAX_LINE as u64).read_line(&mut line)? == 0 {
-        // It was the next one, and there was no next case.
+        // This process was started in advance, and the campaign has ended.
         return Ok(());
     }
     let Request { case, folder, recording, logs } = serde_json::from_str(&line)?;
@@ -117,7 +117,7 @@ where
         stage::capture_logs();
     }
     let all = folder.parent().map(Path::to_owned).unwrap_or_default();
-    // A trial that was killed has removed nothing.
+    // If the campaign is killed, it cannot clean up.
     exit_with_host(move || remove(&all));
     let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
         Ok(case) => alone(|| stage::run(body, &case, &folder, recording)),
@@ -147,8 +147,8 @@ where
     Ok(outcome.verdict)
 }
 
-/// Runs something on a thread of its own: the first hash table of a thread is seeded by what it
-/// simulates, later ones are not.
+/// Runs a function on a new thread. A thread's hash maps take their seed from the first one that it
+/// creates, which must happen inside the simulation.
 fn alone<T: Send>(run: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(run).join().unwrap_or_else(|panic| resume_unwind(panic)))
 }
@@ -208,7 +208,7 @@ impl Engine for Processes {
         true
     }
 
-    /// A node has no effects that anybody could see.
+    /// The engine cannot place faults at a service's effects.
     fn sees_effects(&self) -> bool {
         false
     }
@@ -239,7 +239,7 @@ impl Drop for Processes {
     }
 }
 
-/// A folder that was never made need not go.
+/// Removes a folder, if it exists.
 fn remove(folder: &Path) {
     let _gone = fs::remove_dir_all(folder);
 }

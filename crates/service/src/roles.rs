@@ -1,5 +1,5 @@
-//! The roles that a test program plays: the test that cargo runs starts the same program again for
-//! its trial, and that one again for each case.
+//! The roles of a test program. The test that cargo runs starts the same program again for its
+//! campaign, and that process starts it again for each case.
 
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write as _};
@@ -9,50 +9,50 @@ use std::time::Duration;
 use worker::child::Host;
 use worker::{Silence, Worker};
 
-/// Names what a test program is there for; without it, the test as cargo runs it.
+/// The environment variable that holds the role. It is unset in the process that cargo starts.
 pub const ROLE: &str = "TRIBUNAL_ROLE";
-/// It runs the trial.
+/// The role that runs the campaign.
 pub const TRIAL: &str = "trial";
-/// It runs one case.
+/// The role that runs one case.
 pub const CASE: &str = "case";
-/// It is the command line over the test's saved cases.
+/// The role that runs a command, such as `replay`, on the test's saved cases.
 pub const COMMAND: &str = "command";
-/// It runs the saved case at the path in [`ARGUMENTS`] itself, under a debugger.
+/// The role that runs the saved case at the path in [`ARGUMENTS`], under a debugger.
 pub const DEBUG: &str = "debug";
-/// What was asked of that command line.
+/// The environment variable that holds a role's arguments.
 pub const ARGUMENTS: &str = "TRIBUNAL_ARGUMENTS";
 
-/// Lines of libtest's that may come before a test program says who it is.
+/// The maximum number of libtest's lines before a test program's greeting.
 pub const BEFORE: usize = 8;
 
-/// A trial may take as long as its seeds need.
+/// The time limit for a whole campaign, which is effectively none.
 const PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// What a trial came to, from the program that ran it.
+/// A campaign's result, as its process reports it to the test.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Told {
     /// Whether the test passes.
     pub passes: bool,
-    /// What a person should read.
+    /// The report to print.
     pub text: String,
 }
 
-/// A command that another program was given, and hands on.
+/// A command that the command line forwards to a test program.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Command {
-    /// Its words, the program's name first.
+    /// The arguments, starting with the program's name.
     pub words: Vec<String>,
-    /// The folder in which it was given.
+    /// The working directory.
     pub here: std::path::PathBuf,
 }
 
 impl Command {
-    /// Reads it, and goes where it was given.
+    /// Parses a command, and changes to its working directory.
     ///
     /// # Errors
-    /// If there is none, or no such folder.
+    /// If the text is not a command, or the directory does not exist.
     pub fn take(text: &str) -> io::Result<Self> {
         let command: Self = serde_json::from_str(text)?;
         std::env::set_current_dir(&command.here)?;
@@ -64,25 +64,25 @@ impl Command {
 /// A test program of a package.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Target {
-    /// The library's own tests.
+    /// The library's unit tests.
     Library,
-    /// A program's own tests.
+    /// A binary's unit tests.
     Binary(&'static str),
-    /// A file in `tests`, by its crate's name.
+    /// An integration test, by its crate's name.
     Test(&'static str),
 }
 
-/// The name of a test in its own program, which leaves out the crate's.
+/// Strips the crate's name from a test's path, which gives libtest's name for it.
 pub fn within(name: &str) -> &str {
     name.split_once("::").map_or(name, |(_, rest)| rest)
 }
 
-/// The way of a test program to whoever has started it, which begins with the role that it plays.
+/// Connects to the parent process, and announces this role.
 ///
 /// # Errors
-/// When the output fails.
+/// If standard output cannot be written.
 pub fn open(role: &str) -> io::Result<Host> {
-    // libtest may have left a line open, with the test's name.
+    // libtest may have printed the test's name without a newline.
     io::stdout().write_all(b"\n")?;
     if role == TRIAL {
         crate::engine::end_with_test();
@@ -90,17 +90,17 @@ pub fn open(role: &str) -> io::Result<Host> {
     Host::connect(role)
 }
 
-/// The program of this process, to run one test of it in that role.
+/// Returns the command that runs one test of `program` in this role.
 pub fn role(program: &Path, name: &str, role: &str) -> process::Command {
     let mut command = process::Command::new(program);
     command.args([within(name), "--exact", "--nocapture"]).env(ROLE, role);
     command
 }
 
-/// Lets a test of this program run its trial, in a process of its own: other tests run beside it.
+/// Runs a test's campaign in a separate process, which isolates it from concurrent tests.
 ///
 /// # Errors
-/// Says why there is no trial.
+/// If that process cannot be started, or does not report a result.
 pub fn trial(name: &str, manifest: &str) -> Result<Told, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let wrong = |why: String| format!("{} is no trial: {why}", program.display());

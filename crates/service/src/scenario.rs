@@ -1,5 +1,4 @@
-//! A service as a scenario: what its test's body has declared, in the shape that campaigns, the
-//! shrinker and repros know.
+//! Presents a service as a [`Scenario`], so that campaigns, the shrinker and repros work with it.
 
 use crate::KINDS;
 use crate::data::Data;
@@ -12,11 +11,10 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use world::{Case, FaultKind, Faults};
 
-/// What stands for a node of a service in the types of the explorer, which know state machines. It
-/// never runs: the service does, on its own engine.
+/// A placeholder [`Node`] that gives a service's cases their types. It never runs.
 pub struct Served;
 
-/// The name of a machine: its configuration, as far as a case knows it.
+/// A machine's name, which is its whole configuration in a case.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Name(pub String);
@@ -41,7 +39,7 @@ impl Node for Served {
 /// A case of a service.
 pub type ServiceCase = Case<Data, Name>;
 
-/// Machines of one name.
+/// The machines that share a name.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Group {
     pub(crate) name: String,
@@ -53,11 +51,11 @@ pub struct Service {
     pub(crate) name: String,
     pub(crate) groups: Vec<Group>,
     pub(crate) workload: Workload,
-    /// The kinds of faults that it is tried with.
+    /// The kinds of faults to inject.
     pub faults: Faults,
-    /// The most calls of a case.
+    /// The maximum number of calls in a case.
     pub calls: u16,
-    /// What the trial must show.
+    /// The verdict that the campaign should reach.
     pub expected: Expected,
 }
 
@@ -114,7 +112,7 @@ impl Scenario for Service {
         role(nodes, node)
     }
 
-    /// Every operation is one of the test's, and there are as many machines as it asks for.
+    /// Checks that each operation has the test's type, and that each group's size is in range.
     fn valid(&self, case: &ServiceCase) -> bool {
         let fits = |group: &Group| {
             let there = case.nodes.iter().filter(|Name(name)| *name == group.name).count();
@@ -130,7 +128,7 @@ impl Scenario for Service {
     }
 }
 
-/// What a node is called in stories: by its name, and its number among those of that name.
+/// Returns a node's name in stories, with a number if its group has several machines.
 pub(crate) fn role(nodes: &[Name], node: NodeId) -> String {
     let Some(name) = nodes.get(node.index()) else { return node.to_string() };
     let same = |nodes: &[Name]| nodes.iter().filter(|other| *other == name).count();

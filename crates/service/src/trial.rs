@@ -1,4 +1,4 @@
-//! One run of a service, as its test's body sees it.
+//! The API that a test's body uses during one run of a service.
 
 use crate::data::Data;
 use crate::request::Request;
@@ -29,21 +29,22 @@ pub struct Trial {
     stage: Stage,
 }
 
-/// A machine for one node of the service: it crashes, is paused and cut off as the case says.
+/// A simulated machine that runs one node of the service. The case decides when it crashes, pauses
+/// or is partitioned.
 #[derive(Clone)]
 pub struct Machine {
     stage: Stage,
     id: NodeId,
 }
 
-/// A client, and the servers that it can ask.
+/// A simulated client, with the addresses of the servers.
 #[derive(Clone, Debug)]
 pub struct Client {
-    /// Its number, from 0.
+    /// The client's number, counted from 0.
     pub id: u16,
-    /// The node that it should ask, where any will do: the case says which.
+    /// The server that the case chose for this operation. Use it if any server will do.
     pub server: SocketAddr,
-    /// Every node.
+    /// The addresses of all servers.
     pub servers: Vec<SocketAddr>,
 }
 
@@ -51,9 +52,9 @@ pub struct Client {
 /// safe. Return [`Failure::Fail`] only if the operation had no effect and never will.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// It never takes effect, and why.
+    /// The operation has no effect, now or later. The text is the reason.
     Fail(String),
-    /// Nobody knows whether it did or will take effect, and why.
+    /// The operation may or may not take effect. The text is the reason.
     Info(String),
 }
 
@@ -63,9 +64,10 @@ impl<E: Display> From<E> for Failure {
     }
 }
 
-/// How a node's future may end: a node that ends by itself is a finding, with this as the reason.
+/// The output of a node's future. A node that exits on its own is a failure, with this as the
+/// reason.
 pub trait Ending {
-    /// Why it has ended.
+    /// Describes why the node exited.
     fn why(self) -> String;
 }
 
@@ -81,7 +83,7 @@ impl<T, E: Debug> Ending for Result<T, E> {
     }
 }
 
-/// `!`, which has no name yet outside of what a function returns.
+/// The never type, which stable Rust can name only as a return type.
 type Never = <fn() -> ! as Returns>::Value;
 
 #[doc(hidden)]
@@ -93,7 +95,7 @@ impl<T> Returns for fn() -> T {
     type Value = T;
 }
 
-/// A process that goes round for ever.
+/// For a node that loops forever.
 impl Ending for Never {
     fn why(self) -> String {
         self
@@ -102,7 +104,7 @@ impl Ending for Never {
 
 /// The return type of a test's body: a verdict, or `()` if it uses assertions.
 pub trait Judgement {
-    /// The verdict.
+    /// Converts the result to a verdict.
     fn verdict(self) -> Verdict;
 }
 
@@ -120,31 +122,29 @@ impl Judgement for Verdict {
 
 pub(crate) type Task<T> = Pin<Box<dyn Future<Output = T>>>;
 
-/// One life of a node, as often as it starts; it ends with the reason of its end.
+/// Starts one incarnation of a node. The future returns the reason why it exited.
 pub(crate) type Life = Arc<dyn Fn() -> Task<String> + Send + Sync>;
 
-/// What a client was told: the answer, and its text.
+/// The result of a call: the type-erased answer, and its `Debug` text.
 pub(crate) type Answered = Result<(Box<dyn Any + Send>, String), Failure>;
 
-/// The lines of a history before their types are known again.
+/// The events of a history, with their types erased.
 pub(crate) type Lines = Vec<Event<Data, Box<dyn Any + Send>>>;
 
-/// The text of an operation, if it is one.
+/// Formats an operation. Fails if the data is not an operation of this test.
 type Show = Arc<dyn Fn(&Data) -> Result<String, String> + Send + Sync>;
 
-/// Asks for an operation.
+/// Performs an operation.
 type Ask = Arc<dyn Fn(Request, &Data) -> Task<Answered> + Send + Sync>;
 
-/// What clients do, its types erased.
+/// The clients' workload, with its types erased.
 #[derive(Clone)]
 pub(crate) struct Workload {
-    /// The most clients.
+    /// The maximum number of clients.
     pub(crate) clients: u16,
-    /// Operations to try.
+    /// Returns the strategy for operations.
     pub(crate) ops: Arc<dyn Fn() -> BoxedStrategy<Data> + Send + Sync>,
-    /// The text of an operation, if it is one.
     pub(crate) show: Show,
-    /// Asks.
     pub(crate) ask: Ask,
 }
 
@@ -153,18 +153,18 @@ impl Trial {
         Self { stage }
     }
 
-    /// The machine of that name. Ask for every machine before clients begin.
+    /// Returns the machine with this name. Declare every machine before the clients start.
     #[must_use]
     pub fn node(&self, name: &str) -> Machine {
         let id = self.stage.machines(name, 1..=1)[0];
         Machine { stage: self.stage.clone(), id }
     }
 
-    /// Machines of that name: each case has some number of them out of this range, and a case that
-    /// shrinks has fewer.
+    /// Returns a group of machines with this name. Each case picks their number from `count`, and
+    /// shrinking reduces it.
     ///
     /// # Panics
-    /// If the range begins with 0, or is empty.
+    /// If the range is empty or starts at 0.
     #[must_use]
     pub fn nodes(&self, name: &str, count: RangeInclusive<u16>) -> Vec<Machine> {
         assert!(*count.start() > 0 && !count.is_empty(), "{name}: {count:?}: expected 1 or more");
@@ -176,8 +176,8 @@ impl Trial {
     /// clients, each on its own machine. Call this once.
     ///
     /// `ops` returns the strategy for operations, such as `|| any::<Op>()`. Operations are saved in
-    /// case files, so they must not contain floats or unit types. `ask` performs one operation. Its
-    /// answer is recorded as ok; an error or a time-out is recorded as info.
+    /// case files, so they must survive serialization unchanged. `ask` performs one operation. Its
+    /// answer is recorded as ok; an error or a timeout is recorded as info.
     ///
     /// Use [`requests`](Self::requests) if `ask` needs a request id.
     ///
@@ -250,15 +250,15 @@ impl Trial {
         typed(self.stage.work(workload).await)
     }
 
-    /// Waits for the end of all faults: links work, nodes that were down have started, paused ones
-    /// go on.
+    /// Waits until all faults have ended: links work, crashed nodes have restarted, and paused ones
+    /// have resumed.
     pub async fn heal(&self) {
         self.stage.healed().await;
     }
 }
 
 impl Machine {
-    /// Where the node listens.
+    /// Returns the address that the node should listen on.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.stage.address(self.id)
@@ -282,9 +282,9 @@ impl Machine {
         self.stage.serve(self.id, Arc::new(move || ended(life(address))));
     }
 
-    /// Runs a node of which there are two versions: the old one first, the new one after the first
-    /// crash, the old one after the second, and so on. So machines are upgraded and rolled back one
-    /// by one, each on the folder that the other version has left.
+    /// Runs a node that alternates between two versions: the old one first, the new one after the
+    /// first crash, the old one after the second, and so on. This tests rolling upgrades and
+    /// rollbacks, since each version starts on the files that the other has left.
     pub fn upgrade<F, Fut, G, Gut>(&self, old: F, new: G)
     where
         F: Fn(SocketAddr) -> Fut + Send + Sync + 'static,
@@ -301,7 +301,7 @@ impl Machine {
     }
 }
 
-/// A life, and why it has ended.
+/// Boxes a node's future, and converts its output to the reason for its exit.
 fn ended(life: impl Future<Output: Ending> + 'static) -> Task<String> {
     Box::pin(async move { life.await.why() })
 }

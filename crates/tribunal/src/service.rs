@@ -69,40 +69,40 @@ use std::time::Duration;
 /// The settings that `#[tribunal::test]` collects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Test {
-    /// Its path, the crate's name first.
+    /// The test's path, starting with the crate's name.
     pub name: &'static str,
-    /// The package.
+    /// The package's name.
     pub package: &'static str,
     /// The package's folder.
     pub manifest: &'static str,
-    /// Which of its test programs.
+    /// The test program that contains it.
     pub target: Target,
-    /// How many cases are tried.
+    /// The number of cases to run.
     pub seeds: u64,
-    /// The most calls of a case.
+    /// The maximum number of calls in a case.
     pub calls: u16,
-    /// How long a case may take in real time, in seconds.
+    /// The wall-clock time limit of a case, in seconds.
     pub deadline_s: u64,
-    /// The kinds of faults, with commas; empty: all that there are.
+    /// The kinds of faults, separated by commas. Empty selects the default kinds.
     pub faults: &'static str,
-    /// The package's features that it needs, with commas.
+    /// The package features that it needs, separated by commas.
     pub features: &'static str,
-    /// Where its failing cases are kept, from the package's folder.
+    /// The folder for its repros, relative to the package.
     pub repros: &'static str,
-    /// It passes if a violation is found.
+    /// Whether the test expects a violation.
     pub violated: bool,
     /// Whether to shrink a failing case.
     pub shrink: bool,
 }
 
-/// The test program that is being compiled, from what cargo tells a compiler.
+/// Identifies the test program that is being compiled, from cargo's environment variables.
 pub const fn target(
     crate_name: &'static str,
     binary: Option<&'static str>,
     scratch: Option<&'static str>,
 ) -> Target {
     match (scratch, binary) {
-        // Only the files in `tests` are given a folder for what they write.
+        // Cargo sets `CARGO_TARGET_TMPDIR` only for integration tests.
         (Some(_), _) => Target::Test(crate_name),
         (None, Some(binary)) => Target::Binary(binary),
         (None, None) => Target::Library,
@@ -184,12 +184,12 @@ where
     }
 }
 
-/// The other side has gone, or sees how this program ends.
+/// Converts a role's result to an exit code. The parent process reports any error.
 fn ended(result: std::io::Result<()>) -> i32 {
     i32::from(result.is_err())
 }
 
-/// Carries out a verb of the command line over the test's saved cases.
+/// Runs a command, such as `replay`, on the test's saved cases.
 fn command<F, Fut>(test: &Test, body: &F) -> i32
 where
     F: Fn(Trial) -> Fut + Sync,
@@ -210,7 +210,7 @@ where
     )
 }
 
-/// What a test declares, and where its cases run.
+/// Returns the service that a test declares, and the engine for its cases.
 fn declared<F, Fut>(
     test: &Test,
     body: &F,
@@ -257,7 +257,7 @@ where
     Ok(trial(&service, &budget, &kept, repros, show))
 }
 
-/// What a person reads, and whether it is as expected.
+/// Formats a campaign's report, and decides whether the test passes.
 fn judged(test: &Test, explored: &Explored) -> Told {
     let report = &explored.report;
     let mut lines = Vec::new();
@@ -295,7 +295,7 @@ fn why_broken(broken: &Broken) -> String {
     }
 }
 
-/// How much was tried, and which faults met a call.
+/// Formats the number of cases, and how often each kind of fault hit a call.
 fn tried(explored: &Explored) -> String {
     let report = &explored.report;
     let faults = report

@@ -1,24 +1,25 @@
-//! Who watches a run and acts in it. Whenever a node takes over what another one did, it soon gets
-//! into trouble, which lasts until the next one does; clients ask just then, and some of what is
-//! said comes late.
+//! The adversary that steers a run. Whenever a node takes over a role, such as leader, the
+//! adversary injects a fault into it that lasts until the next takeover. It also starts calls at
+//! that moment, and delays some messages.
 
 use node::{Dice, EffectKind, Incarnation, NodeId};
 use std::time::Duration;
 use world::fault::Direction;
 use world::{Acted, FaultKind, Faults, Kind, Order, Stage};
 
-/// So many late messages are enough.
+/// The maximum number of delayed messages.
 const MOST_LATE: usize = 8;
 
-/// Effects of one kind and variant.
+/// A type of effect: its kind and its variant.
 pub(super) type What = (EffectKind, u64);
 
-/// What a node can get into.
+/// A fault that the adversary can inject into a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Trouble {
     Cut,
     Slow,
-    /// First it hears late, then it is heard late too. Its successor is left in peace.
+    /// Delays the node's incoming messages, and then its outgoing ones. Its successor gets no
+    /// fault.
     Deposed,
     Crash,
     Restart,
@@ -26,7 +27,7 @@ pub(super) enum Trouble {
     Pause,
 }
 
-/// Kinds of trouble, each as often as it is drawn.
+/// The faults, with their weights.
 const TROUBLES: [(Trouble, FaultKind, usize); 6] = [
     (Trouble::Cut, FaultKind::Cut, 8),
     (Trouble::Slow, FaultKind::SlowLink, 3),
@@ -36,93 +37,93 @@ const TROUBLES: [(Trouble, FaultKind, usize); 6] = [
     (Trouble::Pause, FaultKind::Pause, 1),
 ];
 
-/// The kinds of trouble that may be, each as often as it is drawn.
+/// Returns the allowed faults, each repeated by its weight.
 pub(super) fn troubles(allowed: Faults) -> Vec<Trouble> {
     let may = TROUBLES.into_iter().filter(|(_, kind, _)| allowed.has(*kind));
     may.flat_map(|(trouble, _, often)| std::iter::repeat_n(trouble, often)).collect()
 }
 
-/// What becomes of a message.
+/// How a message is delivered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Comes {
     InTime,
     Late,
-    /// In time, and once more.
+    /// On time, and then once more.
     Again,
 }
 
-/// When something is over.
+/// The condition that ends a fault or a delay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Until {
-    /// When the next node is in trouble.
+    /// The next node gets a fault.
     Trouble,
-    /// After so many more turns.
+    /// This many more takeovers happen.
     Turns(u32),
-    /// After so many more effects of that sort.
+    /// This many more effects of the type [`Habit::seen`] happen.
     Seen(u32),
-    /// At that time; in a habit, after so many timers of the protocol.
+    /// This time is reached. In a [`Habit`], it is a multiple of the protocol's timeout.
     Time(u64),
 }
 
-/// What it does again and again.
+/// The rule that the adversary follows throughout one run.
 #[derive(Clone, Debug)]
 pub(super) struct Habit {
-    /// What it watches for.
+    /// The type of effect that triggers it.
     pub(super) on: What,
-    /// Only where a node begins with it: that is a turn.
+    /// Whether it triggers only on a takeover: when a node starts to produce that effect.
     pub(super) turns: bool,
-    /// How often it does anything.
+    /// How many times it acts.
     pub(super) times: u32,
-    /// Its usual trouble, if it makes any.
+    /// The fault that it usually injects, if any.
     pub(super) trouble: Option<Trouble>,
-    /// That comes after fewer steps of the node than this.
+    /// The fault is injected within this many steps of the node.
     pub(super) soon: u64,
-    /// How long it lasts.
+    /// When the fault ends.
     pub(super) lasts: Until,
-    /// What is cut off has company, of nodes and of clients: those ask just then.
+    /// Whether a partition also takes other nodes, and clients, which then start calls.
     pub(super) company: (bool, bool),
-    /// Fewer calls than this come at each turn, besides theirs.
+    /// The exclusive limit on further calls at each takeover.
     pub(super) calls: u64,
     pub(super) direction: Direction,
-    /// Which messages come late, and what becomes of each that is sent at once.
+    /// The type of message to delay, and how each message of one broadcast is delivered.
     pub(super) late: Option<(What, Vec<Comes>)>,
-    /// All that comes late was sent at once: what is sent later comes in time.
+    /// Whether only one broadcast is delayed.
     pub(super) one_round: bool,
-    /// For how long.
+    /// When a delay ends.
     pub(super) late_until: Until,
-    /// What can end anything.
+    /// The type of effect that [`Until::Seen`] counts.
     pub(super) seen: What,
 }
 
-/// Where it does so.
+/// The facts about a case that the adversary needs.
 #[derive(Clone, Debug)]
 pub(super) struct Place {
     pub(super) heal_at: u64,
-    /// How long a message and a sync take at most.
+    /// The maximum time for one message and one sync.
     pub(super) way: u64,
     pub(super) nodes: u16,
     pub(super) clients: u16,
     pub(super) allowed: Faults,
-    /// The longest that a message may be late.
+    /// The maximum delay of a message.
     pub(super) latest: Duration,
-    /// Whom each client may ask first.
+    /// For each client, the nodes that it may contact first.
     pub(super) entries: Vec<Vec<NodeId>>,
 }
 
-/// A fault that lasts, or a message that is late.
+/// A fault or a message delay that is in progress.
 #[derive(Clone, Copy, Debug)]
 struct Open {
     fault: usize,
     until: Until,
-    /// It is over by then, whatever has happened.
+    /// The time at which it ends, even if its condition is never met.
     at_last: u64,
-    /// Whose process does not go on.
+    /// The node whose process it stops, if any.
     stops: Option<NodeId>,
-    /// It is a message.
+    /// Whether it is a delayed message.
     late: bool,
 }
 
-/// Trouble for a node after so many more of its steps.
+/// A fault to inject after some more steps of a node.
 #[derive(Clone, Copy, Debug)]
 struct Due {
     node: NodeId,
@@ -130,12 +131,12 @@ struct Due {
     trouble: Option<Trouble>,
 }
 
-/// A node does something over and over.
+/// A node that produces the triggering effect repeatedly, as a leader sends heartbeats.
 #[derive(Clone, Copy, Debug)]
 struct Reign {
     node: NodeId,
     life: Incarnation,
-    /// When it did so last, and how long after the time before.
+    /// The time of its last such effect, and the interval before that.
     at: u64,
     pause: u64,
 }
@@ -144,24 +145,24 @@ pub(super) struct Adversary {
     habit: Habit,
     place: Place,
     pub(super) dice: Dice,
-    /// How many effects, and how many late messages, it has seen.
+    /// The numbers of effects and of delayed messages seen so far.
     seen: usize,
     kept: usize,
-    /// How many shall be late.
+    /// The number of messages that it has asked to delay.
     ordered: usize,
-    /// What it watches for, by who did it.
+    /// The nodes that have produced the triggering effect.
     reigns: Vec<Reign>,
-    /// Whose turn it is, and whose it was before.
+    /// The node that took over last, and the one before it.
     last: Option<NodeId>,
     before: Option<NodeId>,
     due: Vec<Due>,
     open: Vec<Open>,
     slow: Vec<(NodeId, NodeId)>,
-    /// How long a timer of the protocol is; none that outlasts all trouble.
+    /// The length of one of the protocol's timeouts, ignoring those that outlast all faults.
     timer: u64,
-    /// When the last message came to be late, and until when it is.
+    /// When the last message was delayed, and when that delay ends.
     together: (u64, Until),
-    /// When it does something: never two things at once, whose order would hang on who is first.
+    /// The times of its scheduled actions. They are distinct, so that their order is unambiguous.
     taken: Vec<u64>,
 }
 
@@ -186,7 +187,7 @@ impl Adversary {
         }
     }
 
-    /// After a step of the run.
+    /// Reacts to the last step of the run.
     pub(super) fn react(&mut self, stage: &mut dyn Stage) {
         if stage.is_healed() {
             return;
@@ -206,7 +207,7 @@ impl Adversary {
             stage.keep_no_more();
             self.ordered = self.kept;
         }
-        // One operation at a time, so that others can pass it by.
+        // Delay one operation at a time, so that others can overtake it.
         if self.ordered <= self.kept && self.open.iter().all(|open| !open.late) {
             self.order(stage);
         }
@@ -244,7 +245,7 @@ impl Adversary {
                 _ => false,
             });
         }
-        // While something is late, others ask on.
+        // Keep starting calls while a message is delayed.
         if acted.kind == EffectKind::Reply && self.open.iter().any(|open| open.late) {
             self.ask(node, self.timer / 4, 1, stage);
         }
@@ -259,8 +260,8 @@ impl Adversary {
         }
     }
 
-    /// Whether a node does this for the first time in a while. Who has been cut off goes on with
-    /// it, and that is no turn.
+    /// Returns whether this effect is a takeover: the node's first in a while. A partitioned leader
+    /// that keeps producing it does not count.
     fn begins(&mut self, acted: &Acted) -> bool {
         let Acted { node, incarnation: life, at, .. } = *acted;
         let new = Reign { node, life, at, pause: self.timer };
@@ -279,7 +280,7 @@ impl Adversary {
         false
     }
 
-    /// What it has watched for.
+    /// Acts on a trigger at `node`.
     fn turn(&mut self, node: NodeId, stage: &mut dyn Stage) {
         self.end(stage, |until| match until {
             Until::Turns(left) => {
@@ -299,12 +300,12 @@ impl Adversary {
         }
     }
 
-    /// Before any message arrives that leaves now, and hardly ever when anything else happens.
+    /// Returns a time before any message sent now arrives, and that rarely ties with another event.
     fn at_once(&mut self, stage: &dyn Stage) -> u64 {
         stage.now() + 1 + self.dice.below(10_000)
     }
 
-    /// A time to do something at, not before this one.
+    /// Reserves the first unused time at or after `at`.
     fn free(taken: &mut Vec<u64>, mut at: u64) -> u64 {
         while taken.contains(&at) {
             at += 1;
@@ -313,7 +314,7 @@ impl Adversary {
         at
     }
 
-    /// So many calls come soon, and most of them this node or the one before it.
+    /// Starts `calls` calls soon, mostly to this node or its predecessor.
     fn ask(&mut self, node: NodeId, soon: u64, calls: u64, stage: &mut dyn Stage) {
         for _ in 0..calls {
             let to = if self.dice.below(3) == 0 { self.before.unwrap_or(node) } else { node };
@@ -323,8 +324,8 @@ impl Adversary {
         }
     }
 
-    /// A client asks a node then, one that waits for nothing if there is any. Says who it is; if
-    /// none may ask that node first, some client asks another one.
+    /// Starts a call to `node` at `at`, from an idle client if possible, and returns that client.
+    /// If no client may contact `node` first, the call goes to another node.
     fn ask_at(&mut self, node: NodeId, at: u64, stage: &mut dyn Stage) -> Option<u16> {
         let clients = u64::from(self.place.clients);
         let first = self.dice.below(clients);
@@ -338,13 +339,13 @@ impl Adversary {
         (to == node).then_some(client)
     }
 
-    /// Of those that are sent at once some will be late, and some come again.
+    /// Arranges for some messages of the next broadcast to be delayed or duplicated.
     fn order(&mut self, stage: &mut dyn Stage) {
         let few = self.habit.times > 0 && (self.habit.one_round || self.kept < MOST_LATE);
         let Some((effect, round)) = self.habit.late.as_ref().filter(|_| few) else { return };
         let latest = self.place.latest;
         let rounds = 1 << self.dice.below(4);
-        // Nobody knows how long a whole round is.
+        // The size of a broadcast is not known in advance.
         let long = if self.habit.one_round { 1 + self.dice.below(4) } else { round.len() as u64 };
         let first = (self.dice.below(rounds) * long) as u32;
         for (nth, comes) in (first + 1..).zip(round) {
@@ -358,7 +359,7 @@ impl Adversary {
         }
     }
 
-    /// A message is late: others pass it by, and who will hear it may start again before.
+    /// While a message is delayed, starts calls that overtake it, and may restart its receiver.
     fn meanwhile(&mut self, fault: usize, to: NodeId, stage: &mut dyn Stage) {
         let now = stage.now();
         if self.together.0 != now {
@@ -375,13 +376,14 @@ impl Adversary {
         self.open.iter_mut().rev().take(1).for_each(|open| open.late = true);
     }
 
-    /// Something lasts from now on, and not for ever: what is waited for may never be.
+    /// Registers a fault or delay that starts now. It gets a deadline, since `until` may never
+    /// happen.
     fn open(&mut self, fault: usize, until: Until, stops: Option<NodeId>, now: u64) {
         let at_last = now + self.timer * (4 + self.dice.below(16));
         self.open.push(Open { fault, until, at_last, stops, late: false });
     }
 
-    /// Until when something lasts that begins now: mostly as usual.
+    /// Chooses the end condition for something that starts now, usually `usual`.
     fn until(&mut self, usual: Until, now: u64) -> Until {
         match (self.dice.below(8), usual) {
             (0, _) | (_, Until::Time(_)) => {
@@ -392,7 +394,7 @@ impl Adversary {
         }
     }
 
-    /// Ends what is over, one soon after the other.
+    /// Ends the faults and delays that are due, in quick succession.
     fn end(&mut self, stage: &mut dyn Stage, mut is_over: impl FnMut(&mut Until) -> bool) {
         let mut at = self.at_once(stage);
         let way = self.place.way;
@@ -409,7 +411,7 @@ impl Adversary {
         });
     }
 
-    /// A node gets into trouble, and the one before it out of it.
+    /// Injects a fault into a node, and lifts the previous node's fault.
     fn strike(&mut self, node: NodeId, trouble: Option<Trouble>, stage: &mut dyn Stage) {
         let Some(trouble) = trouble.or(self.habit.trouble) else { return };
         let spares = |open: &Open| open.stops == Some(node) || trouble == Trouble::Deposed;
@@ -448,7 +450,7 @@ impl Adversary {
         self.ask(node, self.timer / 16, calls, stage);
     }
 
-    /// A node is cut off, alone or with a few others, and with clients who ask it then, or without.
+    /// Partitions a node, possibly with a few other nodes, and with clients that then call it.
     fn cut(&mut self, node: NodeId, (at, lasts): (u64, Duration), stage: &mut dyn Stage) -> Kind {
         let Habit { company: (others, clients), direction, .. } = self.habit;
         let mut nodes = vec![node];
@@ -457,7 +459,7 @@ impl Adversary {
                 nodes.push(machine);
             }
         };
-        // Half of the nodes at most: the others go on.
+        // Leave a majority on the other side.
         let most = u64::from(self.place.nodes / 2).saturating_sub(1);
         if others && most > 0 && self.dice.below(2) == 0 {
             for _ in 0..=self.dice.below(most) {
@@ -474,8 +476,8 @@ impl Adversary {
         Kind::Cut { nodes, direction, lasts }
     }
 
-    /// What other nodes say to this one comes late, or what it says to them, or both. Clients are
-    /// as near as before.
+    /// Slows a node's links to other nodes, in one or both directions. Links to clients are
+    /// unaffected.
     fn slow(
         &mut self,
         node: NodeId,
@@ -489,7 +491,7 @@ impl Adversary {
         let by = late.min(self.place.latest);
         for other in (0..self.place.nodes).map(NodeId).filter(|other| *other != node) {
             for (from, to, way) in [(other, node, 1), (node, other, 2)] {
-                // No link is slow twice: that would add up.
+                // Never slow a link twice, because the delays would add up.
                 if ways != way && !self.slow.contains(&(from, to)) {
                     self.slow.push((from, to));
                     let later = if deposed && from == node { by.as_nanos() as u64 } else { 0 };

@@ -1,5 +1,5 @@
-//! Small cases with faults that belong together. Each calm run is disturbed a few times, and then
-//! makes room for the next. Some runs that were disturbed are disturbed further while they recover.
+//! The `aimed` strategy: small cases with related faults. Each fault-free run gets several sets of
+//! faults before the next one replaces it. Some faulty runs get further faults during recovery.
 
 use super::disturbed::Disturbed;
 use super::sketch::Sketch;
@@ -11,21 +11,21 @@ use crate::generate::{Choices, SeededChoices};
 use node::mix;
 use world::Seed;
 
-/// How often a calm run is disturbed.
+/// How many sets of faults are tried on one fault-free run.
 const TIMES: u64 = 10;
-/// How often a disturbed run is, if at all.
+/// How many are tried on a faulty run, if any.
 const FURTHER: u64 = 2;
-/// So many disturbances follow each other, at most.
+/// The maximum number of successive sets of faults in one case.
 const DEEPEST: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Aimed {
-    /// Runs that will be disturbed, and how often still. Each comes from the one before it.
+    /// A stack of runs to add faults to, each derived from the one below, with its remaining tries.
     runs: Vec<(Sketch, u64)>,
 }
 
 impl Aimed {
-    /// The next case, and what it came to.
+    /// Proposes and runs the next case.
     pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
         let c = &mut SeededChoices::new(mix(seed.0, 2));
         while self.runs.pop_if(|(_, left)| *left == 0).is_some() {}

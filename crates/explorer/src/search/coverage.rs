@@ -1,5 +1,5 @@
-//! What runs have done, and which of it is rare. For each thing a corpus keeps one case that did
-//! it, and the step at which it did. A search goes on from there.
+//! Coverage features, and the corpus that keeps one case for each, with the step that reached it.
+//! The search continues from rare features.
 
 use crate::generate::choices::campaign_of;
 use crate::generate::{Choices, SeededChoices};
@@ -9,33 +9,33 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::rc::Rc;
 use world::{Origin, Outline};
 
-/// Ways to look at a run. They take turns, or the one with the most features would decide alone.
+/// A class of features. The search alternates among them, so that the largest does not dominate.
 #[derive(Clone, Copy)]
 pub(super) enum Aspect {
-    /// Two marks in a row, and how often a mark was reached, to a power of two.
+    /// Pairs of consecutive marks, and each mark's count, rounded to a power of two.
     Marks,
     /// A phase that the scenario names.
     Phases,
     /// An effect, with the phase and the kind of fault before it.
     Effects,
-    /// Two effects in a row, on one node or for one operation.
+    /// Pairs of consecutive effects, on one node or for one operation.
     Sequences,
 }
 
 const ASPECTS: usize = Aspect::Sequences as usize + 1;
 
-/// Marks that come more often than that lead to runs that are only long.
+/// The cap on the logarithm of a mark's count. Higher counts would only reward long runs.
 const MOST_DOUBLINGS: u32 = 4;
 
-/// Something that a run did.
+/// An item of coverage.
 pub(super) struct Feature {
     aspect: Aspect,
     key: u64,
-    /// The index of the effect with which it did so first.
+    /// The index of the effect that first reached it.
     step: usize,
 }
 
-/// What a run did, each thing once.
+/// Returns the distinct features of a run.
 pub(super) fn features(outcome: &Outcome, outline: &Outline) -> Vec<Feature> {
     let (mut all, mut seen) = (Vec::new(), FxHashSet::default());
     seen.reserve(256);
@@ -76,7 +76,7 @@ pub(super) fn features(outcome: &Outcome, outline: &Outline) -> Vec<Feature> {
     all
 }
 
-/// A search goes on from the rarest of so many features.
+/// The search continues from the rarest of this many sampled features.
 const COMPARED: usize = 12;
 
 /// A feature, and the smallest case that has it.
@@ -84,14 +84,14 @@ struct Kept<T> {
     case: Rc<T>,
     size: usize,
     step: usize,
-    /// How many runs had it, or went on from it.
+    /// How many runs reached it or continued from it.
     runs: u32,
 }
 
-/// Cases that are worth going on from.
+/// The cases from which the search can continue.
 pub(super) struct Corpus<T> {
     kept: [Vec<Kept<T>>; ASPECTS],
-    /// Where each feature stands among those of its aspect.
+    /// The index of each feature within its aspect.
     places: FxHashMap<u64, usize>,
 }
 
@@ -102,7 +102,7 @@ impl<T> Default for Corpus<T> {
 }
 
 impl<T> Corpus<T> {
-    /// Counts what a run did, and says how much of it is new.
+    /// Records a run's features, and returns how many are new.
     pub(super) fn add(&mut self, features: &[Feature], case: &Rc<T>, size: usize) -> usize {
         let before = self.places.len();
         for &Feature { aspect, key, step } in features {
@@ -118,7 +118,7 @@ impl<T> Corpus<T> {
         self.places.len() - before
     }
 
-    /// A case that did something rare in this aspect, and the step at which it did.
+    /// Picks a case with a rare feature of this aspect, and the step that reached it.
     pub(super) fn rare(&mut self, aspect: Aspect, c: &mut SeededChoices) -> Option<(Rc<T>, usize)> {
         let kept = &mut self.kept[aspect as usize];
         let some = (0..COMPARED.min(kept.len())).map(|_| c.below(kept.len() as u64) as usize);

@@ -1,6 +1,6 @@
-//! Faults that belong together. A rare bug needs several that fit each other: a node starts again
-//! and hears what was meant for its earlier life, one leader after another is cut off, answers are
-//! so late that they say what is no longer true.
+//! Patterns of related faults. A rare bug needs several that fit together: a restarted node
+//! receives a message for its previous incarnation, successive leaders are partitioned, or replies
+//! arrive so late that they are stale.
 
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
@@ -12,7 +12,7 @@ use world::fault::{Direction, EffectPattern};
 use world::parts::nanos;
 use world::{Acted, Edge, Kind, Origin, Place, Sent};
 
-/// A case in the making, beside the run that it comes from.
+/// A case under construction, and the run that it is derived from.
 pub(super) struct Disturbed<'a> {
     pub(super) case: &'a mut AnyCase,
     pub(super) space: &'a Space<'a>,
@@ -24,7 +24,7 @@ fn lasting(nanos: u64) -> Duration {
 }
 
 impl Disturbed<'_> {
-    /// One thing more goes wrong.
+    /// Adds one pattern of faults.
     pub(super) fn disturb(&mut self, c: &mut SeededChoices) {
         match c.below(13) {
             0..2 => self.past(c),
@@ -43,7 +43,7 @@ impl Disturbed<'_> {
         }
     }
 
-    /// Some calls come while this lasts, and some of them to the node that is in trouble.
+    /// Moves some calls into this period, and directs some of them to the faulty node.
     fn busy(&mut self, node: NodeId, from: u64, lasts: u64, c: &mut SeededChoices) {
         if c.below(100) >= 75 {
             return;
@@ -63,7 +63,7 @@ impl Disturbed<'_> {
         }
     }
 
-    /// A short while, or until something else happens.
+    /// Returns a short duration, or the time until another event.
     fn gap(&self, from: u64, c: &mut SeededChoices) -> u64 {
         match c.below(4) {
             0 => 1_000,
@@ -73,7 +73,7 @@ impl Disturbed<'_> {
         }
     }
 
-    /// This message, or a copy of it, comes then.
+    /// Makes this message, or copies of it, arrive at `then`.
     fn late(&mut self, sent: &Sent, then: u64, copies: u64, c: &mut SeededChoices) {
         let Sent { address, at, arrives, .. } = *sent;
         let kind = if c.below(100) >= copies && then > arrives {
@@ -84,7 +84,7 @@ impl Disturbed<'_> {
         self.add(Place::Message(address), kind);
     }
 
-    /// A node starts again, or only goes on, and hears what was said to it before.
+    /// Restarts or resumes a node, which then receives messages from before.
     fn past(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let (place, acted) = run.place(c);
@@ -113,8 +113,8 @@ impl Disturbed<'_> {
         }
     }
 
-    /// One operation takes so long that others begin and end in its midst. Who has heard of it may
-    /// start again before it hears the same once more.
+    /// Delays one operation so that others start and finish within it. A node that has seen it may
+    /// restart before it receives a duplicate.
     fn straddle(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let calls = &run.case.calls;
@@ -146,7 +146,8 @@ impl Disturbed<'_> {
         }
     }
 
-    /// Each node is cut off when it does what few do: whoever takes over is alone.
+    /// Partitions each node when it produces an effect that few nodes do, which isolates each new
+    /// leader.
     fn reign(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let acted = *run.effect(c);
@@ -168,7 +169,7 @@ impl Disturbed<'_> {
         self.busy(acted.node, acted.at, nanos(lasts) * 2, c);
     }
 
-    /// One node after another is in trouble, each for about as long as it takes to be replaced.
+    /// Injects a fault into one node after another, each for about as long as a failover takes.
     fn turns(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let nodes = run.case.nodes.len() as u64;
@@ -197,7 +198,7 @@ impl Disturbed<'_> {
             node = NodeId(c.below(nodes) as u16);
             place = match c.below(3) {
                 0 => Place::At(Duration::from_nanos(at)),
-                // What it does for the first time, or soon after: it has taken over.
+                // The node's first such effect, or one soon after, means that it has taken over.
                 1 => Place::Effect {
                     edge: c.pick(&[Edge::Before, Edge::During, Edge::After]),
                     node,
@@ -221,7 +222,7 @@ impl Disturbed<'_> {
         self.busy(acted.node, begin, at - begin.min(at), c);
     }
 
-    /// Nobody hears a node any more, and what it hears is old.
+    /// Blocks a node's outgoing messages, and delays its incoming ones.
     fn deposed(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let (place, acted) = run.place(c);
@@ -240,7 +241,7 @@ impl Disturbed<'_> {
         self.busy(node, acted.at, nanos(lasts.max(by)), c);
     }
 
-    /// What some nodes say to others is late for a long while.
+    /// Slows the links from some nodes to others, for a long time.
     fn lane(&mut self, c: &mut SeededChoices) {
         let run = self.run;
         let (place, acted) = run.place(c);
@@ -259,7 +260,7 @@ impl Disturbed<'_> {
     }
 }
 
-/// Effects like this one, whoever has them.
+/// Returns a pattern that matches effects of this type on any node.
 fn alike(run: &Sketch, acted: &Acted) -> Option<EffectPattern> {
     let name = run.outline.names.get(&(acted.kind, acted.variant))?;
     let variant = (!name.is_empty()).then(|| name.clone());

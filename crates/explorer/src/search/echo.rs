@@ -1,5 +1,5 @@
-//! Echoes: an old message comes just before a newer one of its kind, and may be taken for it.
-//! Protocols tell the two apart by a round, a life or a lease, and that is easy to get wrong.
+//! Echoes: an old message arrives just before a newer one of its type, and may be mistaken for it.
+//! Protocols distinguish them by round, incarnation or lease, which is easy to get wrong.
 
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
@@ -9,8 +9,8 @@ use std::time::Duration;
 use world::parts::{START, nanos};
 use world::{Acted, FaultKind, Kind, Place, Sent};
 
-/// A node hears all messages of an earlier operation once more, faster than new answers come. Most
-/// often it has started again before.
+/// Redelivers all messages of an earlier operation to a node, ahead of the new replies. The node is
+/// usually restarted first.
 pub(super) fn whole(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
     let Acted { node, at, .. } = *run.effect(c);
     let mut then = at + nanos(case.sync + case.network.slowest) * c.pick(&[1, 2, 8]) + 1;
@@ -52,12 +52,12 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
         if older.is_empty() {
             continue;
         }
-        // Counters begin anew with each life, so the first messages fit best; or the last do.
+        // Counters restart with each incarnation, so the earliest or latest messages match best.
         let among = older.len().div_ceil(c.pick(&[1, 1, 4]));
         let nth = c.below(among as u64) as usize;
         let older = older[if c.below(2) == 0 { nth } else { older.len() - 1 - nth }];
         let (place, then) = (Place::Message(older.address), newer.arrives.saturating_sub(1));
-        // A message that was lost or late comes then itself.
+        // If the message was lost or delayed, deliver the original instead of a copy.
         let missed = |kind: &Kind| matches!(kind, Kind::Loss | Kind::Delay { .. });
         let own = case.faults.iter().position(|fault| fault.place == place);
         match own.map(|at| &mut case.faults[at].kind) {

@@ -1,12 +1,12 @@
-//! Configurations at the edge of what a scenario draws: a very short time-out beside a very long
-//! one, the fewest attempts, the smallest batch. Random cases seldom have two of these at once.
+//! Extreme configurations, such as a very short timeout with a very long one, the fewest retries or
+//! the smallest batch. Random cases rarely combine two of these.
 
 use super::space::Space;
 use crate::case::erased::{AnyCase, AnyConfig};
 use crate::generate::{Choices, SeededChoices};
 use node::mix;
 
-/// So many clusters are drawn to choose one.
+/// The number of clusters to choose from.
 const DRAWN: usize = 48;
 
 /// Gives the nodes of a case other configurations, in which some numbers are small and some large.
@@ -29,8 +29,8 @@ pub(super) fn configure(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededCho
     }
 }
 
-/// How far the numbers of a text lie in a direction, by their logarithms. The direction says of
-/// each number whether it shall be small, large, or does not matter.
+/// Scores the numbers in a text by their logarithms. `direction` is a seed that decides for each
+/// number whether small or large values score higher, or neither.
 fn reach(text: &str, direction: u64) -> i64 {
     let words = text.split(|c: char| !c.is_alphanumeric() && c != '.');
     let numbers = words.filter_map(|word| {

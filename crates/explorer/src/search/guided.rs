@@ -1,5 +1,5 @@
-//! From what is rare: a case that did something rare runs the same up to that step, and then goes
-//! on otherwise, with another fault, other operations or other dice.
+//! The `guided` strategy: replays a case up to the step that reached a rare feature, and continues
+//! with another fault, other operations or another seed.
 
 use super::coverage::{Aspect, Corpus};
 use super::disturbed::Disturbed;
@@ -11,10 +11,10 @@ use crate::generate::{Choices, SeededChoices, clamp_call_time, one_op};
 use node::mix;
 use world::{Call, Place, Seed};
 
-/// One case in so many begins anew.
+/// One case in this many is generated from scratch.
 const FRESH: u64 = 5;
 
-/// The next case to try.
+/// Returns the next case to try.
 pub(super) fn propose(space: &Space<'_>, corpus: &mut Corpus<Run>, seed: Seed) -> AnyCase {
     let c = &mut SeededChoices::new(mix(seed.0, 1));
     let aspects =
@@ -28,7 +28,7 @@ pub(super) fn propose(space: &Space<'_>, corpus: &mut Corpus<Run>, seed: Seed) -
         };
         let Some(run) = Sketch::of(&run, steps) else { continue };
         let mut case = run.case.clone();
-        // What no single step shows hangs on the whole case.
+        // A feature without a step depends on the whole case, so vary all of it.
         if step == 0 && c.below(3) != 0 {
             vary(space, &mut case, c);
         } else {
@@ -74,7 +74,7 @@ fn grow(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoic
     }
 }
 
-/// The same faults with other dice, another configuration or another workload; or one node less.
+/// Keeps the faults, but changes the seed, configuration or workload, or removes a node.
 fn vary(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     case.seed = Seed(c.below(u64::MAX));
     match c.below(5) {
@@ -85,7 +85,7 @@ fn vary(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     }
 }
 
-/// One more call, when something happens.
+/// Adds a call at the time of some event.
 fn add_call(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
     if case.calls.len() >= usize::from(space.shape.calls) {
         return;

@@ -1,5 +1,5 @@
-//! Lanes: a link, or a kind of message, keeps one fate for a long stretch. So some messages are
-//! much later than all others, or never come, while the rest of the protocol goes on.
+//! The `lanes` strategy: one link or message type gets the same fault for a long time. Its messages
+//! are much later than all others, or lost, while the rest of the protocol continues.
 
 use super::Tried;
 use super::sketch::Sketch;
@@ -10,20 +10,20 @@ use node::{Dice, mix};
 use world::parts::nanos;
 use world::{FaultKind, Lane, Seed};
 
-/// How often one calm run gets other lanes.
+/// How many sets of lanes are tried on one fault-free run.
 const TIMES: u32 = 8;
-/// So many messages of one lane meet its fate, at most.
+/// The maximum number of messages that one lane affects.
 const MOST: u32 = 32;
 
 #[derive(Default)]
 pub(super) struct Lanes {
     calm: Option<Sketch>,
-    /// How often it will still get other lanes.
+    /// The remaining tries for that run.
     left: u32,
 }
 
 impl Lanes {
-    /// The next case, and what it came to.
+    /// Proposes and runs the next case.
     pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
         let c = &mut SeededChoices::new(mix(seed.0, 6));
         let Some(calm) = self.calm.as_ref().filter(|_| self.left > 0) else {
@@ -50,7 +50,7 @@ impl Lanes {
     }
 }
 
-/// One lane, whose fate changes up to three times.
+/// Generates one lane, whose fault changes up to three times.
 fn stretches(space: &Space<'_>, calm: &Sketch, c: &mut SeededChoices) -> Vec<Lane> {
     let fates = [FaultKind::Delay, FaultKind::Delay, FaultKind::Duplicate, FaultKind::Loss];
     let fates: Vec<FaultKind> = fates.into_iter().filter(|fate| space.allowed.has(*fate)).collect();
@@ -70,7 +70,7 @@ fn stretches(space: &Space<'_>, calm: &Sketch, c: &mut SeededChoices) -> Vec<Lan
     changes.extend([0, u64::MAX]);
     changes.sort_unstable();
     let stretch = |ends: &[u64]| {
-        // A message that is a little later than a timer meets what was done instead of waiting.
+        // A message that arrives just after a timeout races with the timeout's handling.
         let timer = calm.timer(c).max(calm.timer(c));
         let (least, most) = match c.below(4) {
             0 => (0, nanos(calm.until(sent.at, c))),

@@ -16,7 +16,7 @@
 //! - Coverage consists of marks, phases, pairs of effects, and each effect with the fault before
 //!   it. `guided` continues from the rarest item, whichever strategy found it.
 //! - `lanes` and `reacting` act during a run and write their actions into the case, which then
-//!   replays without them. No seed regenerates a strategy's case, so its file is the only evidence.
+//!   replays without them.
 //! - `portfolio` weights strategies by new coverage, because a passing campaign has no bugs to
 //!   count. A weight can at most double, because much new coverage leads nowhere.
 //! - `sweep` numbers its cases before the first one runs, so threads and shards can divide them.
@@ -142,16 +142,16 @@ impl Strategy {
     }
 }
 
-/// A run with more effects than that is too large to keep.
+/// Runs with more effects than this are too large to keep.
 const MOST_EFFECTS: usize = 20_000;
 
 /// A case that a strategy has tried.
 struct Tried {
     run: Rc<Run>,
     outcome: Outcome,
-    /// What it did. Nothing if it is no case to go on from.
+    /// The run's coverage. Empty if the search should not continue from it.
     features: Vec<Feature>,
-    /// Somebody acted in the run.
+    /// Whether a strategy steered the run.
     live: bool,
 }
 
@@ -168,7 +168,7 @@ impl Tried {
         Self::new(case, came)
     }
 
-    /// Runs a case while somebody acts; or as it is, if the scenario does not speak of the result.
+    /// Runs a case with `react` steering it. If the scenario rejects the result, runs the original.
     fn live(
         runner: &Runner<'_>,
         space: &Space<'_>,
@@ -184,7 +184,7 @@ impl Tried {
     }
 }
 
-/// Proposes the cases of one block, and learns from what they came to.
+/// Proposes the cases of one block, and learns from their outcomes.
 pub(crate) struct Search<'a> {
     runner: Runner<'a>,
     space: Space<'a>,
@@ -210,7 +210,7 @@ impl<'a> Search<'a> {
         Self { runner, space, strategy, portfolio, corpus, aimed, lanes, reacting, sweep }
     }
 
-    /// The next case, and what it came to.
+    /// Proposes and runs the next case.
     pub(crate) fn next(&mut self, index: u64, seed: Seed) -> (AnyCase, Outcome) {
         let (runner, space) = (&self.runner, &self.space);
         if let Some((sweep, cursor)) = &mut self.sweep {
@@ -231,7 +231,7 @@ impl<'a> Search<'a> {
                 Tried::of(runner, from_seed(space.scenario, seed, space.narrow))
             }
         };
-        // What counts is what the case does by itself.
+        // Only the verdict of the case on its own counts, without steering.
         if live && (!outcome.verdict.holds() || index.is_multiple_of(RERUN_EVERY)) {
             outcome = runner.judge(&run.case);
         }

@@ -1,25 +1,25 @@
-//! Which strategy proposes the next case. Random cases have a fixed share. The other strategies
-//! divide the rest: the more of a strategy's latest cases did something new, the more it gets.
+//! Chooses the strategy for each case. Random cases have a fixed share. The other strategies divide
+//! the rest, in proportion to how many of their recent cases reached new coverage.
 
 use super::Strategy;
 use node::{Dice, mix};
 use world::Seed;
 
-/// One case in so many is random, whatever the others find.
+/// One case in this many is random.
 pub(super) const RANDOM: u64 = 4;
 
-/// Each strategy's weight when it finds nothing new. The one that finds most has twice its own.
+/// Each strategy's base weight. It doubles for the strategy with the most new coverage.
 const WEIGHTS: [(Strategy, u64); 4] =
     [(Strategy::Guided, 3), (Strategy::Aimed, 3), (Strategy::Lanes, 1), (Strategy::Reacting, 3)];
 
 #[derive(Default)]
 pub(super) struct Portfolio {
-    /// Which of each strategy's last 64 cases did something new, a bit for each.
+    /// For each strategy, a bit set of which of its last 64 cases reached new coverage.
     lately: [u64; WEIGHTS.len()],
 }
 
 impl Portfolio {
-    /// Who proposes the case of this index.
+    /// Returns the strategy for the case with this index.
     pub(super) fn choose(&self, index: u64, seed: Seed) -> Strategy {
         if index.is_multiple_of(RANDOM) {
             return Strategy::Random;
@@ -35,7 +35,7 @@ impl Portfolio {
         WEIGHTS[bounds.partition_point(|bound| *bound <= drawn)].0
     }
 
-    /// A strategy's case did something new, or did not.
+    /// Records whether a strategy's case reached new coverage.
     pub(super) fn learn(&mut self, strategy: Strategy, is_new: bool) {
         if let Some(at) = WEIGHTS.iter().position(|(one, _)| *one == strategy) {
             self.lately[at] = self.lately[at] << 1 | u64::from(is_new);

@@ -1,5 +1,5 @@
-//! Small cases in whose runs somebody acts ([`Adversary`]): what goes wrong is decided by what has
-//! just happened. It all goes into the case, which is then like any other.
+//! The `reacting` strategy: an [`Adversary`] steers small cases, and chooses faults in response to
+//! events. Its actions are written into the case, which then replays like any other.
 
 use super::adversary::{Adversary, Comes, Habit, Place, Trouble, Until, What, troubles};
 use super::coverage::{Aspect, Corpus};
@@ -14,43 +14,44 @@ use std::time::Duration;
 use world::fault::Direction;
 use world::{Call, FaultKind, Origin, Outline, Profile, Seed};
 
-/// So many runs are looked at for what nodes do at all.
+/// The number of runs that are observed to learn the protocol's types of effects.
 const LOOKED_AT: u32 = 32;
 
-/// More messages than that are no round.
+/// The maximum number of messages that counts as one broadcast.
 const MOST_AT_ONCE: u32 = 5;
 
-/// How often nodes did something.
+/// Statistics on one type of effect.
 #[derive(Default)]
 struct Done {
     times: u32,
-    /// How often another node had done it before, or an earlier life of the same one.
+    /// How often it moved to another node, or to a new incarnation of the same node.
     turns: u32,
     last: Option<(NodeId, Incarnation)>,
-    /// How often one node did it in a row and at once, at most.
+    /// The most times that one node produced it at one instant.
     at_once: u32,
 }
 
-/// What is tried in a run.
+/// The scenario that the adversary tries to bring about.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Aim {
-    /// Anything that can go wrong.
+    /// Any combination of faults.
     Any,
-    /// Whoever takes over is cut off at once, and so are clients who ask just then.
+    /// Each new leader is partitioned at once, with the clients that call it.
     Alone,
-    /// A leader hears everything late, and is replaced without knowing it. Clients ask both.
+    /// A leader's incoming messages are delayed, so it is replaced without noticing. Clients call
+    /// both leaders.
     Deposed,
-    /// One node hears something in time. The others hear it when an operation has succeeded, and
-    /// then that one hears it again.
+    /// One node gets a message on time, and the others only after an operation has succeeded. The
+    /// first node then gets a duplicate.
     HalfTold,
 }
 
-/// All that decides a run in which somebody acts.
+/// Everything that determines a steered run.
 #[derive(Clone)]
 struct Play {
     calm: AnyCase,
     habit: Habit,
-    /// The adversary's dice: after how many effects it takes which.
+    /// The adversary's seeds, each with the number of effects after which it applies.
     dice: Vec<(usize, u64)>,
 }
 
@@ -60,14 +61,14 @@ pub(super) struct Reacting {
     plays: Corpus<(Play, Vec<usize>)>,
     done: Map<What, Done>,
     looked: u32,
-    /// How many more messages were sent without a call than because of one.
+    /// The number of background messages, minus the number caused by calls.
     unasked: i64,
-    /// An operation has taken effect.
+    /// The type of effect that shows that an operation has succeeded.
     answered: Option<What>,
 }
 
 impl Reacting {
-    /// The next case, and what it came to.
+    /// Proposes and runs the next case.
     pub(super) fn next(&mut self, runner: &Runner<'_>, space: &Space<'_>, seed: Seed) -> Tried {
         let c = &mut SeededChoices::new(mix(seed.0, 4));
         let tried = match self.again(space, c) {
@@ -87,7 +88,7 @@ impl Reacting {
         tried
     }
 
-    /// Where most messages are sent without a call, nodes are likely to take over from each other.
+    /// Chooses an aim. Mostly background traffic suggests a protocol with leaders.
     fn aim(&self, space: &Space<'_>, c: &mut SeededChoices) -> Aim {
         use Aim::{Alone, Any, Deposed, HalfTold};
         let aim = c.pick(&match self.unasked > 0 {
@@ -102,8 +103,8 @@ impl Reacting {
         if space.allowed.has(needs) { aim } else { Any }
     }
 
-    /// Now and then: a play that reached something rare, with other dice from about there on, and
-    /// the operations that are still to come in another order.
+    /// Sometimes returns a play that reached a rare feature, with a new seed from about that step,
+    /// and its remaining operations reordered.
     fn again(&mut self, space: &Space<'_>, c: &mut SeededChoices) -> Option<Play> {
         let aspect = match c.below(16) {
             _ if self.looked < LOOKED_AT => return None,
@@ -159,9 +160,9 @@ impl Reacting {
         tried
     }
 
-    /// Calls, and nothing goes wrong. Half of the time many of them are of one sort, and most begin
-    /// late unless somebody has them begin sooner. Who is to be alone is asked for few sorts of
-    /// things, as often for what is rare, and for nothing before that.
+    /// Generates a fault-free case. Half the time, many calls have one type of operation, and most
+    /// start late unless the adversary starts them. [`Aim::Alone`] gets few types of operations,
+    /// rare ones as often as common ones, and none early.
     fn calm(&self, seed: Seed, space: &Space<'_>, aim: Aim, c: &mut SeededChoices) -> AnyCase {
         let mut case = space.calm(seed, c.pick(&[4, 10, 20, 20]));
         if aim == Aim::HalfTold {
@@ -184,7 +185,7 @@ impl Reacting {
         case
     }
 
-    /// What nodes do that is like this, or all of it if nothing is.
+    /// Returns the types of effects that match `wanted`, or all of them if none does.
     fn those(&self, wanted: impl Fn(&What, &Done) -> bool) -> Vec<What> {
         let all = || self.done.iter();
         let some: Vec<What> =
@@ -192,7 +193,7 @@ impl Reacting {
         if some.is_empty() { all().map(|(what, _)| *what).collect() } else { some }
     }
 
-    /// What somebody will do again and again; nothing as long as nobody knows what nodes do.
+    /// Chooses the adversary's rule. Returns `None` until some effects have been observed.
     fn habit(
         &self,
         space: &Space<'_>,
@@ -204,9 +205,10 @@ impl Reacting {
             return None;
         }
         let any = self.any(space, stream, c);
-        // Not more often than random cases do: who waits longer each time would wait for ever.
+        // No more faults than a random case has: exponential backoff could otherwise miss the
+        // deadline.
         let times = space.shape.plan.max(1).into();
-        // Who leads says so more often than anything else that few do.
+        // Of the effects that few nodes produce, a leader's heartbeat is the most frequent.
         let held = self.those(held);
         let often = |what: &What| self.done.get(what).map(|done| done.times);
         let on = std::cmp::max_by_key(c.pick(&held), c.pick(&held), often);
@@ -257,7 +259,7 @@ impl Reacting {
         })
     }
 
-    /// Anything that can go wrong again and again.
+    /// Generates a rule with arbitrary faults.
     fn any(&self, space: &Space<'_>, stream: bool, c: &mut SeededChoices) -> Habit {
         let all = self.those(|_, _| true);
         let replies = self.those(|what, _| what.0 == EffectKind::Reply);
@@ -268,7 +270,7 @@ impl Reacting {
             (3, _) => c.pick(&all),
             _ => c.pick(&replies),
         };
-        // Nodes in trouble, late messages, or both.
+        // Choose node faults, delayed messages, or both.
         let (which, troubles) = (c.below(8), troubles(space.allowed));
         let trouble = ((which > 2 || stream) && !troubles.is_empty()).then(|| c.pick(&troubles));
         let late = (which < 5 && !stream).then(|| {
@@ -331,12 +333,12 @@ impl Reacting {
     }
 }
 
-/// What one node does for a while, and then another one.
+/// Returns whether one node at a time produces this effect, as a leader does.
 fn held(_: &What, done: &Done) -> bool {
     done.turns * 4 <= done.times
 }
 
-/// What may become of messages.
+/// Returns the ways of delivery that the allowed faults permit.
 fn comes(space: &Space<'_>) -> Vec<Comes> {
     let may = [(Comes::Late, FaultKind::Delay), (Comes::Again, FaultKind::Duplicate)];
     let may = may.into_iter().filter(|(_, kind)| space.allowed.has(*kind));

@@ -1,5 +1,4 @@
-//! A run that is over, as the next cases want to know it: what happened when, so that faults can be
-//! placed where something does.
+//! The summary of a finished run, from which strategies place faults where something happens.
 
 use crate::case::erased::AnyCase;
 use crate::generate::{Choices, SeededChoices};
@@ -11,7 +10,7 @@ use world::fault::EffectPattern;
 use world::parts::nanos;
 use world::{Acted, Edge, Outline, Place, Sent};
 
-/// A case, and what its run did.
+/// A case, and the outline of its run.
 pub(super) struct Run {
     pub(super) case: AnyCase,
     pub(super) outline: Outline,
@@ -20,7 +19,7 @@ pub(super) struct Run {
 /// A run, and the effects of it at which faults are to be placed.
 pub(super) struct Sketch {
     run: Rc<Run>,
-    /// Those effects, by what they are.
+    /// The indices of those effects, grouped by type.
     alike: Vec<Vec<u32>>,
 }
 
@@ -32,12 +31,12 @@ impl Deref for Sketch {
     }
 }
 
-/// An effect, as others are like it.
+/// Returns a hash of an effect's type.
 pub(super) fn what(acted: &Acted) -> u64 {
     mix(acted.variant, acted.kind as u64)
 }
 
-/// The place at the effect of this index.
+/// Returns the fault place for the effect with this index.
 pub(super) fn place(outline: &Outline, index: usize, edge: Edge) -> Place {
     let node = outline.effects[index].node;
     let nth = outline.effects[..=index].iter().filter(|acted| acted.node == node).count() as u32;
@@ -45,12 +44,12 @@ pub(super) fn place(outline: &Outline, index: usize, edge: Edge) -> Place {
 }
 
 impl Sketch {
-    /// Of a whole run; nothing if nobody did or sent anything in it.
+    /// Sketches a whole run. Returns `None` if it has no effects or no messages.
     pub(super) fn new(run: &Rc<Run>) -> Option<Self> {
         Self::of(run, 0..usize::MAX)
     }
 
-    /// Of the effects with these indices, which grow.
+    /// Sketches the effects with these ascending indices.
     pub(super) fn of(run: &Rc<Run>, steps: impl Iterator<Item = usize>) -> Option<Self> {
         let mut alike: Map<u64, Vec<u32>> = Map::new();
         for (at, acted) in steps.map_while(|at| Some((at, run.outline.effects.get(at)?))) {
@@ -63,7 +62,7 @@ impl Sketch {
         (!silent).then(|| Self { run: Rc::clone(run), alike })
     }
 
-    /// Of another run from where it leaves this one.
+    /// Sketches another run from the point where it diverges from this one.
     pub(super) fn recovery(&self, other: &Rc<Run>) -> Option<Self> {
         let told = |acted: &Acted| (acted.at, acted.node, acted.incarnation, acted.variant);
         let both = self.outline.effects.iter().zip(&other.outline.effects);
@@ -71,19 +70,19 @@ impl Sketch {
         Self::of(other, same..usize::MAX)
     }
 
-    /// The effect that sent a message; nothing if a client did.
+    /// Returns the effect that sent a message, or `None` if a client sent it.
     pub(super) fn sender(&self, sent: &Sent) -> Option<&Acted> {
         self.outline.effects[..sent.effects].last().filter(|acted| acted.node == sent.address.from)
     }
 
-    /// For how long a timer of the protocol is set.
+    /// Picks the duration of one of the protocol's timers.
     pub(super) fn timer(&self, c: &mut SeededChoices) -> u64 {
         let (before, after) = self.outline.effects.split_at(self.index(c));
         let mut near = after.iter().chain(before.iter().rev()).map(|acted| acted.after);
         near.find(|after| *after > 0).map_or(10_000_000, |after| after.min(nanos(self.case.end_at)))
     }
 
-    /// An effect of the run: a rare one is as likely as a common one.
+    /// Picks an effect. Rare types are as likely as common ones.
     pub(super) fn effect(&self, c: &mut SeededChoices) -> &Acted {
         &self.outline.effects[self.index(c)]
     }
@@ -98,7 +97,7 @@ impl Sketch {
         alike[at] as usize
     }
 
-    /// A message that was sent at such an effect, or soon after.
+    /// Picks a message that was sent at or soon after a picked effect.
     pub(super) fn message(&self, c: &mut SeededChoices) -> &Sent {
         let index = self.index(c);
         let messages = &self.outline.messages;
@@ -106,7 +105,7 @@ impl Sketch {
         &messages[at.min(messages.len() - 1)]
     }
 
-    /// Before, during or after such an effect.
+    /// Picks a place before, during or after a picked effect.
     pub(super) fn place(&self, c: &mut SeededChoices) -> (Place, Acted) {
         let index = self.index(c);
         (
@@ -115,8 +114,8 @@ impl Sketch {
         )
     }
 
-    /// How long it takes from a moment until something else happens, give or take a little; or as
-    /// long as a timer of the protocol, or a few times that.
+    /// Picks a duration: roughly the time from `from` until another event, or a small multiple of
+    /// one of the protocol's timers.
     pub(super) fn until(&self, from: u64, c: &mut SeededChoices) -> Duration {
         let effects = &self.outline.effects;
         let first = effects.partition_point(|acted| acted.at <= from);

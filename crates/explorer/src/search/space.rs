@@ -1,4 +1,4 @@
-//! The cases that a strategy may propose: calm ones, and the faults that can be added to them.
+//! The cases that a strategy may propose: fault-free ones, and the faults that can be added.
 
 use super::sketch::Sketch;
 use crate::case::erased::{AnyCase, Erased};
@@ -8,10 +8,10 @@ use node::NodeId;
 use world::fault::Direction;
 use world::{Acted, Fault, FaultKind, Faults, Kind, Place, Profile, Seed, Sent};
 
-/// More faults than that are noise, those on single messages apart.
+/// The maximum number of faults in a case, not counting those on single messages.
 const MOST_FAULTS: usize = 14;
 
-/// Kinds of faults, each as often as it is drawn.
+/// The kinds of faults, with their weights.
 const KINDS: [(FaultKind, usize); 26] = [
     (FaultKind::Delay, 5),
     (FaultKind::Duplicate, 5),
@@ -58,13 +58,13 @@ impl<'a> Space<'a> {
         Self { scenario, narrow, shape, allowed, kinds }
     }
 
-    /// Whether the scenario speaks of a case, and it is small enough to be of use.
+    /// Returns whether a case is valid for the scenario, and small enough to be useful.
     pub(super) fn admits(&self, case: &AnyCase) -> bool {
         let faults = case.faults.iter().filter(|fault| !matches!(fault.place, Place::Message(_)));
         faults.count() <= MOST_FAULTS && self.scenario.valid(case) && case.check().is_ok()
     }
 
-    /// Whether a case may lose this node for good, too.
+    /// Returns whether a case may also lose this node permanently.
     pub(super) fn may_lose(&self, case: &AnyCase, node: NodeId) -> bool {
         self.allowed.has(FaultKind::Retire)
             && case.lost().count() < self.shape.may_lose.into()
@@ -72,12 +72,12 @@ impl<'a> Space<'a> {
             && self.scenario.losable(&case.nodes).contains(&node)
     }
 
-    /// A few calls as random cases have them, and nothing goes wrong.
+    /// Generates a fault-free case with a few random calls.
     pub(super) fn fresh(&self, seed: Seed, c: &mut SeededChoices) -> AnyCase {
         self.calm(seed, c.pick(&[1, 2, 3, 4, 6]))
     }
 
-    /// Loses a node for good, if the scenario survives that.
+    /// Retires a node, if the scenario tolerates that.
     pub(super) fn lose_early(&self, case: &mut AnyCase, c: &mut SeededChoices) {
         let some = [(); 4].map(|()| c.node(case.nodes.len()));
         if let Some(node) = some.into_iter().find(|node| self.may_lose(case, *node)) {
@@ -85,7 +85,7 @@ impl<'a> Space<'a> {
         }
     }
 
-    /// Lets one message overtake another, if the scenario allows it.
+    /// Lets messages overtake each other, if the scenario allows it.
     pub(super) fn unorder(&self, case: &mut AnyCase) {
         let drawn = std::mem::replace(&mut case.network.profile, Profile::Datagram);
         if !self.scenario.valid(case) {
@@ -93,14 +93,14 @@ impl<'a> Space<'a> {
         }
     }
 
-    /// So many calls at most, and nothing goes wrong.
+    /// Generates a fault-free case with at most `calls` calls.
     pub(super) fn calm(&self, seed: Seed, calls: u16) -> AnyCase {
         let (faults, max_calls) = (Some(Faults::NONE), Some(calls));
         let narrow = Narrow { faults, max_calls, ..self.narrow.clone() };
         from_seed(self.scenario, seed, &narrow)
     }
 
-    /// A node ends where something happens, for a moment, a while or for good.
+    /// Restarts, crashes or retires a node at one of the run's effects.
     pub(super) fn stop_a_node(&self, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
         use FaultKind::{Crash, PowerLoss, Restart, Retire};
         let drawn =
@@ -110,7 +110,7 @@ impl<'a> Space<'a> {
         }
     }
 
-    /// One more fault, where something happens.
+    /// Adds a fault at one of the run's effects or messages.
     pub(super) fn add_fault(&self, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
         if !self.kinds.is_empty() {
             self.add(c.pick(&self.kinds), case, run, c);
@@ -186,8 +186,8 @@ impl<'a> Space<'a> {
     }
 }
 
-/// Adds a fault. Messages come no later than in random cases, for scenarios speak of no others. So
-/// no link is slow twice: that would add up.
+/// Adds a fault. Scenarios tolerate only the delays of random cases, so delays are capped, and no
+/// link is slowed twice.
 pub(super) fn place_fault(case: &mut AnyCase, place: Place, mut kind: Kind) {
     let link = |kind: &Kind| match kind {
         Kind::SlowLink { from, to, .. } => Some((*from, *to)),

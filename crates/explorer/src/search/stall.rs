@@ -1,5 +1,5 @@
-//! An operation stalls in one of its rounds, for as long as its own timers allow. Some of them run
-//! out, other operations pass, and it goes on just before the next timer would end it.
+//! Stalls an operation in one of its rounds, for as long as its own timers allow. Some of them
+//! expire and other operations overtake it. It resumes just before the next timer would abort it.
 
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
@@ -26,7 +26,7 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
     if rounds.is_empty() {
         return;
     }
-    // Rounds that go to many are the ones that can be half done.
+    // Prefer rounds with many receivers, since those can be partly complete.
     let some = [(); 3].map(|()| c.pick(&rounds));
     let round = some.into_iter().max_by_key(|round| round.len()).unwrap_or(some[0]);
     let first = c.pick(round);
@@ -50,7 +50,7 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
     if c.below(3) == 0 {
         add(Place::At(Duration::from_nanos(from + 1)), Kind::Restart { node: first.address.to });
     }
-    // One other client asks meanwhile. The rest wait, so that they do not get in its way.
+    // One other client makes a call meanwhile. The rest wait, so that they do not interfere.
     let others = u64::from(case.clients.count.max(2) - 1);
     let passing = (call.client + 1 + c.below(others) as u16) % case.clients.count;
     let (begin, end) = (clamp_call_time(case, from + way), clamp_call_time(case, until + 4 * way));
@@ -61,7 +61,7 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
     }
 }
 
-/// The time between two timers that an origin has set by `now`, or from now until the first.
+/// Picks the interval between two timers that `origin` has set by `now`, or until the first.
 fn window(run: &Sketch, origin: Origin, now: u64, c: &mut SeededChoices) -> (u64, u64) {
     let set = run.outline.effects.iter().take_while(|acted| acted.at <= now);
     let set = set.filter(|acted| acted.origin == origin).map(|acted| acted.at + acted.after);

@@ -17,13 +17,13 @@ use std::time::Duration;
 use world::fault::Direction;
 use world::{Acted, Edge, Faults, Kind, Origin, Place, Seed, SyncFailure};
 
-/// The calm cases have so many calls at most.
+/// The maximum number of calls in each fault-free case.
 const CALLS: [u16; 3] = [1, 2, 3];
-/// Each is the richest of so many that are drawn.
+/// The number of candidates from which each fault-free case is chosen.
 const DRAWN: u64 = 16;
-/// Single faults are placed at so many effects of a calm case, at most.
+/// The maximum number of effects in a fault-free case that get single faults.
 const MOST_EFFECTS: usize = 256;
-/// A second fault is placed at so many effects after the first.
+/// The number of effects after the first fault that get a second one.
 const NEAR: usize = 64;
 
 /// The size of a sweep. It runs the fault-free cases first, then single faults, then pairs.
@@ -82,14 +82,14 @@ impl Swept {
 type Placed = (usize, Place, Kind);
 
 struct Single {
-    /// The index of its calm case.
+    /// The index of its fault-free case.
     calm: usize,
     fault: Placed,
     /// How many pairs come before those that begin with it.
     before: u64,
 }
 
-/// Which case has which index. All threads and shards of a campaign have the same.
+/// The numbering of a sweep's cases, which all threads and shards share.
 pub(crate) struct Sweep {
     pub(crate) swept: Swept,
     calm: [Seed; CALLS.len()],
@@ -101,7 +101,7 @@ pub(crate) struct Sweep {
 pub(super) struct Cursor(Option<(usize, Vec<Placed>)>);
 
 impl Sweep {
-    /// The sweep of a campaign that has room for so many cases.
+    /// Creates the sweep for a campaign of at most `room` cases.
     pub(crate) fn new(
         runner: Runner<'_>,
         narrow: &Narrow,
@@ -125,7 +125,7 @@ impl Sweep {
 
     fn add_singles(&mut self, runner: Runner<'_>, space: &Space<'_>, nth: usize) {
         let mut run = ran(runner, calm(space, self.calm[nth], nth));
-        // Heartbeats go on for ever: what counts ends with the last thing that a call has caused.
+        // Heartbeats never end, so stop at the last effect that a call caused.
         let effects = &mut run.outline.effects;
         let asked = |acted: &Acted| {
             acted.kind == EffectKind::Reply || matches!(acted.origin, Origin::Call(_))
@@ -161,7 +161,7 @@ impl Sweep {
         seconds
     }
 
-    /// The case of an index.
+    /// Returns the case with this index.
     pub(super) fn case(
         &self,
         runner: Runner<'_>,
@@ -189,7 +189,7 @@ impl Sweep {
     }
 }
 
-/// The seed of the calm case that does most kinds of things, with the fewest effects.
+/// Returns the seed of the fault-free case with the most types of effects, and the fewest effects.
 fn richest(runner: Runner<'_>, space: &Space<'_>, campaign: u64, nth: usize) -> Seed {
     let seeds = (0..DRAWN).map(|drawn| seed_of(campaign, nth as u64 * DRAWN + drawn));
     let richest = seeds.max_by_key(|seed| {
@@ -200,7 +200,7 @@ fn richest(runner: Runner<'_>, space: &Space<'_>, campaign: u64, nth: usize) -> 
     richest.unwrap_or_default()
 }
 
-/// Calls that begin at once, with all the time for faults that the scenario has.
+/// Generates a case whose calls start at once, with the longest fault period that the shape allows.
 fn calm(space: &Space<'_>, seed: Seed, nth: usize) -> AnyCase {
     let mut drawn = space.calm(seed, CALLS[nth]);
     space.unorder(&mut drawn);
@@ -219,7 +219,7 @@ fn with(mut case: AnyCase, (_, place, kind): &Placed) -> AnyCase {
     case
 }
 
-/// Every fault at so many effects from this one on, and on the messages between them.
+/// Returns every fault at up to `most` effects starting at `from`, and on the messages among them.
 fn faults(space: &Space<'_>, run: &Run, from: usize, most: usize) -> Vec<Placed> {
     use EffectKind::{Force, Persist, Reply, Send, Snapshot};
     let long = (run.case.heal_at / 3).min(MAX_DELAY);

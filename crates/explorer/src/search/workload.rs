@@ -1,5 +1,5 @@
-//! Workloads that aim. Most rare bugs need a few operations that meet: of the right sorts, on one
-//! key, at one time. Operations are always drawn from the scenario, and only chosen here.
+//! Contended workloads. Most rare bugs need a few operations of the right types, on one key, at the
+//! same time. Operations are always drawn from the scenario's strategy, and only selected here.
 
 use super::extreme;
 use super::space::Space;
@@ -9,13 +9,13 @@ use crate::generate::{Choices, SeededChoices, from_seed, some_ops};
 use std::time::Duration;
 use world::Seed;
 
-/// So many operations are drawn for each one that is chosen.
+/// The number of operations that are drawn for each one selected.
 const CHOICE: usize = 6;
 
-/// An operation, and what can be told of it without its type.
+/// An operation, and what its `Debug` text reveals.
 struct Drawn {
     op: AnyOp,
-    /// What it is, whatever its numbers.
+    /// A hash of that text without its numbers.
     sort: u64,
     /// Its first number, which is most often its key.
     key: Option<u64>,
@@ -31,7 +31,7 @@ fn drawn(space: &Space<'_>, case: &AnyCase, count: usize, c: &mut SeededChoices)
     some_ops(space.scenario, &case.nodes, count, c).into_iter().map(tell).collect()
 }
 
-/// Changes a case, unless the scenario does not speak of the result.
+/// Edits a case's calls, unless the scenario rejects the result.
 fn edit(space: &Space<'_>, case: &mut AnyCase, change: impl FnOnce(&mut AnyCase)) {
     let before = case.calls.clone();
     change(case);
@@ -41,7 +41,7 @@ fn edit(space: &Space<'_>, case: &mut AnyCase, change: impl FnOnce(&mut AnyCase)
 }
 
 impl Space<'_> {
-    /// So many calls at most, which meet, and nothing goes wrong.
+    /// Generates a fault-free case with at most `calls` contending calls.
     pub(super) fn aimed(&self, seed: Seed, calls: u16, c: &mut SeededChoices) -> AnyCase {
         let mut case = self.calm(seed, calls);
         self.unorder(&mut case);
@@ -52,7 +52,8 @@ impl Space<'_> {
         case
     }
 
-    /// A random case whose calls meet. Often a node is lost early, so that all others are needed.
+    /// Generates a random case with contending calls. It often retires a node early, so that every
+    /// quorum needs all the others.
     pub(super) fn strained(&self, seed: Seed, c: &mut SeededChoices) -> AnyCase {
         let drawn = from_seed(self.scenario, seed, self.narrow);
         let mut case = drawn.clone();
@@ -65,7 +66,8 @@ impl Space<'_> {
     }
 }
 
-/// One call in `one_in` is of one of `few` sorts. A rare sort is as likely as a common one.
+/// Gives one call in `one_in` an operation of one of `few` types. Rare types are as likely as
+/// common ones.
 pub(super) fn few_sorts(
     space: &Space<'_>,
     case: &mut AnyCase,
@@ -89,7 +91,7 @@ pub(super) fn few_sorts(
     });
 }
 
-/// Calls go to one key, as far as the scenario draws it again.
+/// Directs calls at one key, as far as the drawn operations allow.
 fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     let pool = drawn(space, case, 1 + 3 * case.calls.len(), c);
     let key = pool[0].key;
@@ -99,7 +101,7 @@ fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     });
 }
 
-/// Clients ask as fast as they are answered.
+/// Starts all calls within a short time.
 fn burst(case: &mut AnyCase, c: &mut SeededChoices) {
     let within = case.network.slowest * c.pick(&[1, 8, 64]);
     let mut times: Vec<Duration> =
@@ -108,7 +110,7 @@ fn burst(case: &mut AnyCase, c: &mut SeededChoices) {
     case.calls.iter_mut().zip(times).for_each(|(call, at)| call.at = at);
 }
 
-/// Every client that may asks the same node first.
+/// Sends every call to the same node first, where its client may contact that node.
 fn one_entry(space: &Space<'_>, case: &mut AnyCase) {
     let Some(entry) = case.calls.first().map(|call| call.to) else { return };
     for call in &mut case.calls {
@@ -118,7 +120,7 @@ fn one_entry(space: &Space<'_>, case: &mut AnyCase) {
     }
 }
 
-/// Lets the calls of a case meet, in some of these ways.
+/// Applies a random selection of these ways to make calls contend.
 pub(super) fn aim(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     match c.below(4) {
         0 => {}

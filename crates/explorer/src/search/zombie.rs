@@ -1,5 +1,5 @@
-//! A zombie write: a message that makes its receiver write is so late that its sender has given up
-//! on it. It arrives while the sender tries again, or while another node has taken over.
+//! A zombie write: a message that causes a write is delayed until its sender has given up. It
+//! arrives while the sender retries, or after another node has taken over.
 
 use super::sketch::Sketch;
 use super::space::{Space, place_fault};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use world::parts::nanos;
 use world::{Acted, Address, FaultKind, Kind, Place, Sent};
 
-/// Makes a zombie of one message.
+/// Turns one message into a zombie write.
 pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut SeededChoices) {
     let writes = |acted: &&Acted| matches!(acted.kind, EffectKind::Force | EffectKind::Persist);
     let sent = (0..32).map(|_| run.effect(c)).filter(writes).find_map(|write| {
@@ -31,7 +31,7 @@ pub(super) fn add(space: &Space<'_>, case: &mut AnyCase, run: &Sketch, c: &mut S
     let way = nanos(case.network.slowest + case.sync);
     let more = c.pick(&[8 * way, 16 * way, patience / 4, patience]);
     let by = Duration::from_nanos(patience + c.below(more + 1));
-    // The next messages of the link may be stuck behind it: one that calls it off, say.
+    // The link's next messages, such as a cancellation, may be delayed behind it.
     for nth in (address.nth..).take(c.pick(&[1, 2, 2, 3])) {
         place_fault(case, Place::Message(Address { nth, ..address }), Kind::Delay { by });
     }

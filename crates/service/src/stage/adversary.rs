@@ -1,7 +1,7 @@
-//! This engine as the adversary sees it: what a fault does is done to the kernel's machines.
+//! Applies faults to the kernel's machines.
 //!
-//! A fault counts as one that had an effect if it met a call: one was open while it held, or, for
-//! what ends a process, had begun since the process started.
+//! A fault is effective if a call was in progress while it lasted. A fault that ends a process is
+//! effective if a call had started since the process did.
 
 use super::state::{Stage, State};
 use checkers::Verdict;
@@ -11,18 +11,19 @@ use std::time::Duration;
 use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, act, nanos};
 use world::{Fault, FaultKind, Faults, Happening, Kind, Origin};
 
-/// What is to be done at some time.
+/// A scheduled action.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Due {
-    /// What a fault does, or its end.
+    /// A fault starts or ends.
     Act(Act),
     /// A node whose sync has failed loses power.
     Doubt(usize),
-    /// What is promised must have come true.
+    /// The deadline of the run.
     End,
 }
 
-/// What is done to a machine once nobody holds the state: its threads take it as well.
+/// An action on a machine. It runs after the state is unlocked, because the machine's threads lock
+/// it too.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Deed {
     Boot(NodeId),
@@ -30,7 +31,7 @@ pub(super) enum Deed {
     LosePower(kernel::Id, Loss),
 }
 
-/// Does what is due, one after the other, for as long as anything is.
+/// Performs the scheduled actions in order, until none is left.
 pub(super) fn drive(stage: &Stage) {
     loop {
         let next = stage.state().agenda.pop_first();
@@ -62,7 +63,7 @@ pub(super) fn drive(stage: &Stage) {
 }
 
 impl State {
-    /// The agenda of a case.
+    /// Schedules the case's faults.
     pub(super) fn plan_all(&mut self) {
         let Some((heal_at, end_at)) = self.case.as_ref().map(|case| (case.heal_at, case.end_at))
         else {
@@ -82,7 +83,7 @@ impl State {
         self.agenda.insert((at, self.scheduled), due);
     }
 
-    /// A call begins: what holds now has met it.
+    /// Marks the faults in progress as effective, because a call is starting.
     pub(super) fn meets_call(&mut self) {
         let mut met = Faults::NONE;
         if self.links.has_cuts() {
@@ -106,8 +107,7 @@ impl State {
         self.plan.count(met);
     }
 
-    /// Which links carry nothing, and how slow they are: some of those between any two machines of
-    /// the case.
+    /// Passes the current partitions and link delays to the kernel.
     fn set_links(&self) {
         let nodes = self.machines.iter().map(|machine| machine.id);
         let all: Vec<_> = nodes.chain(self.clients.iter().copied()).collect();
@@ -120,8 +120,8 @@ impl State {
         }
     }
 
-    /// A sync is going to fail. Some time later, when whoever asked for it has had time to do
-    /// something about it, a power loss shows what it did not do.
+    /// Passes a node's disk faults to the kernel. A failed sync is followed by a power loss, once
+    /// the node has had time to react, which exposes any data that it wrongly assumed durable.
     fn set_disk(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
         control::fill(machine.id, machine.host.full.is_some());
@@ -189,7 +189,7 @@ impl Cluster for State {
         });
     }
 
-    /// The kernel takes from the disk what a power loss takes, when the process has ended.
+    /// The kernel discards the unsynced data later, when the process has ended.
     fn strike_disk(&mut self, node: NodeId, _: usize, end: Ending) -> bool {
         let machine = &mut self.machines[node.index()];
         if machine.up && end != Ending::Crash {
@@ -198,7 +198,7 @@ impl Cluster for State {
         false
     }
 
-    /// It counts when a call meets it.
+    /// Such a fault counts as effective only when it overlaps a call.
     fn was_held_up(&mut self, _: NodeId) -> bool {
         false
     }
@@ -249,7 +249,7 @@ impl Cluster for State {
     }
 }
 
-/// What meets whatever comes after it.
+/// The kinds of faults that affect every later call.
 const LASTING: Faults = Faults::of(&[
     FaultKind::FullDisk,
     FaultKind::SlowSync,

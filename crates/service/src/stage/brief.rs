@@ -1,9 +1,8 @@
-//! Shortens a trace: one line of a service can make a database write a file in many parts.
+//! Shortens a trace. One line of a service can make a database write a file many times.
 
 use world::{Happening, TraceEvent};
 
-/// Writes and syncs of one file for one line of the service become one event, where they are many
-/// and nothing came between them on their node.
+/// Merges consecutive writes and syncs of one file, from one source line, into a single event.
 pub(super) fn brief(events: Vec<TraceEvent>) -> Vec<TraceEvent> {
     let mut told: Vec<TraceEvent> = Vec::new();
     let mut run: Vec<TraceEvent> = Vec::new();
@@ -20,7 +19,7 @@ pub(super) fn brief(events: Vec<TraceEvent>) -> Vec<TraceEvent> {
     told
 }
 
-/// The file and the line, of what is done to a file.
+/// Returns the file and source line of a write or sync.
 fn place(event: &TraceEvent) -> Option<&str> {
     match event.what {
         Happening::Persist => event.text.rsplit_once(" to ").map(|(_, place)| place),

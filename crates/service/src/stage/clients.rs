@@ -1,4 +1,4 @@
-//! The clients: each on a machine of its own, with the calls that the case has for it.
+//! The clients. Each runs its share of the case's calls, on its own machine.
 
 use super::attempts::{Attempts, Stragglers};
 use super::block_on;
@@ -13,14 +13,14 @@ use world::parts::nanos;
 use world::{Call, FaultKind, Faults, Happening, Kind, Origin};
 
 impl Stage {
-    /// Lets clients work, and waits until they have ended.
+    /// Runs the clients, and returns their history when all have finished.
     pub(crate) async fn work(&self, workload: Workload) -> Lines {
         let clients = {
             let mut state = self.state();
             assert!(state.workload.is_none(), "expected one call of `clients`: this is the second");
             assert!(!state.groups.is_empty(), "expected a node before clients begin");
             state.workload = Some(workload);
-            // Whoever asked for what the test declares has it now, and ends the run.
+            // This run only collects the declarations, which are now complete.
             state.stir();
             let clients = state.case.as_ref().map(|case| case.clients.count);
             state.working = clients.unwrap_or(1).into();
@@ -35,7 +35,7 @@ impl Stage {
         std::mem::take(&mut self.state().lines)
     }
 
-    /// Makes the calls of one client, one after the other.
+    /// Makes one client's calls, in order.
     async fn ask_all(self, id: u16) {
         let (calls, give_up, workload) = {
             let state = self.state();
@@ -72,7 +72,7 @@ impl Stage {
         state.stir();
     }
 
-    /// How long after its begin a client ends in this call, if it does.
+    /// Returns how long after the start of this call its client crashes, if it does.
     fn crash_in(&self, id: u32) -> Option<Duration> {
         let plan = &mut self.state().plan;
         let mut faults = plan.of_call(id).into_iter();
@@ -98,7 +98,7 @@ impl Stage {
         number
     }
 
-    /// Records the end of a call, and says as which process its client goes on.
+    /// Records the end of a call, and returns the client's logical process for its next one.
     fn end(
         &self,
         call: &Call<Data>,

@@ -20,8 +20,8 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 use world::{Faults, Network};
 
-/// The first panic of a run, and who waits for one. A panic is a finding, whoever it was: the
-/// test's body, a client, a node, or a task that its runtime goes on without.
+/// The first panic of a run, and the waker to notify. Any panic is a failure: in the test's body, a
+/// client, a node, or a task whose runtime would survive it.
 static PANIC: Mutex<(Option<Anomaly>, Option<Waker>)> = Mutex::new((None, None));
 
 fn panicked(info: &PanicHookInfo<'_>) {
@@ -41,10 +41,10 @@ fn panicked(info: &PanicHookInfo<'_>) {
     }
 }
 
-/// Asks a test's body what it declares: it runs, calm, until it hands operations to clients.
+/// Runs a test's body without faults until it starts its clients, to learn what it declares.
 ///
 /// # Errors
-/// If it does not come that far.
+/// If the body ends or fails before that.
 pub(crate) fn declare<F, Fut>(name: &str, body: &F, folder: &Path) -> Result<Service, String>
 where
     F: Fn(Trial) -> Fut,
@@ -123,7 +123,7 @@ where
     })
 }
 
-/// Lets the test's body and the adversary run until the body has ended, or enough is known.
+/// Runs the test's body and the adversary until the body ends, or `enough` returns true.
 fn play<F, Fut>(stage: &Stage, body: &F, enough: impl Fn(&Stage) -> bool) -> Verdict
 where
     F: Fn(Trial) -> Fut,

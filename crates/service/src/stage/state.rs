@@ -20,12 +20,12 @@ use world::case::MAX_NODES;
 use world::parts::{Host, Links, OriginId, Origins, Plan, Trace};
 use world::{Happening, Origin, TraceEvent};
 
-/// Where every node listens.
+/// The port that every node listens on.
 const PORT: u16 = 7000;
-/// After which time a process that has ended itself is started again.
+/// The delay before an exited process is restarted, in nanoseconds.
 const AGAIN: u64 = 100_000_000;
 
-/// A machine for a node, and where its process stands.
+/// A node's machine, and the state of its process.
 pub(super) struct Machine {
     pub(super) id: kernel::Id,
     folder: PathBuf,
@@ -33,11 +33,11 @@ pub(super) struct Machine {
     pub(super) up: bool,
     pub(super) incarnation: u32,
     pub(super) host: Host,
-    /// What its disk loses when its process ends, if that is the end of its power.
+    /// If the process is about to end in a power loss: what its disk loses.
     pub(super) power: Option<Loss>,
 }
 
-/// Something that is noted, but for what it is about.
+/// A trace event without its payload.
 struct Noted {
     at: u64,
     what: Happening,
@@ -46,24 +46,24 @@ struct Noted {
     peer: Option<NodeId>,
 }
 
-/// Everything of one run.
+/// The state of one run.
 pub(super) struct State {
-    /// The case; none while the test's body is only asked what it declares.
+    /// The case. `None` in the run that only collects the body's declarations.
     pub(super) case: Option<ServiceCase>,
     pub(super) groups: Vec<Group>,
     pub(super) names: Vec<Name>,
     pub(super) machines: Vec<Machine>,
-    /// The machines of clients.
+    /// The clients' machines.
     pub(super) clients: Vec<kernel::Id>,
     pub(super) workload: Option<Workload>,
-    /// Clients that have not ended.
+    /// The number of clients that are still working.
     pub(super) working: usize,
     pub(super) lines: Lines,
-    /// Operations, and those that ended ok.
+    /// The number of operations started, and the number that succeeded.
     pub(super) operations: (u32, u32),
-    /// What went wrong with the others, each counted.
+    /// The reasons why operations failed, with their counts.
     pub(super) errors: BTreeMap<String, u32>,
-    /// Calls that are open.
+    /// The number of calls in progress.
     pub(super) open: u32,
     pub(super) next_process: u32,
     pub(super) agenda: BTreeMap<(u64, u64), Due>,
@@ -74,28 +74,28 @@ pub(super) struct State {
     pub(super) heal_origin: OriginId,
     pub(super) links: Links,
     pub(super) healed: bool,
-    /// What the engine itself has found wrong.
+    /// A violation that the engine itself has found.
     pub(super) wrong: Option<Verdict>,
     pub(super) trace: Trace,
     pub(super) steps: u64,
-    /// How often nodes have sent something.
+    /// The number of sends by nodes.
     pub(super) sent: u64,
     folder: PathBuf,
     waiting: Vec<Waker>,
 }
 
-/// What a run's tasks have in common.
+/// The state that a run's tasks share.
 #[derive(Clone)]
 pub(crate) struct Stage(Arc<Mutex<State>>);
 
-/// The address of a machine: nodes first, then clients.
+/// Returns a machine's address. Nodes are numbered first, then clients.
 fn ip(machine: usize) -> Ipv4Addr {
     let [high, low] = (machine as u16).to_be_bytes();
     Ipv4Addr::new(10, 1, high, low)
 }
 
 impl Stage {
-    /// Before anything has happened.
+    /// Creates the initial state of a run.
     pub(super) fn new(case: Option<&ServiceCase>, folder: &Path, recording: bool) -> Self {
         let nodes = case.map_or(0, |case| case.nodes.len());
         let mut origins = Origins::new(nodes, nodes + 1);
@@ -166,7 +166,7 @@ impl Stage {
         self.boot(id);
     }
 
-    /// A process starts, for the first time or again.
+    /// Starts or restarts a node's process.
     pub(super) fn boot(&self, id: NodeId) {
         let machine = {
             let mut state = self.state();
@@ -180,7 +180,7 @@ impl Stage {
             machine.host.busy = busy;
             machine.incarnation += 1;
             let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
-            // Nodes have no origins while the test's body is only asked what it declares.
+            // Origins exist only in runs with a case.
             let known = state.case.is_some();
             let origin = if known { state.origins.get(boot) } else { Origin::Boot(id.0) };
             let text = format!("incarnation {incarnation}");
@@ -191,7 +191,7 @@ impl Stage {
         kernel::start(machine, move || stage.live(id));
     }
 
-    /// One life of a node.
+    /// Runs one incarnation of a node.
     fn live(&self, id: NodeId) {
         let life = self.state().machines[id.index()].life.clone();
         let Some(life) = life else { return };
@@ -199,8 +199,8 @@ impl Stage {
         self.ended(id, &why);
     }
 
-    /// A node has ended by itself. That is a finding, unless its disk has refused it something:
-    /// then whoever looks after processes starts it again.
+    /// Handles a node's exit. That is a failure, unless its disk returned an error: the node is
+    /// then restarted, as a supervisor would.
     fn ended(&self, id: NodeId, why: &str) {
         let mut state = self.state();
         let machine = state.machines[id.index()].id;
@@ -223,11 +223,11 @@ impl Stage {
                 stage.state().stir();
             }
         });
-        // The last thing that this thread does, if it is the node's.
+        // On one of the node's own threads, this does not return.
         control::crash(machine);
     }
 
-    /// Looks after processes that end themselves.
+    /// Handles each call of `exit` by a node's process.
     pub(super) fn supervise(&self) {
         while let Some((machine, status)) = kernel::exited() {
             let node = self.state().machines.iter().position(|there| there.id == machine);
@@ -241,7 +241,7 @@ impl Stage {
         self.until(|state| state.healed && state.machines.iter().all(Machine::is_started)).await;
     }
 
-    /// Lets a task look again when something has happened.
+    /// Registers the task to be woken when the state changes.
     pub(super) fn wait<T>(&self, cx: &Context<'_>) -> Poll<T> {
         let waiting = &mut self.state().waiting;
         if !waiting.iter().any(|waker| waker.will_wake(cx.waker())) {
@@ -250,7 +250,7 @@ impl Stage {
         Poll::Pending
     }
 
-    /// Waits until something is true of the run.
+    /// Waits until `done` returns true.
     pub(super) async fn until(&self, done: impl Fn(&State) -> bool) {
         poll_fn(|cx| {
             let done = done(&self.state());
@@ -261,14 +261,14 @@ impl Stage {
 }
 
 impl Machine {
-    /// Its process runs, if it has any.
+    /// Returns whether its process is running, or it has none.
     fn is_started(&self) -> bool {
         self.up || self.life.is_none()
     }
 }
 
 impl State {
-    /// The machines of that name: those of the case, or as many as there may be.
+    /// Returns the machines with this name. Without a case, creates the maximum number.
     fn named(&mut self, name: &str, count: RangeInclusive<u16>) -> Vec<NodeId> {
         let known = self.groups.iter().any(|group| group.name == name);
         if !known {
@@ -289,7 +289,7 @@ impl State {
         ids
     }
 
-    /// A machine with its own disk: a folder, empty in the beginning.
+    /// Creates a node's machine, with an empty folder as its disk.
     fn build(&mut self, node: usize) {
         let name = role(&self.names, NodeId(node as u16));
         let folder = self.folder.join(&name);
@@ -308,12 +308,12 @@ impl State {
         });
     }
 
-    /// Lets everybody look again who waits for something.
+    /// Wakes every task that waits for the state to change.
     pub(super) fn stir(&mut self) {
         self.waiting.drain(..).for_each(Waker::wake);
     }
 
-    /// The engine has found something wrong by itself: the first thing counts.
+    /// Records a violation that the engine has found, unless there already is one.
     pub(super) fn found(&mut self, verdict: Verdict) {
         self.wrong.get_or_insert(verdict);
         self.stir();
@@ -332,12 +332,12 @@ impl State {
         self.add(Noted { at: kernel::now(), what, node, origin, peer: None }, about, text);
     }
 
-    /// Notes what nodes have done since anything was last noted.
+    /// Moves the kernel's pending events into the trace.
     pub(super) fn catch_up(&mut self) {
         for kernel::Seen { at, machine, what, peer, text } in control::seen() {
             let node = |id| self.machines.iter().position(|machine| machine.id == id);
             let Some(node_at) = node(machine) else {
-                // Clients tell what they ask, and what they are told.
+                // A client's calls and results are traced separately.
                 (what, &text).hash(&mut self.trace.digest);
                 continue;
             };
@@ -346,7 +346,7 @@ impl State {
                 peer.and_then(|peer| node(peer).or_else(|| Some(self.names.len() + client(peer)?)));
             let peer = peer.map(|peer| NodeId(peer as u16));
             if peer.is_none() && matches!(what, Did::Send | Did::Receive) {
-                // The test's body asks for itself.
+                // The peer is the test's body, which has no column in the trace.
                 (what, &text).hash(&mut self.trace.digest);
                 continue;
             }
@@ -358,7 +358,7 @@ impl State {
                 Did::Receive => Happening::Receive,
             };
             self.sent += u64::from(what == Happening::Send);
-            // Lines are looked for in recorded runs alone, and change nothing.
+            // Only recorded runs have source locations, so leave them out of the digest.
             let about = text.split(" · ").next().unwrap_or_default().to_owned();
             let node = NodeId(node_at as u16);
             self.add(Noted { at, what, node, origin: None, peer }, &about, || text);
@@ -388,13 +388,13 @@ impl State {
         }
     }
 
-    /// The machine of a client.
+    /// Returns a client's machine id.
     pub(super) fn client(&self, client: u16) -> NodeId {
         NodeId(self.names.len() as u16 + client)
     }
 }
 
-/// How an operation has ended, in the words of traces.
+/// Returns the kind of trace event for an event of the history.
 pub(super) fn happening<Op, Ret>(what: &What<Op, Ret>) -> Happening {
     match what {
         What::Invoke(_) => Happening::Invoke,
