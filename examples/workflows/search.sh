@@ -40,10 +40,11 @@ trials() {
 }
 
 # libFuzzer's timeout for one input includes the minute that shrinking a find may take.
+# Short inputs decode to trivial cases, so long ones are allowed from the start.
 fuzz() {
   mkdir -p "target/tribunal/fuzz/$1"
   cargo fuzz run --sanitizer none "$1" -- \
-    -max_total_time="$2" -timeout=180 -artifact_prefix="target/tribunal/fuzz/$1/"
+    -max_total_time="$2" -timeout=180 -len_control=0 -artifact_prefix="target/tribunal/fuzz/$1/"
 }
 
 if cargo test --no-run; then rounds "$seconds" trials; else status=1; fi

@@ -1,4 +1,4 @@
-//! Fuzzes the bank's scenario: `cargo fuzz run --sanitizer none transfers`.
+//! Fuzzes the bank's scenario: `cargo fuzz run --sanitizer none transfers -- -len_control=0`.
 
 #![no_main]
 
