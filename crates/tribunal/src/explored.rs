@@ -196,7 +196,31 @@ impl Explored {
         if !explained {
             problems.push(format!("{}: {verdict}", self.report.scenario));
         }
+        // In a nightly search, a common failure must not hide the rarer ones.
+        if crate::overrides::has_time_budget() {
+            problems.extend(self.save_later_findings());
+        }
         assert!(problems.is_empty(), "{}", problems.join("\n\n"));
+    }
+
+    /// Saves a case of each signature after the first, without shrinking it. Returns their reports.
+    fn save_later_findings(&self) -> Vec<String> {
+        let Report { scenario, mutant, findings, .. } = &self.report;
+        let folder = repro::folder(&self.repros, scenario, mutant.as_deref());
+        let header = self.exhibit.as_ref().and_then(|it| repro::header(&folder, &it.repro).ok());
+        let engine = header.and_then(|header| header.engine);
+        let save = |finding: &explorer::Finding| {
+            let text = finding.repro(engine.as_deref())?;
+            repro::keep(&folder, &text).map_err(|error| error.to_string())
+        };
+        let reports = findings.iter().skip(1).map(|finding| {
+            let saved = match save(finding) {
+                Ok(path) => format!("saved    {}, not shrunk", shown(&path)),
+                Err(error) => format!("unsaved  {error}"),
+            };
+            format!("{scenario}   VIOLATED   {}\n  {saved}", finding.anomaly)
+        });
+        reports.collect()
     }
 
     /// Asserts that a failure was found, as expected of an exhibit or a planted bug. Nothing is

@@ -19,6 +19,11 @@ pub(crate) fn apply(budget: Budget, expects_pass: bool) -> Budget {
         .unwrap_or_else(|error| panic!("{error}"))
 }
 
+/// Returns whether `TRIBUNAL_BUDGET` is set.
+pub(crate) fn has_time_budget() -> bool {
+    std::env::var_os("TRIBUNAL_BUDGET").is_some()
+}
+
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 fn apply_from(mut budget: Budget, expects_pass: bool, env: Lookup<'_>) -> Result<Budget, String> {

@@ -1,4 +1,5 @@
-//! From a fuzzer's bytes to a repro, with pseudo-random inputs in place of libFuzzer.
+//! Nightly searches: from a fuzzer's bytes to a repro, with pseudo-random inputs in place of
+//! libFuzzer, and tests with a time budget.
 
 #[path = "../../../examples/own-protocol/src/lib.rs"]
 mod bank;
@@ -127,7 +128,7 @@ fn a_repro_that_cannot_be_saved_is_printed() {
 }
 
 /// The careful bank, with another check.
-struct Checked(fn() -> Verdict);
+struct Checked(fn(&Run<bank::Bank>) -> Verdict);
 
 impl Scenario for Checked {
     type Node = bank::Bank;
@@ -144,14 +145,14 @@ impl Scenario for Checked {
     fn cluster(&self, shape: &Shape) -> impl Strategy<Value = Vec<bank::Config>> {
         Just(vec![bank::Config { careful: true }; shape.nodes.into()])
     }
-    fn check(&self, _: &Run<bank::Bank>) -> Verdict {
-        self.0()
+    fn check(&self, run: &Run<bank::Bank>) -> Verdict {
+        self.0(run)
     }
 }
 
 #[test]
 fn a_panic_is_a_find() {
-    let (root, scenario) = (scratch("panic"), Checked(|| panic!("planted")));
+    let (root, scenario) = (scratch("panic"), Checked(|_| panic!("planted")));
     assert!(report(&[&scenario], &[], &saving_in(&root)).contains("planted"));
     replay(&scenario, only_repro(&root).0);
 }
@@ -159,7 +160,7 @@ fn a_panic_is_a_find() {
 #[test]
 fn a_failure_that_does_not_repeat_is_not_saved() {
     static FAILED: AtomicBool = AtomicBool::new(false);
-    let scenario = Checked(|| match FAILED.swap(true, Ordering::Relaxed) {
+    let scenario = Checked(|_| match FAILED.swap(true, Ordering::Relaxed) {
         false => panic!("only once"),
         true => Verdict::Holds,
     });
@@ -220,4 +221,23 @@ fn the_printed_command_replays_the_repro() {
     let argument = printed.strip_prefix("cargo run -- replay ").expect("the command line");
     assert_eq!(package.join(argument.trim_matches('\'')), path);
     assert!(found.contains(&text), "{found}");
+}
+
+#[test]
+fn a_search_with_a_time_budget_saves_every_signature() {
+    let scenario = Checked(|run| {
+        let class = if run.case.calls.len().is_multiple_of(2) { "even" } else { "odd" };
+        Verdict::violated("calls", class, "planted")
+    });
+    if let Some(root) = std::env::var_os("NIGHTLY_REPROS") {
+        return tribunal::explore_with(&scenario, Budget::seeds(1), root.as_ref()).assert_holds();
+    }
+    let root = scratch("nightly");
+    let mut test = Command::new(std::env::current_exe().expect("this test"));
+    test.args(["--exact", "a_search_with_a_time_budget_saves_every_signature"]);
+    test.env("NIGHTLY_REPROS", &root).env("TRIBUNAL_BUDGET", "1h").env("TRIBUNAL_SEEDS", "100");
+    assert!(!test.output().expect("this test runs").status.success());
+    let saved = repro::below(&root);
+    assert_eq!(saved.len(), 2, "{saved:?}");
+    saved.iter().for_each(|path| replay(&scenario, path));
 }
