@@ -2,7 +2,7 @@
 # Runs the documents' commands that need a long build. The gate and the other scripts run the rest,
 # and crates/cli/tests/documents.rs checks that none is missing.
 #
-# Needs cargo-nextest, cargo-fuzz, cargo-llvm-cov and GNU parallel: `--install` gets them.
+# Needs cargo-nextest, cargo-fuzz, cargo-llvm-cov, gdb and GNU parallel: `--install` gets them.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CI="${CI:-true}"
@@ -10,7 +10,7 @@ export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 
 if [ "${1:-}" = --install ]; then
   sudo apt-get update
-  sudo apt-get install --yes --no-install-recommends parallel
+  sudo apt-get install --yes --no-install-recommends gdb parallel
   rustup component add clippy rustfmt llvm-tools
   cargo nextest --version >/dev/null 2>&1 || cargo install cargo-nextest --locked
   cargo fuzz --version >/dev/null 2>&1 || cargo install cargo-fuzz --locked
@@ -79,6 +79,8 @@ export CARGO_TARGET_DIR=$room/target
   finds cargo run --release -- replay "$id"
   finds cargo run -- replay "$id"
   step cargo run -- view "$id"
+  cargo run -- debug "$id" -- -batch -ex 'rbreak src/lib.rs:on_request' -ex run -ex 'info args' |
+    grep '^request = '
   finds cargo run -- shrink --refit "$saved"
   step cargo llvm-cov run --show-missing-lines -- explore transfers --seeds 20000
   step cargo llvm-cov --html
