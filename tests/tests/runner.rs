@@ -82,7 +82,7 @@ fn another_digest_is_a_note() {
     let line = HOLDS.lines().find(|line| line.starts_with("digest = ")).expect("a digest");
     let changed = with(HOLDS, line, "digest = \"0000000000000000\"");
     let note = stands("digest", &changed).expect("it holds").expect("a note");
-    assert!(note.contains("saved as 0000000000000000: the code has changed"), "{note}");
+    assert!(note.contains("saved as 0000000000000000: this is a different run"), "{note}");
 }
 
 #[test]

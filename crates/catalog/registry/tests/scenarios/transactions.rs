@@ -116,10 +116,11 @@ fn snapshot_isolation_keeps_no_tree() {
     breaks(&cross_renames(), 1_000, &["file system / cycle", "file system / orphan"], (2, 0));
 }
 
-/// Two doctors go off call, each relying on the other to stay.
+/// Doctors go off call, each relying on another to stay. Two calls can be enough, but the shrinker
+/// does not merge operations, since the result might be one that the strategy cannot draw.
 #[test]
 fn snapshot_isolation_leaves_nobody_on_call() {
-    breaks(&both_leave(), 100, &["patients / nobody on call"], (2, 0));
+    breaks(&both_leave(), 100, &["patients / nobody on call"], (3, 0));
 }
 
 /// A late event takes a parcel back, and one that comes twice counts twice.

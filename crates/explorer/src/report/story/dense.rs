@@ -25,10 +25,7 @@ pub(super) fn dense(
     let vital = lines.iter().filter(|line| line.rank == Rank::Vital).count();
     let most = if vital < most && essential < 3 * most { most.max(essential + 1) } else { most };
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
-    let fits = essential < most;
-    by_rank.sort_by_key(|index| {
-        (fits && !lines[*index].is_essential(), lines[*index].rank, usize::MAX - index)
-    });
+    by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
     by_rank.truncate(most - 1);
     let mut rows = Vec::new();
     for (index, line) in lines.into_iter().enumerate() {

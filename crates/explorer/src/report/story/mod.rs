@@ -63,7 +63,7 @@ struct Line {
 impl Line {
     /// Returns whether a reader needs this line to follow the verdict.
     fn is_essential(&self) -> bool {
-        matches!(self.rank, Rank::Vital | Rank::Written)
+        self.rank <= Rank::Written
     }
 }
 
