@@ -94,6 +94,9 @@ pub(crate) fn trial<S: Scenario>(
         }
         let (report, exhibit) = (rerun.report, rerun.exhibit);
         let (contradicted, inside) = Default::default();
+        // The case is not shrunk. In the source tree, it would keep a smaller one from being saved.
+        let is_default = repros == crate::saved::repro_dir();
+        let repros = if is_default { target().join("tribunal/repros") } else { repros };
         return Explored { report, exhibit, contradicted, repros, again, call, inside };
     }
     let engine = budget.narrow.engine.as_ref();

@@ -2,7 +2,7 @@
 
 use explorer::any::On;
 use explorer::unclaimed::{self, Sources};
-use explorer::{AnyScenario, Replayed, Scenario, Status, repro};
+use explorer::{AnyScenario, Scenario, Status, repro};
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -64,7 +64,7 @@ pub(crate) fn check_unclaimed(
         let replay = repro::read(&path).and_then(|text| scenario.replay_once(engine, &path, &text));
         match replay {
             Ok(replay)
-                if (replay.status, &replay.replayed) == (Status::Fixed, &Replayed::Reproduces) =>
+                if replay.status == Status::Fixed && replay.outcome.verdict.is_violated() =>
             {
                 let verdict = &replay.outcome.verdict;
                 regressions.push(format!("{warning}\nas {own:?}, it fails again: {verdict}"));

@@ -84,10 +84,17 @@ pub(crate) fn names(scenarios: &[&dyn AnyScenario]) -> Option<String> {
 /// Replaces this process with `command`, under this program's name. Returns only on an error.
 pub(crate) fn exec(command: &mut Command) -> Failure {
     #[cfg(unix)]
-    let error = {
-        use std::os::unix::process::CommandExt as _;
-        command.arg0(std::env::args_os().next().unwrap_or_default()).exec()
-    };
+    std::os::unix::process::CommandExt::arg0(
+        command,
+        std::env::args_os().next().unwrap_or_default(),
+    );
+    exec_as_itself(command)
+}
+
+/// Like [`exec`], but under the command's own name, which rustup's proxies need.
+pub(crate) fn exec_as_itself(command: &mut Command) -> Failure {
+    #[cfg(unix)]
+    let error = std::os::unix::process::CommandExt::exec(command);
     #[cfg(not(unix))]
     let error = {
         // The child gets Ctrl-C too, and needs time to report its results.

@@ -2,6 +2,7 @@
 
 use explorer::invocation::feature_flags;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// Quotes a word for a POSIX shell.
 pub(crate) fn quote(word: &str) -> String {
@@ -16,6 +17,14 @@ pub(crate) fn quote(word: &str) -> String {
 pub(crate) fn line(words: &[&str]) -> String {
     let words = words.iter().map(|word| quote(word));
     [program()].into_iter().chain(words).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the cargo flags that select this program's features. Call this at startup too: a build
+/// with other features may later replace the program's file.
+pub(crate) fn features() -> &'static [String] {
+    static FLAGS: LazyLock<Vec<String>> =
+        LazyLock::new(|| if cfg!(feature = "built-in") { Vec::new() } else { feature_flags() });
+    &FLAGS
 }
 
 /// Returns the command that starts this program from the current directory.
@@ -36,8 +45,7 @@ fn program() -> String {
                 program.ancestors().take(3).any(|directory| directory.ends_with("debug"))
                     || cfg!(all(feature = "on-demand", debug_assertions));
             let release = if is_debug { "" } else { "--release " };
-            let features = if cfg!(feature = "built-in") { Vec::new() } else { feature_flags() };
-            let features: String = features.iter().map(|word| quote(word) + " ").collect();
+            let features: String = features().iter().map(|word| quote(word) + " ").collect();
             format!("cargo run {release}{features}--")
         }
         _ => quote(&std::env::args_os().next().unwrap_or_default().to_string_lossy()),

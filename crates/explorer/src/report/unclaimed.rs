@@ -47,8 +47,13 @@ impl Sources {
         });
         // The log kit derives its scenarios from one name.
         let base = ["_datagrams", "_progress"].iter().find_map(|end| scenario.strip_suffix(end));
-        whole.into_iter().chain(formatted).any(|text| self.0.contains(&text))
-            || base.is_some_and(|base| self.name(base))
+        // A checker often has its scenario's name, and keeps it when the scenario is renamed.
+        let is_checker = |at: usize| {
+            let before = self.0[..at].trim_end();
+            before.ends_with("violated(") || before.ends_with("Anomaly::new(")
+        };
+        let occurs = |text: String| self.0.match_indices(&text).any(|(at, _)| !is_checker(at));
+        whole.into_iter().chain(formatted).any(occurs) || base.is_some_and(|base| self.name(base))
     }
 }
 
@@ -73,7 +78,9 @@ pub fn describe(path: &Path, scenario: &str) -> String {
 
 #[test]
 fn names_are_found_in_literals_format_strings_and_tests() {
-    let sources = Sources(r#""cas_paxos" "bank_{mode}" "{}_slow" "raft" fn no_loss("#.to_owned());
+    let sources = Sources(
+        r#""cas_paxos" "bank_{mode}" "{}_slow" "raft" fn no_loss( violated("cas""#.to_owned(),
+    );
     for name in ["cas_paxos", "bank_careless", "queue_slow", "raft_progress", "trial::no_loss"] {
         assert!(sources.name(name), "{name}");
     }

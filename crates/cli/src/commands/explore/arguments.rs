@@ -88,7 +88,7 @@ pub(crate) struct Output {
     /// Write an HTML report into this directory, with a page for each failure
     #[arg(long, value_name = "DIR")]
     pub(super) report: Option<PathBuf>,
-    /// Where to save failing cases [default: tests/repros; in CI or with --mutant,
+    /// Where to save failing cases [default: tests/repros; in CI, with --mutant or --seed,
     /// target/tribunal/repros]
     #[arg(long, value_name = "DIR")]
     pub(super) repros: Option<PathBuf>,
@@ -104,10 +104,11 @@ pub(super) struct RecordedArguments {
 
 impl Arguments {
     /// Returns the directory for repros. By default, those of planted bugs stay out of the source
-    /// tree.
+    /// tree. So does a single seed's, which is not shrunk and would block a smaller one.
     pub(super) fn repro_root(&self) -> PathBuf {
-        match (&self.output.repros, &self.mutant) {
-            (None, Some(_)) => PathBuf::from(repros::TEMPORARY),
+        let is_temporary = self.mutant.is_some() || self.seed.is_some() && !self.shrink;
+        match (&self.output.repros, is_temporary) {
+            (None, true) => PathBuf::from(repros::TEMPORARY),
             (chosen, _) => repros::root(chosen.as_deref()),
         }
     }
