@@ -79,7 +79,8 @@ export CARGO_TARGET_DIR=$room/target
   finds cargo run --release -- replay "$id"
   finds cargo run -- replay "$id"
   step cargo run -- view "$id"
-  cargo run -- debug "$id" -- -batch -ex 'rbreak src/lib.rs:on_request' -ex run -ex 'info args' |
+  line=$(grep -n 'fn on_request' src/lib.rs | cut -d: -f1)
+  cargo run -- debug "$id" -- -batch -ex "break $PWD/src/lib.rs:$((line + 1))" -ex run -ex 'info args' |
     grep '^request = '
   finds cargo run -- shrink --refit "$saved"
   step cargo llvm-cov run --show-missing-lines -- explore transfers --seeds 20000
