@@ -1,10 +1,11 @@
-//! Type erasure does not change how a case is serialized.
+//! How a case is serialized: as its types would be, with markers only where TOML needs them.
 
-use checkers::Verdict;
-use explorer::{AnyScenario, ConfigOf, Narrow, Run, Scenario, Shape, case_of_seed, repro};
+use checkers::{Anomaly, Verdict};
+use explorer::{AnyScenario, ConfigOf, Narrow, Repro, Run, Scenario, Shape, case_of_seed, repro};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::{Just, Strategy, any};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::marker::PhantomData;
@@ -18,6 +19,7 @@ struct Echo<C>(PhantomData<C>);
 enum Ask {
     Last,
     Put { value: u16, list: Vec<u8> },
+    Say(Option<String>),
 }
 
 impl<C> Node for Echo<C>
@@ -118,4 +120,39 @@ fn errors_name_their_line() {
         let error = repro::parse(&scenario, Path::new("it"), &wrong).map(|_| ()).expect_err(to);
         assert!(error.to_string().starts_with(&format!("it: line {line}: ")), "{error}");
     }
+}
+
+/// Returns the repro of a case with this configuration, and checks that it is read back.
+fn repro_of<C>(config: C) -> String
+where
+    C: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static,
+{
+    let scenario = Echoes(config);
+    let text = scenario.exhibit(Seed(1), &Narrow::default(), false).expect("it always fails").repro;
+    let back = repro::parse(&scenario, Path::new("it"), &text).expect("it is a repro");
+    assert_eq!(back.case, case_of_seed(&scenario, Seed(1), &Narrow::default()));
+    text
+}
+
+#[test]
+fn only_a_case_with_markers_has_version_2() {
+    let version = |text: String| repro::header(Path::new("it"), &text).unwrap().case.version;
+    assert_eq!([repro_of(()), repro_of(Some(7u8))].map(version), [1, 1]);
+    let marked = [repro_of(None::<u8>), repro_of(u64::MAX), repro_of("$none".to_owned())];
+    assert_eq!(marked.map(version), [2, 2, 2]);
+    let future = repro_of(None::<u8>).replace("version = 2", "version = 3");
+    let error = repro::parse(&Echoes(None::<u8>), Path::new("it"), &future).expect_err("too new");
+    assert!(error.to_string().contains("version 3: expected 1 or 2"), "{error}");
+}
+
+#[test]
+fn a_case_of_version_1_is_read_literally() {
+    let keys = ["$some", "$int", "$map", "$bytes", "$str", "$none"];
+    let maps = keys.map(|key| BTreeMap::from([(key.to_owned(), "$unit".to_owned())]));
+    let scenario = Echoes((Some("$none".to_owned()), maps));
+    let mut case = case_of_seed(&scenario, Seed(1), &Narrow::default());
+    case.calls[0].op = Ask::Say(Some("$none".into()));
+    // Earlier releases wrote a case with `toml` alone.
+    let old = Repro::open(&Anomaly::new("echo", "always", ""), 0, &case).to_text().unwrap();
+    assert_eq!(repro::parse(&scenario, Path::new("it"), &old).expect("it opens").case, case);
 }

@@ -8,7 +8,12 @@ use serde::{Serialize, de::DeserializeOwned};
 use std::fmt::Debug;
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
+use world::case::CASE_VERSION;
 use world::{Call, Case};
+
+/// The version of a case file whose operations or configurations contain [markers](value). Those of
+/// a file with [`CASE_VERSION`] are literal. Once parsed, every case has [`CASE_VERSION`].
+const MARKED_VERSION: u32 = 2;
 
 /// A case in its serialized form. Nodes with an empty configuration are written as a count.
 #[derive(Serialize)]
@@ -26,12 +31,16 @@ impl CaseFile {
     pub(crate) fn new(case: &AnyCase) -> Result<Self, String> {
         let ops = case.calls.iter().map(|call| call.op.to_value());
         let ops = ops.collect::<Result<Vec<_>, _>>()?;
-        if case.nodes.iter().all(|node| node.is_unit()) {
-            return Ok(Self::Unit(with_values(case, vec![(); case.nodes.len()], ops)));
-        }
-        let nodes = case.nodes.iter().map(|node| node.to_value());
-        let nodes = nodes.collect::<Result<_, _>>()?;
-        Ok(Self::Configured(with_values(case, nodes, ops)))
+        let nodes = case.nodes.iter().filter(|node| !node.is_unit()).map(|node| node.to_value());
+        let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
+        let is_marked = ops.iter().chain(&nodes).any(value::has_markers);
+        let version = if is_marked { MARKED_VERSION } else { case.version };
+        Ok(match nodes.is_empty() {
+            true => {
+                Self::Unit(Case { version, ..with_values(case, vec![(); case.nodes.len()], ops) })
+            }
+            false => Self::Configured(Case { version, ..with_values(case, nodes, ops) }),
+        })
     }
 }
 
@@ -106,16 +115,35 @@ fn find<'a>(text: &str, place: impl Iterator<Item = &'a Step>) -> Option<usize> 
 
 /// Parses a case of this scenario.
 pub(crate) fn parse_case(scenario: &dyn Erased, text: &str) -> Result<AnyCase, ParseError> {
-    read_with(text, |value| from_value(scenario, value))
+    read_with(text, |value| from_value(scenario, normalize(value)?))
+}
+
+/// Converts a case file of either version to the form that [`from_value`] reads, with markers.
+fn normalize(mut case: Value) -> Result<Value, Error> {
+    let Some(version) = case.get_mut("version") else { return Ok(case) };
+    match value::read(version.clone()).map_err(|error| error.within("version"))? {
+        MARKED_VERSION => *version = CASE_VERSION.into(),
+        CASE_VERSION => {
+            case.get_mut("nodes").into_iter().for_each(value::escape);
+            let calls = case.get_mut("calls").and_then(Value::as_array_mut).into_iter().flatten();
+            calls.filter_map(|call| call.get_mut("op")).for_each(value::escape);
+        }
+        other => {
+            let message = format!("version {other}: expected {CASE_VERSION} or {MARKED_VERSION}");
+            return Err(Error::new(message).within("version"));
+        }
+    }
+    Ok(case)
 }
 
 /// Parses a saved case, and fills in the fields that the scenario has gained since. `new` receives
 /// each such field with its value.
 pub(super) fn parse_saved(
     scenario: &dyn Erased,
-    mut case: Value,
+    case: Value,
     new: &mut Vec<String>,
 ) -> Result<AnyCase, Error> {
+    let mut case = normalize(case)?;
     // The configuration type was empty when the case was saved, and has fields now.
     if scenario.unit_nodes(0).is_none()
         && let Some(nodes) = case.get_mut("nodes")

@@ -12,6 +12,9 @@
 //! | a string that equals a marker | `{ "$str" = "$none" }` |
 //!
 //! The writer tries each [`Style`] in turn, and takes the first that is read back unchanged.
+//!
+//! Earlier releases had no markers. A file that has some says so, and the values of any other file
+//! pass through [`escape`].
 
 mod data;
 #[cfg(test)]
@@ -34,6 +37,44 @@ const INT: &str = "$int";
 const MAP: &str = "$map";
 const BYTES: &str = "$bytes";
 const STR: &str = "$str";
+const TABLE_MARKERS: [&str; 5] = [SOME, INT, MAP, BYTES, STR];
+
+/// Returns whether [`decode`] would find a marker anywhere in a value.
+pub(crate) fn has_markers(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(has_markers),
+        Value::Table(table) => is_marker(value) || table.values().any(has_markers),
+        _ => is_marker(value),
+    }
+}
+
+/// Rewrites whatever looks like a marker, so that [`decode`] takes the value literally.
+pub(crate) fn escape(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(escape),
+        Value::Table(table) => table.iter_mut().for_each(|(_, inner)| escape(inner)),
+        _ => {}
+    }
+    if is_marker(value) {
+        *value = match value.clone() {
+            Value::Table(table) => {
+                let pairs = table.into_iter().map(|(key, inner)| vec![key.into(), inner]);
+                marked(MAP, pairs.collect::<Vec<_>>())
+            }
+            text => marked(STR, text),
+        };
+    }
+}
+
+fn is_marker(value: &Value) -> bool {
+    match value {
+        Value::String(text) => text == NONE || text == UNIT,
+        Value::Table(table) => {
+            table.len() == 1 && TABLE_MARKERS.iter().any(|key| table.contains_key(*key))
+        }
+        _ => false,
+    }
+}
 
 /// Deserializes a value without interpreting markers, as needed for the frame of a file.
 ///
@@ -157,9 +198,8 @@ impl Style {
             entries.retain(|(_, value)| *value != Tree::None);
         }
         let keys: Option<Vec<String>> = entries.iter().map(|(key, _)| self.key(key)).collect();
-        let is_marker = |key: &String| [SOME, INT, MAP, BYTES, STR].contains(&key.as_str());
         let fits = |keys: &Vec<String>| match &keys[..] {
-            [only] => !is_marker(only),
+            [only] => !TABLE_MARKERS.contains(&only.as_str()),
             _ => self != Self::Ordered || keys.is_sorted_by(|a, b| a < b),
         };
         match keys.filter(fits) {

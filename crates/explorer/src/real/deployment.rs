@@ -12,7 +12,7 @@ use std::fmt::Debug;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
-use toml::Value;
+use toml::{Table, Value};
 use world::{Faults, Seed};
 
 /// A cluster as one of its nodes sees it. It is stored as TOML.
@@ -43,6 +43,10 @@ pub(crate) struct Deployment<Config> {
     #[serde(with = "world::case::nodes")]
     pub(crate) nodes: Vec<Config>,
 }
+
+/// The key that is `true` in a file whose configurations contain [markers](value). In other files
+/// they are literal.
+const MARKERS: &str = "markers";
 
 fn is_zero(n: &u64) -> bool {
     *n == 0
@@ -75,9 +79,18 @@ impl<Config: Serialize + DeserializeOwned + PartialEq + Debug> Deployment<Config
     fn parse(text: &str) -> Result<Self, String> {
         // `toml` reads a count of nodes, and the integers beyond `i64` that earlier releases wrote.
         let direct = || toml::from_str::<Self>(text).map_err(|error| error.to_string());
-        let Ok(file) = toml::from_str::<Deployment<Value>>(text) else { return direct() };
+        let Ok(mut table) = text.parse::<Table>() else { return direct() };
+        let is_marked = table.remove(MARKERS) == Some(Value::Boolean(true));
+        let fall_back = |error: String| if is_marked { Err(error) } else { direct() };
+        let mut file: Deployment<Value> = match table.try_into() {
+            Ok(file) => file,
+            Err(error) => return fall_back(error.to_string()),
+        };
+        if !is_marked {
+            file.nodes.iter_mut().for_each(value::escape);
+        }
         let nodes: Result<_, _> = file.nodes.iter().cloned().map(value::decode).collect();
-        nodes.map(|nodes| file.with_nodes(nodes)).or_else(|_| direct())
+        nodes.map(|nodes| file.with_nodes(nodes)).or_else(|error| fall_back(error.message))
     }
 
     fn to_text(&self) -> Result<String, String> {
@@ -86,7 +99,9 @@ impl<Config: Serialize + DeserializeOwned + PartialEq + Debug> Deployment<Config
         }
         let nodes: Result<_, _> = self.nodes.iter().map(value::encode).collect();
         let file = self.with_nodes(nodes.map_err(|lossy| lossy.reason)?);
-        toml::to_string(&file).map_err(|error| error.to_string())
+        let text = toml::to_string(&file).map_err(|error| error.to_string())?;
+        let is_marked = file.nodes.iter().any(value::has_markers);
+        Ok(if is_marked { format!("{MARKERS} = true\n{text}") } else { text })
     }
 
     /// Writes a file.
@@ -212,4 +227,14 @@ pub(crate) fn generate<S: Scenario>(
         addresses: addresses.map_err(no_port)?,
         nodes,
     })
+}
+
+#[test]
+fn only_a_file_that_says_so_has_markers() {
+    let old = "scenario = 's'\ncluster = '0x1'\nseed = '0x1'\ndata = '.'\n\
+               addresses = ['127.0.0.1:1', '127.0.0.1:2']\nnodes = ['$none', '$unit']";
+    let old = Deployment::<Option<String>>::parse(old).expect("it opens");
+    assert_eq!(old.nodes, [Some("$none".to_owned()), Some("$unit".to_owned())]);
+    let new = old.with_nodes(vec![None, Some("$none".to_owned())]);
+    assert_eq!(Deployment::parse(&new.to_text().expect("it is written")), Ok(new));
 }
