@@ -28,6 +28,8 @@ pub struct Explored {
     call: u32,
     /// The page's details beyond the trace.
     inside: page::Inside,
+    /// The [`repro::origin`] of each finding.
+    origins: Vec<Vec<String>>,
 }
 
 /// How a failure is shown.
@@ -93,11 +95,11 @@ pub(crate) fn trial<S: Scenario>(
             println!("{}", rerun.story.join("\n"));
         }
         let (report, exhibit) = (rerun.report, rerun.exhibit);
-        let (contradicted, inside) = Default::default();
+        let (contradicted, inside, origins) = Default::default();
         // The case is not shrunk. In the source tree, it would keep a smaller one from being saved.
         let is_default = repros == crate::saved::repro_dir();
         let repros = if is_default { target().join("tribunal/repros") } else { repros };
-        return Explored { report, exhibit, contradicted, repros, again, call, inside };
+        return Explored { report, exhibit, contradicted, repros, again, call, inside, origins };
     }
     let engine = budget.narrow.engine.as_ref();
     // A planted bug would change the verdicts of the saved cases.
@@ -138,7 +140,8 @@ pub(crate) fn trial<S: Scenario>(
         .filter(|_| expects_pass)
         .map(|exhibit| page::Inside::of(scenario, Path::new("case"), &exhibit.repro));
     let inside = inside.unwrap_or_default();
-    Explored { report, exhibit, contradicted, repros, again, call, inside }
+    let origins = report.findings.iter().map(|it| report.token(it).flags(&budget.narrow)).collect();
+    Explored { report, exhibit, contradicted, repros, again, call, inside, origins }
 }
 
 /// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,
@@ -212,16 +215,17 @@ impl Explored {
         let folder = repro::folder(&self.repros, scenario, mutant.as_deref());
         let header = self.exhibit.as_ref().and_then(|it| repro::header(&folder, &it.repro).ok());
         let engine = header.and_then(|header| header.engine);
-        let save = |finding: &explorer::Finding| {
-            let text = finding.repro(engine.as_deref())?;
+        let save = |finding: &explorer::Finding, origin| {
+            let text = repro::with_origin(&finding.repro(engine.as_deref())?, origin);
             repro::keep(&folder, &text).map_err(|error| error.to_string())
         };
-        let reports = findings.iter().skip(1).map(|finding| {
-            let saved = match save(finding) {
+        let reports = findings.iter().zip(&self.origins).skip(1).map(|(finding, origin)| {
+            let saved = match save(finding, origin) {
                 Ok(path) => format!("saved    {}, not shrunk", shown(&path)),
                 Err(error) => format!("unsaved  {error}"),
             };
-            format!("{scenario}   VIOLATED   {}\n  {saved}", finding.anomaly)
+            let rerun = self.rerun_line(self.report.token(finding));
+            format!("{scenario}   VIOLATED   {}\n{rerun}\n  {saved}", finding.anomaly)
         });
         reports.collect()
     }
@@ -275,12 +279,17 @@ impl Explored {
         }
     }
 
+    /// Formats the command that runs this seed alone.
+    fn rerun_line(&self, seed: SeedToken) -> String {
+        let call = (self.call > 1).then(|| format!("TRIBUNAL_CALL={} ", self.call));
+        let (call, command) = (call.unwrap_or_default(), self.test_command());
+        format!("  rerun    TRIBUNAL_SEED={seed} {call}{command}")
+    }
+
     pub(crate) fn tell(&self, exhibit: &Exhibit) -> String {
         let mut lines = Self::show(exhibit);
         if let Some(seed) = exhibit.token() {
-            let call = (self.call > 1).then(|| format!("TRIBUNAL_CALL={} ", self.call));
-            let (call, command) = (call.unwrap_or_default(), self.test_command());
-            lines.insert(1, format!("  rerun    TRIBUNAL_SEED={seed} {call}{command}"));
+            lines.insert(1, self.rerun_line(seed));
         }
         let run = ["cargo run".to_owned()].into_iter().chain(invocation::build_flags());
         let run = run.collect::<Vec<_>>().join(" ");

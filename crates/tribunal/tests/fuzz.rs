@@ -236,8 +236,21 @@ fn a_search_with_a_time_budget_saves_every_signature() {
     let mut test = Command::new(std::env::current_exe().expect("this test"));
     test.args(["--exact", "a_search_with_a_time_budget_saves_every_signature"]);
     test.env("NIGHTLY_REPROS", &root).env("TRIBUNAL_BUDGET", "1h").env("TRIBUNAL_SEEDS", "100");
-    assert!(!test.output().expect("this test runs").status.success());
+    let output = test.output().expect("this test runs");
+    assert!(!output.status.success());
+    let printed = String::from_utf8(output.stdout).expect("text");
     let saved = repro::below(&root);
     assert_eq!(saved.len(), 2, "{saved:?}");
-    saved.iter().for_each(|path| replay(&scenario, path));
+    for path in &saved {
+        replay(&scenario, path);
+        let text = repro::read(path).expect("a repro");
+        let seed = &repro::origin(&text).expect("an origin")[1];
+        assert!(
+            printed.contains(&format!("rerun    TRIBUNAL_SEED={seed} cargo test")),
+            "{printed}"
+        );
+        let rerun = scenario.rerun(seed.parse().expect("a seed"), &Budget::seeds(1));
+        let found = rerun.expect("it runs").exhibit.expect("it fails").anomaly;
+        assert!(repro::parse(&scenario, path, &text).expect("a repro").matches(&found));
+    }
 }

@@ -198,7 +198,8 @@ pub fn origin(text: &str) -> Option<Vec<String>> {
 }
 
 /// Adds an [`origin`] to the text that [`Repro::to_text`] returned.
-pub(crate) fn with_origin(text: &str, flags: &[String]) -> String {
+#[doc(hidden)]
+pub fn with_origin(text: &str, flags: &[String]) -> String {
     const COMMENT: &str =
         "# These flags find the failure again, at the same commit. `case.seed` alone does not.";
     let origin = toml::Value::from(shell_words::join(flags));
