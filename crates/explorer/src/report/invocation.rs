@@ -1,6 +1,7 @@
 //! Reconstructs the cargo command that runs this program or test again, with the same features and
 //! profile.
 
+use serde::Deserialize;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -32,9 +33,9 @@ pub fn build_flags() -> Vec<String> {
 
 /// Returns the flags that select this program's features. Empty if cargo's records are not found.
 pub fn feature_flags() -> Vec<String> {
-    let enabled = std::env::current_exe().ok().and_then(|program| enabled_features(&program));
+    let settings = std::env::current_exe().ok().and_then(|program| Settings::of(&program));
     let manifest = fs::read_to_string(package().join("Cargo.toml")).unwrap_or_default();
-    enabled.map_or_else(Vec::new, |enabled| flags_for(enabled, &manifest))
+    settings.map_or_else(Vec::new, |settings| flags_for(settings.features, &manifest))
 }
 
 fn package() -> PathBuf {
@@ -48,32 +49,60 @@ fn split_hash(program: &Path) -> Option<(&str, &str)> {
 
 /// Returns the name of the target in `tests` that compiles to this crate.
 fn integration_test(crate_name: &str) -> Option<String> {
-    let paths = fs::read_dir(package().join("tests")).ok()?.flatten().map(|entry| entry.path());
+    let paths = entries(&package().join("tests"));
     let targets = paths.filter(|path| path.is_file() || path.join("main.rs").is_file());
     let mut names = targets.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned()));
     names.find(|name| name.replace('-', "_") == crate_name)
 }
 
-/// Reads a program's features from cargo's fingerprint of it. They are visible nowhere else at run
-/// time.
-fn enabled_features(program: &Path) -> Option<Vec<String>> {
-    let entries = |folder: PathBuf| {
-        fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+/// The settings that cargo built a program with.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Settings {
+    /// The package's enabled features.
+    pub features: Vec<String>,
+    /// The extra flags for rustc.
+    pub rustflags: Vec<String>,
+}
+
+impl Settings {
+    /// Reads the settings of a binary, example or test from cargo's fingerprint, the only record of
+    /// them. That layout is internal to cargo, so any surprise gives `None`.
+    pub fn of(program: &Path) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Fingerprint {
+            /// A list, as JSON in a string.
+            features: String,
+            rustflags: Vec<String>,
+        }
+        let mut records = program.ancestors().take(3).map(|folder| folder.join(".fingerprint"));
+        let records = records.find(|folder| folder.is_dir())?;
+        let built = original(program)?;
+        let (_, hash) = split_hash(&built)?;
+        let ours = entries(&records).find(|folder| folder.to_string_lossy().ends_with(hash))?;
+        let file = entries(&ours).find(|file| file.extension().is_some_and(|it| it == "json"))?;
+        let Fingerprint { features, rustflags } =
+            serde_json::from_slice(&fs::read(file).ok()?).ok()?;
+        Some(Self { features: serde_json::from_str(&features).ok()?, rustflags })
+    }
+}
+
+/// Returns the file with a hash in its name that a program is a link to, or a copy of.
+fn original(program: &Path) -> Option<PathBuf> {
+    if split_hash(program).is_some() {
+        return Some(program.to_owned());
+    }
+    let (folder, bytes) = (program.parent()?, fs::read(program).ok()?);
+    let is_same = |path: &PathBuf| {
+        path.metadata().is_ok_and(|file| file.len() == bytes.len() as u64)
+            && fs::read(path).is_ok_and(|other| other == bytes)
     };
-    let identity =
-        |path: &Path| path.metadata().ok().map(|file| (file.len(), file.modified().ok()));
-    let profile = program.ancestors().take(3).find(|folder| folder.join("deps").is_dir())?;
-    // The program that `cargo run` starts is a link to the one in `deps`, or a copy of it.
-    let built = match split_hash(program) {
-        Some(_) => program.to_owned(),
-        None => entries(profile.join("deps")).find(|path| identity(path) == identity(program))?,
-    };
-    let (_, hash) = split_hash(&built)?;
-    let is_ours = |folder: &PathBuf| folder.to_string_lossy().ends_with(hash);
-    let mut files = entries(entries(profile.join(".fingerprint")).find(is_ours)?);
-    let file = files.find(|file| file.extension().is_some_and(|extension| extension == "json"))?;
-    let fingerprint: serde_json::Value = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
-    serde_json::from_str(fingerprint["features"].as_str()?).ok()
+    // An example's original is next to it, and a binary's is in `deps`.
+    let candidates = entries(folder).chain(entries(&folder.join("deps")));
+    candidates.filter(|path| split_hash(path).is_some()).find(is_same)
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 /// Returns the shortest flags that enable exactly these features of a package.

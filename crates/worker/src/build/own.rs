@@ -3,8 +3,7 @@
 use super::cargo::{self, Error, Progress};
 use super::{target_directory, with_madsim};
 use cargo_metadata::{MetadataCommand, Package, Target};
-use serde::Deserialize;
-use std::fs;
+use explorer::invocation::Settings;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -20,14 +19,8 @@ pub struct OwnProgram {
     manifest: PathBuf,
     target: PathBuf,
     profile: String,
+    /// With other settings, the verdict would be about other code.
     settings: Settings,
-}
-
-/// The settings that change a program's code. With others, the verdict would be about other code.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-struct Settings {
-    features: Vec<String>,
-    rustflags: Vec<String>,
 }
 
 impl OwnProgram {
@@ -54,8 +47,7 @@ impl OwnProgram {
         })?;
         let output = program.ancestors().nth(1 + usize::from(is_example));
         let output = output.filter(|_| built_in.is_some());
-        let kind = if is_example { "example" } else { "bin" };
-        let recorded = output.and_then(|output| recorded(&program, output, &package.name, kind));
+        let recorded = Settings::of(&program);
         let words = |name, by: &[char]| {
             let text = std::env::var(name).ok()?;
             Some(text.split(by).filter(|it| !it.is_empty()).map(str::to_owned).collect::<Vec<_>>())
@@ -123,32 +115,10 @@ fn find_target(directory: &Path, name: &str) -> Option<(Package, bool, PathBuf)>
     })
 }
 
-/// Reads a program's settings from cargo's fingerprint, the only record of its features. `output`
-/// is the profile's directory. This layout is internal to cargo, so any surprise gives `None`.
-fn recorded(program: &Path, output: &Path, package: &str, kind: &str) -> Option<Settings> {
-    #[derive(Deserialize)]
-    struct Fingerprint {
-        /// A list, as JSON in a string.
-        features: String,
-        rustflags: Vec<String>,
-    }
-    let name = program.file_stem()?.to_str()?;
-    let (bytes, prefix) = (fs::read(program).ok()?, format!("{package}-"));
-    let originals = output.join(if kind == "bin" { "deps" } else { "examples" });
-    fs::read_dir(output.join(".fingerprint")).ok()?.flatten().find_map(|entry| {
-        // The program is a link to, or a copy of, the one with this hash in its name.
-        let hash = entry.file_name().to_str()?.strip_prefix(&prefix)?.to_owned();
-        let original = originals.join(format!("{}-{hash}", name.replace('-', "_")));
-        let text = fs::read(entry.path().join(format!("{kind}-{name}.json"))).ok()?;
-        fs::read(original).ok().filter(|original| *original == bytes)?;
-        let Fingerprint { features, rustflags } = serde_json::from_slice(&text).ok()?;
-        Some(Settings { features: serde_json::from_str(&features).ok()?, rustflags })
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     /// Runs the real cargo, so this fails if its records change.
     #[test]
@@ -160,20 +130,30 @@ mod tests {
         fs::write(root.join("Cargo.toml"), manifest)?;
         fs::create_dir(root.join("src"))?;
         fs::write(root.join("src/main.rs"), "fn main() {}")?;
-        let (package, is_example, _) = find_target(root, "my-bank").expect("it has that binary");
+        fs::create_dir(root.join("examples"))?;
+        fs::write(root.join("examples/my-demo.rs"), "fn main() {}")?;
+        let (_, is_example, _) = find_target(root, "my-bank").expect("it has that binary");
         assert!(!is_example && find_target(root, "other").is_none());
         for (flag, features) in
             [("--features=b", &["a", "b", "default"][..]), ("--no-default-features", &[])]
         {
             let mut cargo = Command::new("cargo");
-            cargo.current_dir(root).args(["build", "--target-dir=target", flag]);
+            cargo.current_dir(root).args([
+                "build",
+                "--bins",
+                "--examples",
+                "--target-dir=target",
+                flag,
+            ]);
             cargo.env("CARGO_ENCODED_RUSTFLAGS", "--cfg=bug").env_remove("CARGO_BUILD_BUILD_DIR");
             let built = cargo::run(&mut cargo, &mut |_| {}).expect("it compiles");
-            let program = built[0].executable.as_ref().expect("a program").as_std_path();
-            let found = recorded(program, &root.join("target/debug"), &package.name, "bin");
-            let found = found.expect("cargo keeps a fingerprint");
-            assert_eq!(found.features, features);
-            assert_eq!(found.rustflags, ["--cfg=bug"]);
+            let programs: Vec<_> = built.into_iter().filter_map(|it| it.executable).collect();
+            assert_eq!(programs.len(), 2);
+            for program in programs {
+                let found = Settings::of(program.as_std_path()).expect("cargo keeps a fingerprint");
+                assert_eq!(found.features, features);
+                assert_eq!(found.rustflags, ["--cfg=bug"]);
+            }
         }
         Ok(())
     }
