@@ -374,6 +374,18 @@ fn a_repro_is_saved_atomically_and_once_per_signature() {
     assert_eq!(repro::below(&root), std::slice::from_ref(saved), "one signature, one file");
 }
 
+/// An unshrunk case in `tests/repros` would keep a smaller one from being saved.
+#[test]
+fn a_single_seed_is_saved_in_the_source_tree_only_if_shrunk() {
+    let seed = found().report["findings"][0]["seed"].as_str().expect("a seed");
+    for (flags, root) in [(&[][..], "target/tribunal/repros"), (&["--shrink"], "tests/repros")] {
+        let dir = scratch_dir(&format!("single-seed{}", flags.concat()));
+        run(tribunal(&["explore", EXHIBIT, "--seed", seed]).args(flags).current_dir(&dir)).exits(1);
+        let saved = repro::below(&dir);
+        assert!(saved.len() == 1 && saved[0].starts_with(dir.join(root)), "{saved:?}");
+    }
+}
+
 /// In CI the source tree stays as it is; the case is printed, and put below `target`.
 #[test]
 fn ci_machines_write_below_target() {

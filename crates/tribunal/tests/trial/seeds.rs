@@ -1,6 +1,7 @@
 //! The seed that a failure prints finds it again, and one seed runs once.
 
 use super::{folder, forgetful, panic_of};
+use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tribunal::explorer::{AnyScenario, Progress, SeedToken, Strategy as Search, repro};
@@ -128,6 +129,28 @@ fn the_printed_command_fails_the_same_way_in_one_run() {
     let again = run_child(&variables);
     assert!(again.contains("VIOLATED   panic: n0 panics at seeds.rs:"), "{again}");
     assert!(again.contains("starts: 1\n"), "{again}");
+}
+
+#[test]
+fn a_single_seed_saves_its_case_outside_the_source_tree() {
+    if std::env::var_os("TRIAL_CHILD").is_some() {
+        let saved = explore(&Sums, Budget::seeds(1)).save();
+        return println!(
+            "\nsaved: {}",
+            saved.expect("it fails").expect("it is writable").display()
+        );
+    }
+    let package = folder("single-seed");
+    let mut child = Command::new(std::env::current_exe().expect("this test"));
+    child.args(["a_single_seed_saves_its_case_outside_the_source_tree", "--nocapture"]);
+    child.envs([("TRIAL_CHILD", ""), ("TRIBUNAL_SEED", "0x1"), ("CI", "false")]);
+    let output = child.env("CARGO_MANIFEST_DIR", &package).output().expect("it runs");
+    let printed = String::from_utf8(output.stdout).expect("text");
+    let saved = Path::new(line(&printed, "saved: "));
+    assert!(
+        saved.is_file() && saved.parent().is_some_and(|it| it.ends_with("tribunal/repros/sums"))
+    );
+    assert!(!package.join("tests").exists());
 }
 
 #[test]
