@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 /// The crates from the bottom up: a crate uses only rows above its own.
 const ROWS: [&[&str]; 10] = [
-    &["clocks", "codec", "history", "node", "page", "placement"],
+    &["clocks", "codec", "history", "node", "page", "placement", "probe"],
     &["macros"],
     &["checkers", "protocols", "world"],
     &["check", "kernel", "mutants", "shell"],

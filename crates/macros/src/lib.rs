@@ -1,5 +1,5 @@
 //! Two macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
-//! its package's details to `tribunal::service::test`. `#[derive(Deserialize)]` is a derive for the
+//! its package's details to `tribunal::service::test_with`. `#[derive(Deserialize)]` is a derive for the
 //! protocols that compiles fast.
 
 mod reading;
@@ -7,7 +7,7 @@ mod reading;
 use proc_macro::TokenStream;
 use quote::quote;
 use syn::meta::ParseNestedMeta;
-use syn::{DeriveInput, Error, ItemFn, LitBool, LitInt, LitStr, parse_macro_input};
+use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_macro_input};
 
 /// Puts an async service on trial: `async fn name(trial: Trial)` is run once for each case, in a
 /// simulation that crashes, cuts and pauses its nodes. See `tribunal::service`.
@@ -19,6 +19,15 @@ use syn::{DeriveInput, Error, ItemFn, LitBool, LitInt, LitStr, parse_macro_input
 /// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)
 /// - `expected = "violated"`: passes if a violation is found, and fails if not
 /// - `shrink = false`: do not shrink a failing case
+/// - `fault_period = "30s"`: the longest period of faults (default: 2 s, and up to 42 s in some
+///   cases)
+/// - `call_timeout = "5s"`: how long a client waits for an answer (default: 1 s, and up to 10 s in
+///   some cases)
+/// - `finish_timeout = "1h"`: how long the body may run after the faults and the calls have ended
+///   (default: 15 minutes)
+/// - `marks = ["recovered"]`: the marks that some case must reach
+/// - `allow_caught_panics = true`: accept a panic that the service survives
+/// - `flavor = "multi_thread"`: run nodes on tokio's multi-thread runtime
 /// - `features = "a,b"`: accepted but not needed, because a trial is built with the test itself
 #[proc_macro_attribute]
 pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
@@ -38,7 +47,9 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
     reading::derive(&item).unwrap_or_else(Error::into_compile_error).into()
 }
 
-const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, shrink or features";
+const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, shrink, fault_period, \
+                     call_timeout, finish_timeout, marks, allow_caught_panics, flavor or features";
+const TIMES: [&str; 3] = ["fault_period", "call_timeout", "finish_timeout"];
 
 struct Arguments {
     seeds: u64,
@@ -48,13 +59,24 @@ struct Arguments {
     features: String,
     violated: bool,
     shrink: bool,
+    /// Assignments to fields of `options`.
+    options: proc_macro2::TokenStream,
 }
 
 impl Default for Arguments {
     fn default() -> Self {
-        let (faults, features) = Default::default();
+        let (faults, features, options) = Default::default();
         let violated = false;
-        Self { seeds: 200, calls: 20, deadline_s: 20, faults, features, violated, shrink: true }
+        Self {
+            seeds: 200,
+            calls: 20,
+            deadline_s: 20,
+            faults,
+            features,
+            violated,
+            shrink: true,
+            options,
+        }
     }
 }
 
@@ -80,10 +102,35 @@ impl Arguments {
                 "holds" => false,
                 _ => return Err(meta.error("expected \"holds\" or \"violated\"")),
             };
+        } else if TIMES.iter().any(|name| meta.path.is_ident(name)) {
+            let (field, nanos) = (&meta.path, nanos(&meta.value()?.parse()?)?);
+            let time = quote!(::core::time::Duration::from_nanos(#nanos));
+            self.options.extend(quote!(options.#field = ::core::option::Option::Some(#time);));
+        } else if meta.path.is_ident("marks") {
+            let marks: ExprArray = meta.value()?.parse()?;
+            self.options.extend(quote!(options.marks = &#marks;));
+        } else if meta.path.is_ident("allow_caught_panics") {
+            let allowed: LitBool = meta.value()?.parse()?;
+            self.options.extend(quote!(options.allow_caught_panics = #allowed;));
+        } else if meta.path.is_ident("flavor") {
+            let multi_thread = match text()?.as_str() {
+                "multi_thread" => true,
+                "current_thread" => false,
+                _ => return Err(meta.error("expected \"current_thread\" or \"multi_thread\"")),
+            };
+            self.options.extend(quote!(options.multi_thread = #multi_thread;));
         } else {
             return Err(meta.error(KNOWN));
         }
         Ok(())
+    }
+}
+
+/// Parses a time such as `"1m 30s"`.
+fn nanos(text: &LitStr) -> Result<u64, Error> {
+    match humantime::parse_duration(&text.value()) {
+        Ok(time) if (1..=86_400_000).contains(&time.as_millis()) => Ok(time.as_nanos() as u64),
+        _ => Err(Error::new_spanned(text, "expected a time from \"1ms\" to \"24h\"")),
     }
 }
 
@@ -93,7 +140,7 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
         let what = "expected `async fn name(trial: Trial)`";
         return Err(Error::new_spanned(signature, what));
     }
-    let Arguments { seeds, calls, deadline_s, faults, features, violated, shrink } = asked;
+    let Arguments { seeds, calls, deadline_s, faults, features, violated, shrink, options } = asked;
     let (name, attributes) = (&signature.ident, &function.attrs);
     let text = name.to_string();
     let (block, visibility) = (&function.block, &function.vis);
@@ -102,6 +149,8 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
         #[::core::prelude::v1::test]
         #visibility fn #name() {
             #signature #block
+            // The function's name could be that of a variable below.
+            let __body = #name;
             let test = ::tribunal::service::Test {
                 name: ::core::concat!(::core::module_path!(), "::", #text),
                 package: ::core::env!("CARGO_PKG_NAME"),
@@ -120,7 +169,9 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
                 violated: #violated,
                 shrink: #shrink,
             };
-            ::tribunal::service::test(&test, #name);
+            let options = &mut <::tribunal::service::Options as ::core::default::Default>::default();
+            #options
+            ::tribunal::service::test_with(&test, options, __body);
         }
     })
 }

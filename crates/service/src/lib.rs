@@ -20,6 +20,8 @@
 //! The body sees the API in [`trial`]. Its operations are typed there, and untyped in cases.
 
 mod engine;
+mod options;
+pub mod report;
 mod request;
 pub mod roles;
 pub mod scenario;
@@ -41,6 +43,7 @@ pub mod data {
 }
 
 pub use engine::{Limits, Service, answer, campaign, run_in_process};
+pub use options::{Options, configure};
 pub use request::Request;
 pub use trial::{Client, Ending, Failure, Judgement, Machine, Trial};
 
@@ -81,7 +84,7 @@ const OPT_IN: Faults =
 pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: one runs until it waits, so races between instructions are not found",
     "appends that reach the disk out of order: a power loss always keeps a prefix of them",
-    "code that bypasses the C library: other processes, `rustix`, memory maps",
+    "a process's own statics: all machines share them, and they survive a crash",
     "bad bits: disks and connections deliver what was written",
 ];
 

@@ -252,6 +252,9 @@ impl Trial {
 
     /// Waits until all faults have ended: links work, crashed nodes have restarted, and paused ones
     /// have resumed.
+    ///
+    /// If the faults lasted for more than two seconds, it then waits for the excess, because
+    /// retransmissions and retries have backed off for that long.
     pub async fn heal(&self) {
         self.stage.healed().await;
     }

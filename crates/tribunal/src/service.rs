@@ -50,14 +50,14 @@
 //!
 //! Below each verdict, the trial prints what it did not test.
 
-pub use service::Request;
 pub use service::roles::Target;
 pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
+pub use service::{Options, Request};
 
 use crate::explored::{Again, Explored, Show, root, trial};
 use explorer::{Broken, Budget, Expected, Narrow, SeedToken, repro};
-use service::Limits;
 use service::roles::{self, ARGUMENTS, CASE, COMMAND, DEBUG, ROLE, TRIAL, Told, open, within};
+use service::{Limits, report};
 use std::future::Future;
 use std::io::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -120,7 +120,20 @@ where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    match tell(test, body) {
+    test_with(test, &Options::default(), body);
+}
+
+/// Like [`test()`], with further settings.
+///
+/// # Panics
+/// If the trial cannot run, or its verdict is not the expected one.
+#[track_caller]
+pub fn test_with<F, Fut>(test: &Test, options: &Options, body: F)
+where
+    F: Fn(Trial) -> Fut + Sync,
+    Fut: Future<Output: Judgement>,
+{
+    match tell_with(test, options, body) {
         Ok(text) => println!("{text}"),
         Err(text) => panic!("{text}"),
     }
@@ -135,6 +148,21 @@ where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
+    tell_with(test, &Options::default(), body)
+}
+
+/// Like [`tell`], with further settings.
+///
+/// # Errors
+/// The report, if the trial cannot run or its verdict is not the expected one.
+pub fn tell_with<F, Fut>(test: &Test, options: &Options, body: F) -> Result<String, String>
+where
+    F: Fn(Trial) -> Fut + Sync,
+    Fut: Future<Output: Judgement>,
+{
+    if variable(ROLE).is_some() {
+        service::configure(*options);
+    }
     let checked = service::supported().and_then(|()| service::kinds(test.faults));
     checked.map_err(|why| format!("{}: {why}", test.name))?;
     let told = run(test, &body);
@@ -254,7 +282,13 @@ where
     let kept = Path::new(test.manifest).join(test.repros);
     let repros = if repro::in_ci() { root() } else { kept.clone() };
     let show = Show { shrinking: test.shrink, again, alone: only, call: 1 };
-    Ok(trial(&service, &budget, &kept, repros, show))
+    let mut explored = trial(&service, &budget, &kept, repros, show);
+    // A campaign in which no operation succeeded already has the more basic reason.
+    if only.is_none() && explored.report.operations.1 > 0 {
+        let reasons = report::vacuous(&explored.report);
+        explored.report.vacuous.splice(..0, reasons);
+    }
+    Ok(explored)
 }
 
 /// Formats a campaign's report, and decides whether the test passes.
@@ -277,7 +311,9 @@ fn judged(test: &Test, explored: &Explored) -> Told {
         }
         report.is_expected()
     };
+    lines.extend(explored.exhibit.as_ref().and_then(report::note));
     lines.push(tried(explored));
+    lines.extend(report::coverage(report));
     lines.extend(NOT_EXERCISED.map(|what| format!("  not exercised   {what}")));
     let text = lines.join("\n");
     Told { passes, text }

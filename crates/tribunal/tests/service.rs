@@ -16,6 +16,10 @@ mod trial;
 
 #[path = "service/duplicates.rs"]
 mod duplicates;
+#[path = "service/green.rs"]
+mod green;
+#[path = "service/probes.rs"]
+mod probes;
 
 use std::collections::BTreeSet;
 use std::fs::File;

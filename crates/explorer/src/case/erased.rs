@@ -15,7 +15,7 @@ use super::value::{self, Lossy};
 use crate::real::Deployable;
 use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
-use crate::run::scenario::{CaseFor, ConfigOf, OpOf, Scenario};
+use crate::run::scenario::{CaseFor, ConfigOf, ConfigShrinker, OpOf, Scenario};
 use crate::run::shape::{Expected, Shape};
 use crate::run::watch::Watch;
 use node::{Data, NodeId, mix};
@@ -261,6 +261,10 @@ pub trait Erased: Send + Sync {
     fn role(&self, nodes: &[AnyConfig], node: NodeId) -> String;
     /// [`Scenario::valid`]
     fn valid(&self, case: &AnyCase) -> bool;
+    /// [`Scenario::vary_case`]
+    fn vary_case(&self, case: &mut AnyCase);
+    /// [`Scenario::shrink_configs`]
+    fn shrink_configs(&self, nodes: &[AnyConfig], with: ConfigShrinker<'_, AnyConfig>);
     /// [`Scenario::mutants`]
     fn mutants(&self) -> Vec<AnyPlanted<'_>>;
     /// Runs a case on the heap engine and checks it.
@@ -378,6 +382,21 @@ impl<S: Scenario> Erased for S {
     fn valid(&self, case: &AnyCase) -> bool {
         let links = case.network.profile == Profile::Stream || !Scenario::shape(self).ordered;
         links && Scenario::valid(self, &typed::<S>(case))
+    }
+
+    fn vary_case(&self, case: &mut AnyCase) {
+        let mut varied = typed::<S>(case);
+        Scenario::vary_case(self, &mut varied);
+        *case = erase::<S::Node>(&varied);
+    }
+
+    fn shrink_configs(&self, nodes: &[AnyConfig], with: ConfigShrinker<'_, AnyConfig>) {
+        let typed = ConfigShrinker {
+            is_minimal: with.is_minimal,
+            trace: &|nodes| (with.trace)(erase_nodes(nodes)),
+            offer: &mut |nodes| (with.offer)(erase_nodes(nodes)),
+        };
+        Scenario::shrink_configs(self, &downcast_nodes(nodes), typed);
     }
 
     fn mutants(&self) -> Vec<AnyPlanted<'_>> {

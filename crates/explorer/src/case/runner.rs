@@ -158,10 +158,7 @@ impl<'a> Runner<'a> {
         match text::to_toml(case) {
             Ok(text) if recording && self.logs => engine.record_with_logs(&self.scenario, &text),
             Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),
-            Err(error) => {
-                let message = format!("the case {error}");
-                (Outcome::violated("engine", "no such case", message), Record::default())
-            }
+            Err(error) => (Outcome::unknown(format!("the case {error}")), Record::default()),
         }
     }
 }

@@ -120,6 +120,9 @@ fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Cho
         Some(most) => faults.add_few(&case, most, c),
     }
     case.faults = faults.plan;
+    if timed {
+        scenario.vary_case(&mut case);
+    }
     trim_until_valid(scenario, &mut case);
     case
 }

@@ -11,7 +11,7 @@ use node::{Node, NodeId};
 use proptest::strategy::Strategy;
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use world::{CaseOf, Scene};
+use world::{CaseOf, Scene, TraceEvent};
 
 /// The operation type of a scenario.
 pub type OpOf<S> = <<S as Scenario>::Node as Node>::Op;
@@ -141,6 +141,16 @@ pub trait Scenario: Send + Sync + 'static {
         true
     }
 
+    /// Changes a generated case in ways that a [`Shape`] cannot express. It is called only for
+    /// engines that place all faults at times.
+    #[doc(hidden)]
+    fn vary_case(&self, _case: &mut CaseFor<Self>) {}
+
+    /// Simplifies the choices that [`Scenario::vary_case`] has stored in the configurations.
+    #[doc(hidden)]
+    fn shrink_configs(&self, _nodes: &[ConfigOf<Self>], _with: ConfigShrinker<'_, ConfigOf<Self>>) {
+    }
+
     /// Returns the scenario's own planted bugs. One of them runs when a case names it.
     fn mutants(&self) -> &[Planted<OpOf<Self>, ConfigOf<Self>>] {
         &[]
@@ -186,6 +196,18 @@ pub trait Scenario: Send + Sync + 'static {
 
     /// Checks, after the run, the clients' history and the final state.
     fn check(&self, run: &Run<Self::Node>) -> Verdict;
+}
+
+/// Runs the shrinker's best case with other configurations.
+#[doc(hidden)]
+pub struct ConfigShrinker<'a, C> {
+    /// Whether nothing else can be removed from the case. Until then, the configurations should
+    /// not be tied to the details of its run.
+    pub is_minimal: bool,
+    /// Returns the trace of the case with these configurations.
+    pub trace: &'a dyn Fn(Vec<C>) -> Vec<TraceEvent>,
+    /// Keeps these configurations if the case still fails with them, and returns whether it does.
+    pub offer: &'a mut dyn FnMut(Vec<C>) -> bool,
 }
 
 /// A finished run, as checks see it. It dereferences to the final [`Scene`].

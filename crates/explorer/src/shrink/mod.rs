@@ -27,7 +27,7 @@ pub(crate) use simpler::simpler;
 use crate::case::erased::{AnyCase, erase, typed};
 use crate::case::runner::Runner;
 use crate::run::outcome::{Outcome, Record};
-use crate::run::scenario::{CaseFor, Scenario};
+use crate::run::scenario::{CaseFor, ConfigShrinker, Scenario};
 use crate::run::signature::{self, panic_location};
 use edit::{depends_on, remove_from, renumber, without_node};
 use node::{Map, NodeId};
@@ -148,6 +148,7 @@ impl Shrinker<'_> {
     }
 
     fn begin(&mut self) {
+        self.shrink_configs(false);
         self.pin_calls();
         self.pin_faults();
         self.drop_calls();
@@ -170,6 +171,7 @@ impl Shrinker<'_> {
             self.simplify_faults();
             self.name_places();
             self.simplify_values();
+            self.shrink_configs(self.best == before);
             if self.best == before {
                 self.drop_pairs();
             }
@@ -177,6 +179,17 @@ impl Shrinker<'_> {
                 return;
             }
         }
+    }
+
+    /// Lets the scenario simplify the choices that it keeps in its configurations.
+    fn shrink_configs(&mut self, is_minimal: bool) {
+        let (runner, case) = (self.runner, self.best.clone());
+        let with = ConfigShrinker {
+            is_minimal,
+            trace: &|nodes| runner.record(&AnyCase { nodes, ..case.clone() }).1.events,
+            offer: &mut |nodes| self.edit(|case| case.nodes = nodes),
+        };
+        runner.scenario().shrink_configs(&case.nodes, with);
     }
 
     /// Sets each call's time to its actual start, so that it no longer depends on the client's

@@ -4,12 +4,16 @@
 //! effective if a call had started since the process did.
 
 use super::state::{Stage, State};
+use crate::options;
 use checkers::Verdict;
 use kernel::{Loss, control};
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, act, nanos};
 use world::{Fault, FaultKind, Faults, Happening, Kind, Origin};
+
+/// How long a body that has exceeded the default limit is watched, in case it only sleeps.
+const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A scheduled action.
 #[derive(Clone, Copy, Debug)]
@@ -42,10 +46,7 @@ pub(super) fn drive(stage: &Stage) {
             match due {
                 Due::Act(due) => act(&mut *state, due),
                 Due::Doubt(fault) => state.doubt(fault),
-                Due::End => {
-                    let what = "the test's body has not ended, long after all faults have";
-                    state.found(Verdict::violated("progress", "no end", what));
-                }
+                Due::End => state.reach_end(),
             }
             std::mem::take(&mut state.deeds)
         };
@@ -81,6 +82,36 @@ impl State {
     fn schedule(&mut self, at: u64, due: Due) {
         self.scheduled += 1;
         self.agenda.insert((at, self.scheduled), due);
+    }
+
+    /// Handles the deadline of the run, which counts from the end of the faults and the calls.
+    ///
+    /// The default limit is the harness's, so exceeding it is a violation only if the body is stuck.
+    /// To find out, the machines are paused and the body runs on alone.
+    fn reach_end(&mut self) {
+        let Some(case) = &self.case else { return };
+        let limit = options::current().finish_timeout;
+        let waiting = if self.open > 0 { nanos(case.clients.give_up) } else { 0 };
+        let planned = case.calls.iter().map(|call| call.at).fold(case.heal_at, Duration::max);
+        let idle_from = nanos(planned).max(self.last_call + waiting);
+        let due = idle_from + nanos(limit.unwrap_or(case.end_at - case.heal_at));
+        if self.overtime.is_none() && due > kernel::now() {
+            self.schedule(due, Due::End);
+        } else if self.overtime.is_none() && limit.is_none() {
+            self.overtime = Some(0);
+            let nodes = self.machines.iter().map(|machine| &machine.id);
+            nodes.chain(&self.clients).for_each(|machine| control::pause(*machine, true));
+            self.schedule(kernel::now() + nanos(OVERTIME), Due::End);
+        } else {
+            self.give_up();
+        }
+    }
+
+    /// Ends the run because the body is stuck.
+    pub(super) fn give_up(&mut self) {
+        let what = "the test's body has not ended, long after all faults have \
+                    (`finish_timeout` sets the limit)";
+        self.found(Verdict::violated("progress", "no end", what));
     }
 
     /// Marks the faults in progress as effective, because a call is starting.

@@ -8,6 +8,7 @@ use crate::trial::{Failure, Lines, Workload};
 use history::{Actor, Event, What};
 use std::any::Any;
 use std::time::Duration;
+use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
 use world::parts::nanos;
 use world::{Call, FaultKind, Faults, Happening, Kind, Origin};
@@ -20,6 +21,7 @@ impl Stage {
             assert!(state.workload.is_none(), "expected one call of `clients`: this is the second");
             assert!(!state.groups.is_empty(), "expected a node before clients begin");
             state.workload = Some(workload);
+            state.last_call = kernel::now();
             // This run only collects the declarations, which are now complete.
             state.stir();
             let clients = state.case.as_ref().map(|case| case.clients.count);
@@ -29,7 +31,9 @@ impl Stage {
         for client in 0..clients {
             let machine = self.state().clients[usize::from(client)];
             let stage = self.clone();
-            kernel::start(machine, move || block_on(stage.ask_all(client)));
+            kernel::start(machine, move || {
+                _ = block_on(&mut Builder::new_current_thread(), stage.ask_all(client));
+            });
         }
         self.until(|state| state.working == 0).await;
         std::mem::take(&mut self.state().lines)
@@ -141,6 +145,7 @@ impl super::state::State {
         what: What<Data, Box<dyn Any + Send>>,
     ) {
         let (at, actor) = (kernel::now(), Actor::Client(call.client));
+        self.last_call = at;
         self.lines.push(Event { at, op, actor, process, call: call.id, what });
     }
 }

@@ -1,18 +1,22 @@
-//! One run of one case, over the simulated kernel.
+//! Runs one case on the simulated kernel.
 //!
 //! - `run`: from the first event to the verdict
-//! - `state`: all that a run has in common; its machines, and what is noted
-//! - `adversary`: what each fault does, and the heal that ends them all
-//! - `clients`: who asks, and the history
+//! - `state`: the run's machines and its trace
+//! - `adversary`: injects the faults, and ends them at the heal
+//! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
+//! - `panics`: the panic hook
+//! - `probes`: `mark` and `buggify`
 //! - `logs`: the service's own `tracing` events
-//! - `brief`: a trace that people can read
+//! - `brief`: shortens the trace
 
 mod adversary;
 mod attempts;
 mod brief;
 mod clients;
 mod logs;
+mod panics;
+mod probes;
 mod run;
 mod state;
 
@@ -21,12 +25,13 @@ pub(crate) use run::{declare, run};
 pub(crate) use state::Stage;
 
 use std::future::Future;
+use tokio::runtime::Builder;
 
-/// Runs something as the whole of a thread, on the runtime that most services have.
-fn block_on<T>(run: impl Future<Output = T>) -> T {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    match runtime {
-        Ok(runtime) => runtime.block_on(run),
-        Err(error) => panic!("no runtime: {error}"),
+/// Runs the main future of a node, a client or the body on a new runtime. Returns `None` if it
+/// panics.
+fn block_on<T>(runtime: &mut Builder, main: impl Future<Output = T>) -> Option<T> {
+    match runtime.enable_all().on_thread_park(panics::install).build() {
+        Ok(runtime) => runtime.block_on(panics::supervise(main)),
+        Err(error) => panic!("tokio's runtime cannot be created: {error}"),
     }
 }

@@ -3,43 +3,24 @@
 use super::adversary::drive;
 use super::block_on;
 use super::brief::brief;
-use super::logs;
 use super::state::Stage;
+use super::{logs, panics, probes};
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Trial};
-use checkers::{Anomaly, Verdict};
-use explorer::signature::panic_anomaly;
+use checkers::Verdict;
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
 use std::future::{Future, poll_fn};
-use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, set_hook, take_hook};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::pin::pin;
-use std::sync::{Mutex, PoisonError};
-use std::task::{Poll, Waker};
+use std::task::Poll;
 use std::time::Duration;
+use tokio::runtime::Builder;
 use world::{Faults, Network};
 
-/// The first panic of a run, and the waker to notify. Any panic is a failure: in the test's body, a
-/// client, a node, or a task whose runtime would survive it.
-static PANIC: Mutex<(Option<Anomaly>, Option<Waker>)> = Mutex::new((None, None));
-
-fn panicked(info: &PanicHookInfo<'_>) {
-    let place = info.location().map_or(String::new(), |at| {
-        format!("{}:{}", at.file().rsplit('/').next().unwrap_or_default(), at.line())
-    });
-    let payload = info.payload();
-    let text = payload.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-    let message = text.unwrap_or("a panic");
-    let anomaly = panic_anomaly("", &place, message);
-    let mut panic = PANIC.lock().unwrap_or_else(PoisonError::into_inner);
-    panic.0.get_or_insert(anomaly);
-    if let Some(waker) = panic.1.take() {
-        drop(panic);
-        waker.wake();
-    }
-}
+/// How often a body may wake up after the default time limit, before it counts as stuck.
+const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 
 /// Runs a test's body without faults until it starts its clients, to learn what it declares.
 ///
@@ -52,22 +33,24 @@ where
 {
     let (network, sync) = (Network::default(), Duration::ZERO);
     let config = Config { seed: 0, network, sync, sources: None };
-    let before = take_hook();
     let (stage, verdict) = kernel::simulate(config, || {
         let stage = Stage::new(None, folder, false);
         let verdict = play(&stage, body, |stage| stage.state().workload.is_some());
         (stage, verdict)
     });
-    set_hook(before);
     let mut state = stage.state();
     let groups = std::mem::take(&mut state.groups);
     match (state.workload.take(), verdict) {
         (Some(workload), _) => {
             let (faults, calls, expected) = (Faults::NONE, 0, Expected::Holds);
-            Ok(Service { name: name.to_owned(), groups, workload, faults, calls, expected })
+            let setup = Duration::from_millis(state.last_call / 1_000_000);
+            Ok(Service { name: name.to_owned(), groups, workload, setup, faults, calls, expected })
         }
         (None, Verdict::Violated(anomaly)) => Err(anomaly.to_string()),
-        (None, _) => Err("it ends without clients: expected `trial.clients(…)`".into()),
+        (None, Verdict::Unknown(why)) => Err(why),
+        (None, Verdict::Holds) => {
+            Err("it ends without clients: expected `trial.clients(…)`".into())
+        }
     }
 }
 
@@ -108,7 +91,7 @@ where
                 _ => Vec::new(),
             },
             effective: state.plan.effects(),
-            marks: Vec::new(),
+            marks: state.marks.iter().map(|(mark, n)| (mark.clone().into(), *n)).collect(),
             uses: control::uses(),
             samples: Vec::new(),
         };
@@ -129,29 +112,40 @@ where
     F: Fn(Trial) -> Fut,
     Fut: Future<Output: Judgement>,
 {
-    set_hook(Box::new(panicked));
+    Stage::set_current(Some(stage.clone()));
+    panics::install();
+    probes::install();
     let adversary = stage.clone();
     kernel::start(kernel::Id(0), move || drive(&adversary));
     let supervisor = stage.clone();
     kernel::start(kernel::Id(0), move || supervisor.supervise());
-    let panic = || PANIC.lock().unwrap_or_else(PoisonError::into_inner);
-    let played = catch_unwind(AssertUnwindSafe(|| {
-        block_on(async {
-            let mut body = pin!(async { body(Trial::on(stage.clone())).await.verdict() });
-            poll_fn(|cx| {
-                if let Poll::Ready(verdict) = body.as_mut().poll(cx) {
-                    return Poll::Ready(verdict);
-                }
-                panic().1 = Some(cx.waker().clone());
-                let enough = enough(stage) || panic().0.is_some();
-                if enough { Poll::Ready(Verdict::Holds) } else { stage.wait(cx) }
-            })
-            .await
+    let watched = stage.clone();
+    let mut runtime = Builder::new_current_thread();
+    runtime.on_thread_unpark(move || {
+        let state = &mut *watched.state();
+        state.overtime = state.overtime.map(|wakeups| wakeups + 1);
+        if state.overtime == Some(MAX_OVERTIME_WAKEUPS) {
+            state.give_up();
+        }
+    });
+    let main = async {
+        let mut body = pin!(async { body(Trial::on(stage.clone())).await.verdict() });
+        poll_fn(|cx| {
+            if let Poll::Ready(verdict) = body.as_mut().poll(cx) {
+                return Poll::Ready(verdict);
+            }
+            let enough = enough(stage) || panics::has_failed(cx.waker());
+            if enough { Poll::Ready(Verdict::Holds) } else { stage.wait(cx) }
         })
-    }));
-    match (panic().0.take(), played) {
-        (Some(anomaly), _) => Verdict::Violated(anomaly),
-        (None, Ok(verdict)) => verdict,
-        (None, Err(_)) => Verdict::violated("panic", "panic", "a panic that said nothing"),
+        .await
+    };
+    let played = catch_unwind(AssertUnwindSafe(|| block_on(&mut runtime, main)));
+    Stage::set_current(None);
+    let verdict = panics::take_verdict().or(played.ok().flatten());
+    if stage.state().overtime.is_some() {
+        let why =
+            "the test's body was still waiting at the time limit: set a longer `finish_timeout`";
+        return Verdict::Unknown(why.into());
     }
+    verdict.unwrap_or_else(|| Verdict::Unknown("the body's runtime failed to shut down".into()))
 }

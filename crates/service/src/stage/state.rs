@@ -2,7 +2,9 @@
 
 use super::adversary::{Deed, Due};
 use super::block_on;
-use crate::scenario::{Group, Name, ServiceCase, role};
+use crate::options;
+use crate::scenario::timing::recovery_time;
+use crate::scenario::{Group, Name, ServiceCase, names, role};
 use crate::trial::{Life, Lines, Workload};
 use checkers::Verdict;
 use history::What;
@@ -16,8 +18,9 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
+use tokio::runtime::Builder;
 use world::case::MAX_NODES;
-use world::parts::{Host, Links, OriginId, Origins, Plan, Trace};
+use world::parts::{Host, Links, OriginId, Origins, Plan, Trace, nanos};
 use world::{Happening, Origin, TraceEvent};
 
 /// The port that every node listens on.
@@ -35,6 +38,8 @@ pub(super) struct Machine {
     pub(super) host: Host,
     /// If the process is about to end in a power loss: what its disk loses.
     pub(super) power: Option<Loss>,
+    /// The number of calls of each `buggify` site, over all incarnations.
+    pub(super) sites: BTreeMap<String, u32>,
 }
 
 /// A trace event without its payload.
@@ -65,7 +70,13 @@ pub(super) struct State {
     pub(super) errors: BTreeMap<String, u32>,
     /// The number of calls in progress.
     pub(super) open: u32,
+    /// When a call last started or ended, or else when the clients started.
+    pub(super) last_call: u64,
     pub(super) next_process: u32,
+    /// How often each mark was reached.
+    pub(super) marks: BTreeMap<String, u32>,
+    /// Set once the body has exceeded the default time limit: how often it has woken up since.
+    pub(super) overtime: Option<u32>,
     pub(super) agenda: BTreeMap<(u64, u64), Due>,
     pub(super) scheduled: u64,
     pub(super) deeds: Vec<Deed>,
@@ -88,6 +99,9 @@ pub(super) struct State {
 #[derive(Clone)]
 pub(crate) struct Stage(Arc<Mutex<State>>);
 
+/// The run in progress, for the panic hook, `mark` and `buggify`.
+static CURRENT: Mutex<Option<Stage>> = Mutex::new(None);
+
 /// Returns a machine's address. Nodes are numbered first, then clients.
 fn ip(machine: usize) -> Ipv4Addr {
     let [high, low] = (machine as u16).to_be_bytes();
@@ -109,7 +123,7 @@ impl Stage {
         let mut state = State {
             case: case.cloned(),
             groups: Vec::new(),
-            names: case.map_or_else(Vec::new, |case| case.nodes.clone()),
+            names: case.map_or_else(Vec::new, |case| names(&case.nodes)),
             machines: Vec::new(),
             clients: Vec::new(),
             workload: None,
@@ -118,6 +132,9 @@ impl Stage {
             operations: (0, 0),
             errors: BTreeMap::new(),
             open: 0,
+            last_call: 0,
+            marks: BTreeMap::new(),
+            overtime: None,
             next_process: case.map_or(0, |case| case.clients.count.into()),
             agenda: BTreeMap::new(),
             scheduled: 0,
@@ -143,6 +160,15 @@ impl Stage {
         }
         state.plan_all();
         Self(Arc::new(Mutex::new(state)))
+    }
+
+    /// Returns the run in progress.
+    pub(super) fn current() -> Option<Self> {
+        CURRENT.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_current(stage: Option<Self>) {
+        *CURRENT.lock().unwrap_or_else(PoisonError::into_inner) = stage;
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -195,8 +221,29 @@ impl Stage {
     fn live(&self, id: NodeId) {
         let life = self.state().machines[id.index()].life.clone();
         let Some(life) = life else { return };
-        let why = block_on(async { life().await });
-        self.ended(id, &why);
+        let runtime = &mut match options::current().multi_thread {
+            true => Builder::new_multi_thread(),
+            false => Builder::new_current_thread(),
+        };
+        if let Some(why) = block_on(runtime.worker_threads(2), async { life().await }) {
+            self.ended(id, &why);
+        }
+    }
+
+    /// Ends a node's process once the calling thread waits. A panic hook cannot end it at once,
+    /// because the thread would keep std's lock on the hook.
+    pub(super) fn exit_soon(&self, machine: kernel::Id, why: String) {
+        let Some(id) = self.state().column(machine) else { return };
+        let process = move |stage: &Self| {
+            let machine = &stage.state().machines[id.index()];
+            machine.up.then_some(machine.incarnation)
+        };
+        let (stage, before) = (self.clone(), process(self));
+        kernel::start(kernel::Id(0), move || {
+            if before.is_some() && process(&stage) == before {
+                stage.ended(id, &why);
+            }
+        });
     }
 
     /// Handles a node's exit. That is a failure, unless its disk returned an error: the node is
@@ -239,6 +286,11 @@ impl Stage {
 
     pub(crate) async fn healed(&self) {
         self.until(|state| state.healed && state.machines.iter().all(Machine::is_started)).await;
+        let recovered = self.state().case.as_ref().map(|case| case.heal_at + recovery_time(case));
+        let left = recovered.map_or(0, nanos).saturating_sub(kernel::now());
+        if left > 0 {
+            tokio::time::sleep(std::time::Duration::from_nanos(left)).await;
+        }
     }
 
     /// Registers the task to be woken when the state changes.
@@ -305,6 +357,7 @@ impl State {
             incarnation: 0,
             host: Host::new(OriginId(node as u32)),
             power: None,
+            sites: BTreeMap::new(),
         });
     }
 

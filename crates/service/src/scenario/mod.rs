@@ -1,33 +1,35 @@
 //! Presents a service as a [`Scenario`], so that campaigns, the shrinker and repros work with it.
 
-use crate::KINDS;
+pub(crate) mod config;
+mod shrink;
+pub(crate) mod timing;
+
+pub use config::{Config, Name};
+
 use crate::data::Data;
 use crate::trial::Workload;
+use crate::{KINDS, options};
 use checkers::Verdict;
+use explorer::scenario::ConfigShrinker;
 use explorer::{Expected, Run, Scenario, Shape};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::strategy::Strategy;
-use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
+use std::time::Duration;
 use world::{Case, FaultKind, Faults};
 
 /// A placeholder [`Node`] that gives a service's cases their types. It never runs.
 pub struct Served;
 
-/// A machine's name, which is its whole configuration in a case.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Name(pub String);
-
 impl Node for Served {
-    type Config = Name;
+    type Config = Config;
     type Op = Data;
     type Ret = Data;
     type Msg = ();
     type Record = ();
     type Timer = ();
 
-    fn new(_: NodeId, _: &Name) -> Self {
+    fn new(_: NodeId, _: &Config) -> Self {
         Self
     }
     fn on_start(&mut self, _: &[()], _: &mut Cx<Self>) {}
@@ -37,7 +39,7 @@ impl Node for Served {
 }
 
 /// A case of a service.
-pub type ServiceCase = Case<Data, Name>;
+pub type ServiceCase = Case<Data, Config>;
 
 /// The machines that share a name.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -51,6 +53,8 @@ pub struct Service {
     pub(crate) name: String,
     pub(crate) groups: Vec<Group>,
     pub(crate) workload: Workload,
+    /// How long the body runs before it starts its clients, without faults.
+    pub(crate) setup: Duration,
     /// The kinds of faults to inject.
     pub faults: Faults,
     /// The maximum number of calls in a case.
@@ -73,12 +77,16 @@ impl Scenario for Service {
     }
 
     fn shape(&self) -> Shape {
+        let options = options::current();
         Shape {
             nodes: self.groups.iter().map(|group| *group.count.end()).sum(),
             clients: self.workload.clients,
             calls: self.calls,
             faults: self.faults.only(KINDS),
             reboots: self.faults.has(FaultKind::Reboot),
+            trouble: options.fault_period.unwrap_or(timing::FAULT_PERIOD),
+            give_up: options.call_timeout.unwrap_or(timing::CALL_TIMEOUT),
+            marks: options.marks,
             expected: self.expected,
             ..Shape::default()
         }
@@ -88,18 +96,18 @@ impl Scenario for Service {
         (self.workload.ops)()
     }
 
-    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Name>> {
+    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         let counts: Vec<_> = self.groups.iter().map(|group| group.count.clone()).collect();
         let names: Vec<_> = self.groups.iter().map(|group| group.name.clone()).collect();
         counts.prop_map(move |counts| {
             let each = names.iter().zip(counts);
-            each.flat_map(|(name, count)| vec![Name(name.clone()); count.into()]).collect()
+            each.flat_map(|(name, count)| vec![Name(name.clone()).into(); count.into()]).collect()
         })
     }
 
-    fn without_node(&self, nodes: &[Name], node: NodeId) -> Option<Vec<Name>> {
-        let name = nodes.get(node.index())?;
-        let left = nodes.iter().filter(|other| *other == name).count() - 1;
+    fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
+        let name = &nodes.get(node.index())?.name;
+        let left = nodes.iter().filter(|other| other.name == *name).count() - 1;
         if left < usize::from(*self.group(name)?.count.start()) {
             return None;
         }
@@ -108,24 +116,38 @@ impl Scenario for Service {
         Some(nodes)
     }
 
-    fn role(&self, nodes: &[Name], node: NodeId) -> String {
-        role(nodes, node)
+    fn role(&self, nodes: &[Config], node: NodeId) -> String {
+        role(&names(nodes), node)
+    }
+
+    fn vary_case(&self, case: &mut ServiceCase) {
+        timing::vary(case, &options::current(), self.setup);
+        config::draw_choices(&mut case.nodes, case.seed.0);
+    }
+
+    fn shrink_configs(&self, nodes: &[Config], with: ConfigShrinker<'_, Config>) {
+        shrink::shrink(nodes, with);
     }
 
     /// Checks that each operation has the test's type, and that each group's size is in range.
     fn valid(&self, case: &ServiceCase) -> bool {
         let fits = |group: &Group| {
-            let there = case.nodes.iter().filter(|Name(name)| *name == group.name).count();
+            let there = case.nodes.iter().filter(|node| node.name.0 == group.name).count();
             group.count.contains(&(there as u16))
         };
         self.groups.iter().all(fits)
-            && case.nodes.iter().all(|name| self.group(name).is_some())
+            && case.nodes.iter().all(|node| self.group(&node.name).is_some())
             && case.calls.iter().all(|call| (self.workload.show)(&call.op).is_ok())
     }
 
     fn check(&self, _: &Run<Served>) -> Verdict {
         Verdict::Unknown("a service runs on its own engine alone".into())
     }
+}
+
+/// Returns the group of each machine.
+pub(crate) fn names(nodes: &[Config]) -> Vec<Name> {
+    nodes.iter().map(|node| node.name.clone()).collect()
 }
 
 /// Returns a node's name in stories, with a number if its group has several machines.

@@ -1,0 +1,36 @@
+//! The settings of a trial that are not part of `tribunal::service::Test`.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+/// Further settings of a trial. `#[tribunal::test]` has an option for each.
+///
+/// A time that is `None` varies from case to case.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// The maximum length of the period in which faults are injected.
+    pub fault_period: Option<Duration>,
+    /// How long a client waits for an answer.
+    pub call_timeout: Option<Duration>,
+    /// How long the test's body may run after the faults and the calls have ended.
+    pub finish_timeout: Option<Duration>,
+    /// Whether to accept a panic that ends neither a node's future, a client's nor the body.
+    pub allow_caught_panics: bool,
+    /// Whether nodes run on tokio's multi-thread runtime.
+    pub multi_thread: bool,
+    /// The marks that some case must reach. Otherwise the verdict is unknown.
+    pub marks: &'static [&'static str],
+}
+
+static CURRENT: OnceLock<Options> = OnceLock::new();
+
+/// Sets the options of this process's trial. In every role but the first, a process has only one.
+pub fn configure(options: Options) {
+    CURRENT.get_or_init(|| options);
+}
+
+/// Returns the options of this process's trial.
+pub(crate) fn current() -> Options {
+    CURRENT.get().copied().unwrap_or_default()
+}

@@ -1,0 +1,180 @@
+//! A machine's configuration in a case: its name, its schedule and its `buggify` sites.
+
+use node::{Dice, mix};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Separates the choices in this module from other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"machines");
+
+/// The name of a group of machines.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Name(pub String);
+
+/// A machine's configuration. Without choices, it is saved as its name alone.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(from = "Saved", into = "Saved")]
+pub struct Config {
+    pub(crate) name: Name,
+    pub(crate) choices: Choices,
+}
+
+/// How a machine departs from the default thread order, and where its `buggify` sites fire.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Choices {
+    /// If set, threads are preempted at random, at one in this many system calls.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) preempt_one_in: Option<u32>,
+    /// The first machine's list also has the preemptions of the clients.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) preempt: Vec<Preemption>,
+    /// If set, `buggify` sites fire at random, with this seed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) buggify_seed: Option<u32>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) buggify: Vec<Firing>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields, expecting = "a machine's name, or its name and choices")]
+enum Saved {
+    Plain(Name),
+    Full { name: Name, choices: Choices },
+}
+
+impl From<Saved> for Config {
+    fn from(saved: Saved) -> Self {
+        match saved {
+            Saved::Plain(name) => name.into(),
+            Saved::Full { name, choices } => Self { name, choices },
+        }
+    }
+}
+
+impl From<Config> for Saved {
+    fn from(Config { name, choices }: Config) -> Self {
+        if choices == Choices::default() { Self::Plain(name) } else { Self::Full { name, choices } }
+    }
+}
+
+impl From<Name> for Config {
+    fn from(name: Name) -> Self {
+        Self { name, choices: Choices::default() }
+    }
+}
+
+/// Takes a thread off the processor at one of its system calls.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Preemption {
+    /// The client whose thread it is. `None` for the node's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) client: Option<u16>,
+    /// The process, counted from 1.
+    pub(crate) incarnation: u32,
+    /// The thread, counted from 0 in the order in which the process started them.
+    pub(crate) thread: u32,
+    /// The thread's system call, counted from 1. Call 0 is the start of the thread.
+    pub(crate) call: u32,
+    /// Whether the call is made first.
+    pub(crate) after: bool,
+    /// How long the thread waits. With zero, only the ready threads go first.
+    pub(crate) delay_us: u64,
+}
+
+impl fmt::Display for Preemption {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { thread, call, after, delay_us, .. } = self;
+        let edge = if *after { "after" } else { "before" };
+        write!(f, "preempt thread {thread} for {delay_us} µs {edge} syscall {call}")
+    }
+}
+
+impl Preemption {
+    /// Parses the text of a trace event, which may end with a source location.
+    pub(crate) fn parse(text: &str, client: Option<u16>, incarnation: u32) -> Option<Self> {
+        let words: Vec<&str> = text.split(' ').collect();
+        let ["preempt", "thread", thread, "for", delay, "µs", edge, "syscall", call, ..] =
+            words[..]
+        else {
+            return None;
+        };
+        let (thread, call) = (thread.parse().ok()?, call.parse().ok()?);
+        let (after, delay_us) = (edge == "after", delay.parse().ok()?);
+        Some(Self { client, incarnation, thread, call, after, delay_us })
+    }
+}
+
+/// The calls of one `buggify` site that return `true`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Firing {
+    pub(crate) site: String,
+    /// The call, counted from 1 over all of the machine's processes. `None` means every call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) nth: Option<u32>,
+}
+
+impl Firing {
+    /// Returns the text of a trace event.
+    pub(crate) fn describe(site: &str, nth: u32) -> String {
+        format!("buggify {site} #{nth}")
+    }
+
+    /// Parses the text of a trace event.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (site, nth) = text.strip_prefix("buggify ")?.rsplit_once(" #")?;
+        Some(Self { site: site.to_owned(), nth: Some(nth.parse().ok()?) })
+    }
+}
+
+impl Choices {
+    /// Returns whether the `nth` call of a site fires, in the case with this seed.
+    ///
+    /// A site is enabled on all machines or on none. No other site or call affects the result, so
+    /// shrinking does not disturb it.
+    pub(crate) fn fires(&self, seed: u64, site: &str, nth: u32) -> bool {
+        let listed = |it: &Firing| it.site == site && it.nth.is_none_or(|it| it == nth);
+        self.buggify.iter().any(listed)
+            || self.buggify_seed.is_some_and(|own| {
+                let key = site.bytes().fold(seed ^ KEY, |key, byte| mix(key, byte.into()));
+                let per_mille = [0, 0, 0, 0, 20, 250, 250, 750][Dice::new(key).below(8) as usize];
+                Dice::at(key, [own.into(), nth.into()]).per_mille(per_mille)
+            })
+    }
+}
+
+/// Turns on preemption in half of the cases, and `buggify` in three quarters.
+pub(super) fn draw_choices(nodes: &mut [Config], seed: u64) {
+    let mut dice = Dice::new(mix(seed, KEY));
+    let (preempts, buggifies) = (dice.below(2) == 0, dice.below(4) > 0);
+    let one_in = [4, 8, 16, 50, 200][dice.below(5) as usize];
+    for Config { choices, .. } in nodes {
+        choices.preempt_one_in = preempts.then_some(one_in);
+        choices.buggify_seed = buggifies.then(|| dice.below(1 << 16) as u32);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_configuration_without_choices_is_a_name() {
+        let plain: Config = serde_json::from_str("\"server\"").expect("a name");
+        assert_eq!(plain, Name("server".into()).into());
+        assert_eq!(serde_json::to_string(&plain).expect("text"), "\"server\"");
+        assert!(serde_json::from_str::<Config>(r#"{"name":"a","choices":{"x":1}}"#).is_err());
+    }
+
+    #[test]
+    fn trace_events_are_parsed_back() {
+        let (client, incarnation) = (Some(1), 2);
+        let one = Preemption { client, incarnation, thread: 3, call: 4, after: true, delay_us: 5 };
+        assert_eq!(Preemption::parse(&format!("{one} · a.rs:7"), client, incarnation), Some(one));
+        let firing = Firing { site: "a #1".into(), nth: Some(7) };
+        assert_eq!(Firing::parse(&Firing::describe("a #1", 7)), Some(firing));
+    }
+}

@@ -1,0 +1,131 @@
+//! Shrinks the machines' choices: to none, or to the few preemptions and `buggify` calls that a
+//! failure needs.
+
+use super::config::{Choices, Config, Firing, Preemption};
+use explorer::scenario::ConfigShrinker;
+use world::{Happening, TraceEvent};
+
+/// A choice, with the index of its machine.
+type Placed<T> = (usize, T);
+
+/// Simplifies the choices of a failing case.
+///
+/// A listed choice is addressed by a count, which changes when an earlier operation is removed. So
+/// random choices become lists only when the rest of the case is minimal.
+pub(super) fn shrink(nodes: &[Config], with: ConfigShrinker<'_, Config>) {
+    let mut shrinker = Shrinker { best: nodes.to_vec(), with };
+    shrinker.list::<Preemption>(&[]);
+    shrinker.list::<Firing>(&[]);
+    if shrinker.with.is_minimal {
+        shrinker.minimize::<Firing>();
+        shrinker.minimize::<Preemption>();
+    } else if shrinker.best.iter().any(|node| node.choices.buggify_seed.is_some()) {
+        shrinker.keep_one_site();
+    }
+}
+
+/// A kind of choice that a case can make at random or list.
+trait Choice: Clone {
+    /// Returns whether a machine has any such choice.
+    fn is_used(choices: &Choices) -> bool;
+
+    /// Replaces all such choices of a machine.
+    fn set(choices: &mut Choices, list: Vec<Self>);
+
+    /// Returns the choice that an event shows, in a case with this many nodes.
+    fn of(event: &TraceEvent, nodes: usize) -> Option<Placed<Self>>;
+}
+
+impl Choice for Preemption {
+    fn is_used(choices: &Choices) -> bool {
+        choices.preempt_one_in.is_some() || !choices.preempt.is_empty()
+    }
+
+    fn set(choices: &mut Choices, list: Vec<Self>) {
+        (choices.preempt_one_in, choices.preempt) = (None, list);
+    }
+
+    fn of(event: &TraceEvent, nodes: usize) -> Option<Placed<Self>> {
+        let client = event.node.0.checked_sub(nodes as u16);
+        let node = if client.is_some() { 0 } else { event.node.index() };
+        Some((node, Self::parse(&event.text, client, event.incarnation.max(1))?))
+    }
+}
+
+impl Choice for Firing {
+    fn is_used(choices: &Choices) -> bool {
+        choices.buggify_seed.is_some() || !choices.buggify.is_empty()
+    }
+
+    fn set(choices: &mut Choices, list: Vec<Self>) {
+        (choices.buggify_seed, choices.buggify) = (None, list);
+    }
+
+    fn of(event: &TraceEvent, _: usize) -> Option<Placed<Self>> {
+        Some((event.node.index(), Self::parse(&event.text)?))
+    }
+}
+
+struct Shrinker<'a> {
+    best: Vec<Config>,
+    with: ConfigShrinker<'a, Config>,
+}
+
+impl Shrinker<'_> {
+    /// Tries exactly these choices of one kind, and returns whether the case still fails.
+    fn list<T: Choice>(&mut self, list: &[Placed<T>]) -> bool {
+        let mut nodes = self.best.clone();
+        for (index, node) in nodes.iter_mut().enumerate() {
+            let own = list.iter().filter(|(node, _)| *node == index);
+            T::set(&mut node.choices, own.map(|(_, choice)| choice.clone()).collect());
+        }
+        let fails = nodes == self.best || (self.with.offer)(nodes.clone());
+        if fails {
+            self.best = nodes;
+        }
+        fails
+    }
+
+    /// Returns the choices of one kind that the best case's run makes.
+    fn observe<T: Choice>(&self) -> Vec<Placed<T>> {
+        let events = (self.with.trace)(self.best.clone());
+        let shows = |it: &&TraceEvent| matches!(it.what, Happening::Fault | Happening::Mark);
+        events.iter().filter(shows).filter_map(|event| T::of(event, self.best.len())).collect()
+    }
+
+    /// Looks for one site that causes the failure if it always fires. That does not depend on how
+    /// many operations precede the failure.
+    fn keep_one_site(&mut self) {
+        let fired = self.observe::<Firing>().into_iter().map(|(_, firing)| firing.site);
+        for site in fired.collect::<std::collections::BTreeSet<_>>() {
+            let always = |node| (node, Firing { site: site.clone(), nth: None });
+            if self.list(&(0..self.best.len()).map(always).collect::<Vec<_>>()) {
+                return;
+            }
+        }
+    }
+
+    /// Lists the choices of one kind, and removes halves of the list, then ever smaller chunks.
+    fn minimize<T: Choice>(&mut self) {
+        if !self.best.iter().any(|node| T::is_used(&node.choices)) {
+            return;
+        }
+        let mut list = self.observe::<T>();
+        if !self.list(&list) {
+            return;
+        }
+        let mut size = list.len();
+        while size > 1 {
+            size = size.min(list.len()).div_ceil(2);
+            let mut end = list.len();
+            while end > 0 {
+                let start = end.saturating_sub(size);
+                let rest = [&list[..start], &list[end..]].concat();
+                if self.list(&rest) {
+                    list = rest;
+                }
+                end = start;
+            }
+        }
+    }
+}

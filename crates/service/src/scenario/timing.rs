@@ -1,0 +1,135 @@
+//! Varies the time scales of generated cases.
+//!
+//! The generator places calls and faults within about two seconds, which keeps cases fast but never
+//! outlasts a lease or a session timeout. So some cases are stretched, as a whole or at one fault.
+
+use super::ServiceCase;
+use crate::options::Options;
+use node::{Dice, mix};
+use std::time::Duration;
+use world::{Fault, Kind, Place};
+
+/// The maximum length of the fault period in a case that is not stretched.
+pub(super) const FAULT_PERIOD: Duration = Duration::from_secs(2);
+/// How long a client usually waits for an answer.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the body may run after the faults and the calls have ended.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// Separates the choices in this module from other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"timescal");
+
+/// Varies a case's times, except those that the options set. `setup` is how long the body runs
+/// before it starts its clients.
+pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
+    let dice = &mut Dice::new(mix(case.seed.0, KEY));
+    // Calls after the heal usually come soon, which pays for the longer cases.
+    let (heal_at, sooner) = (case.heal_at, pick(dice, &[1, 2, 5, 5]));
+    for call in case.calls.iter_mut().filter(|call| call.at > heal_at) {
+        call.at = heal_at + Duration::from_micros((call.at - heal_at).as_micros() as u64 / sooner);
+    }
+    match dice.below(10) {
+        _ if options.fault_period.is_some() => {}
+        0 => {
+            let factor = pick(dice, &[2, 4, 4, 8]) as u32;
+            warp(case, |at| at * factor);
+        }
+        1 | 2 => _ = prolong_one_fault(case, dice),
+        _ => {}
+    }
+    if options.call_timeout.is_none() {
+        case.clients.give_up *= pick(dice, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
+    }
+    case.end_at = case.heal_at + setup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
+    // A quarter of the cases are timed from boot, so that faults also hit the service's startup.
+    if dice.below(4) > 0 {
+        postpone(case, setup);
+    }
+}
+
+/// Returns how long `Trial::heal` waits after the faults have ended.
+///
+/// TCP and most services back off exponentially, so their next attempt after a long outage can be
+/// as far away as the outage was long. Without the wait, a test that is right for short faults would
+/// report a correct service as stuck.
+pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
+    let lasting = case.faults.iter().filter(|fault| length(&mut fault.kind.clone()).is_some());
+    let first = lasting.filter_map(start).min().unwrap_or(case.heal_at);
+    case.heal_at.saturating_sub(first).saturating_sub(FAULT_PERIOD)
+}
+
+fn pick(dice: &mut Dice, all: &[u64]) -> u64 {
+    all[dice.below(all.len() as u64) as usize]
+}
+
+fn moment(dice: &mut Dice, before: Duration) -> Duration {
+    Duration::from_micros(dice.below((before.as_micros() as u64).max(1)))
+}
+
+fn start(fault: &Fault) -> Option<Duration> {
+    match fault.place {
+        Place::At(at) => Some(at),
+        _ => None,
+    }
+}
+
+/// Returns how long a fault lasts, if it ends by itself.
+fn length(kind: &mut Kind) -> Option<&mut Duration> {
+    match kind {
+        Kind::Cut { lasts: time, .. }
+        | Kind::SlowLink { lasts: time, .. }
+        | Kind::SlowSync { lasts: time, .. }
+        | Kind::Pause { lasts: time, .. }
+        | Kind::Crash { down: time, .. }
+        | Kind::PowerLoss { down: time, .. }
+        | Kind::Reboot { down: time, .. } => Some(time),
+        _ => None,
+    }
+}
+
+/// Maps the times of calls, faults and the heal through an increasing function.
+fn warp(case: &mut ServiceCase, to: impl Fn(Duration) -> Duration) {
+    let (before, after) = (case.heal_at, to(case.heal_at));
+    case.heal_at = after;
+    for call in &mut case.calls {
+        call.at = call.at.checked_sub(before).map_or(to(call.at), |late| after + late);
+    }
+    for fault in &mut case.faults {
+        let Some(at) = start(fault) else { continue };
+        if let Some(length) = length(&mut fault.kind) {
+            *length = to(at + *length) - to(at);
+        }
+        fault.place = Place::At(to(at));
+    }
+}
+
+/// Inserts several seconds into one fault, and moves a quarter of the calls there. The other calls
+/// and faults stay as close together as they were. Returns `None` if no fault lasts.
+fn prolong_one_fault(case: &mut ServiceCase, dice: &mut Dice) -> Option<()> {
+    let span = |fault: &Fault| Some((start(fault)?, *length(&mut fault.kind.clone())?));
+    let spans: Vec<_> = case.faults.iter().filter_map(span).collect();
+    let (at, lasts) = *spans.get(dice.below(spans.len().max(1) as u64) as usize)?;
+    let from = at + moment(dice, lasts.min(case.heal_at.saturating_sub(at)));
+    let gap = Duration::from_secs(pick(dice, &[4, 4, 6, 6, 12, 12, 20, 40]));
+    warp(case, |at| if at > from { at + gap } else { at });
+    let mut times: Vec<Duration> = case.calls.iter().map(|call| call.at).collect();
+    for at in &mut times {
+        if dice.below(4) == 0 {
+            *at = from + moment(dice, gap);
+        }
+    }
+    times.sort_unstable();
+    case.calls.iter_mut().zip(times).for_each(|(call, at)| call.at = at);
+    Some(())
+}
+
+/// Postpones the calls, the faults and the heal. A clock that is wrong from the start stays so.
+fn postpone(case: &mut ServiceCase, by: Duration) {
+    case.heal_at += by;
+    case.calls.iter_mut().for_each(|call| call.at += by);
+    for fault in &mut case.faults {
+        if let Some(at) = start(fault).filter(|at| !at.is_zero()) {
+            fault.place = Place::At(at + by);
+        }
+    }
+}

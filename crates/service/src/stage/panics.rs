@@ -1,0 +1,196 @@
+//! Sees every panic of a run, and decides what it means.
+//!
+//! - A panic in the harness makes the verdict unknown.
+//! - A node's panic after an injected disk error ends its process, as an error return does.
+//! - Any other panic is a violation. With `allow_caught_panics`, only one that ends a node's
+//!   future, a client's or the body is.
+//!
+//! A process has one panic hook, which the service may replace. [`install`] wraps the replacement.
+
+use super::state::Stage;
+use crate::options;
+use checkers::Verdict;
+use explorer::signature::panic_anomaly;
+use kernel::control;
+use std::any::Any;
+use std::future::{Future, poll_fn};
+use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, set_hook, take_hook};
+use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
+
+type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
+
+/// The address of the harness's newest hook, or 0 if that may have been dropped.
+static HOOK: AtomicUsize = AtomicUsize::new(0);
+/// Not part of the [`Stage`], because a thread can panic while it has locked that.
+static PANICS: Mutex<Panics> = Mutex::new(Panics { failure: None, seen: Vec::new(), body: None });
+
+struct Panics {
+    /// The first panic that fails the run.
+    failure: Option<Panic>,
+    /// The panics that the hook has seen. A caught payload has only the message.
+    seen: Vec<Panic>,
+    /// Wakes the body's task, which ends the run.
+    body: Option<Waker>,
+}
+
+#[derive(Clone, Default)]
+struct Panic {
+    file: String,
+    line: u32,
+    message: String,
+    /// Whether it has ended a node's future, a client's or the body.
+    uncaught: bool,
+}
+
+fn panics() -> MutexGuard<'static, Panics> {
+    PANICS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Reinstalls the harness's hook when the service drops it. `set_hook` drops the old hook after it
+/// has released its lock.
+struct Reinstall;
+
+impl Drop for Reinstall {
+    fn drop(&mut self) {
+        HOOK.store(0, Ordering::Relaxed);
+        install();
+    }
+}
+
+/// Makes the harness's hook the outermost one, during a run.
+///
+/// A service that keeps the hook from `take_hook` does not trigger [`Reinstall`], so this is also
+/// called whenever a runtime yields.
+pub(super) fn install() {
+    // A panicking thread may not change the hook.
+    if std::thread::panicking() || Stage::current().is_none() {
+        return;
+    }
+    let address = |hook: &Hook| std::ptr::from_ref(&**hook).addr();
+    let mut hook = take_hook();
+    if address(&hook) != HOOK.load(Ordering::Relaxed) {
+        let (inner, guard) = (hook, Reinstall);
+        hook = Box::new(move |info| {
+            let _owned = &guard;
+            // A hook that exits would keep std's lock on the hook, so run it only if the node is
+            // meant to go on.
+            if observe(info) {
+                inner(info);
+            }
+        });
+        HOOK.store(address(&hook), Ordering::Relaxed);
+    }
+    set_hook(hook);
+}
+
+/// Handles the start of a panic. Returns whether the run goes on as if nothing had happened.
+fn observe(info: &PanicHookInfo<'_>) -> bool {
+    let (file, line) = info.location().map_or(("", 0), |at| (at.file(), at.line()));
+    let (file, message) = (file.to_owned(), message(info.payload()));
+    let panic = Panic { file, line, message, uncaught: false };
+    // After the run, the hook only forwards: a crashed thread may hold std's lock, so it stays.
+    let (Some(stage), Some(machine)) = (Stage::current(), kernel::here()) else { return true };
+    panics().seen.push(panic.clone());
+    if panic.is_internal() {
+        fail(panic);
+    } else if options::current().allow_caught_panics {
+        return machine != kernel::Id(0);
+    } else if control::was_refused(machine) {
+        stage.exit_soon(machine, panic.text());
+    } else {
+        fail(panic);
+    }
+    false
+}
+
+fn message(payload: &(dyn Any + Send)) -> String {
+    let text = payload.downcast_ref::<&str>().copied();
+    let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+    text.unwrap_or("a panic").to_owned()
+}
+
+fn fail(panic: Panic) {
+    let mut panics = panics();
+    let uncaught = panic.uncaught;
+    panics.failure.get_or_insert(panic).uncaught |= uncaught;
+    let body = panics.body.clone();
+    drop(panics);
+    body.into_iter().for_each(Waker::wake);
+}
+
+/// Runs the main future of a node, a client or the body. Returns `None` if it panics.
+pub(super) async fn supervise<T>(future: impl Future<Output = T>) -> Option<T> {
+    let mut future = pin!(future);
+    poll_fn(|cx| {
+        let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
+        install();
+        let Err(payload) = polled else { return polled.map_or(Poll::Pending, |it| it.map(Some)) };
+        let message = message(&*payload);
+        let seen = panics().seen.iter().rev().find(|seen| seen.message == message).cloned();
+        let panic = Panic { uncaught: true, message, ..seen.unwrap_or_default() };
+        let refused = kernel::here().filter(|machine| control::was_refused(*machine));
+        match (Stage::current(), refused) {
+            (Some(stage), Some(machine)) if !panic.is_internal() => {
+                stage.exit_soon(machine, panic.text());
+            }
+            _ => fail(panic),
+        }
+        Poll::Ready(None)
+    })
+    .await
+}
+
+/// Returns whether a panic has failed the run. If one does later, `body` is woken.
+pub(super) fn has_failed(body: &Waker) -> bool {
+    let mut panics = panics();
+    panics.body = Some(body.clone());
+    panics.failure.is_some()
+}
+
+/// Returns the verdict if a panic has failed the run, and forgets the run's panics.
+pub(super) fn take_verdict() -> Option<Verdict> {
+    let mut panics = panics();
+    (panics.seen, panics.body) = Default::default();
+    panics.failure.take().map(|panic| panic.verdict())
+}
+
+impl Panic {
+    /// Returns whether the harness raised the panic, or a limit of the host caused it.
+    fn is_internal(&self) -> bool {
+        const NO_THREAD: [&str; 2] = ["failed to spawn thread", "OS can't spawn worker thread"];
+        let ours = file!().strip_suffix("stage/panics.rs");
+        ours.is_some_and(|ours| self.file.starts_with(ours))
+            || NO_THREAD.iter().any(|start| self.message.starts_with(start))
+    }
+
+    fn location(&self) -> String {
+        match self.file.rsplit('/').next() {
+            Some("") | None => String::new(),
+            Some(name) => format!("{name}:{}", self.line),
+        }
+    }
+
+    fn text(&self) -> String {
+        panic_anomaly("", &self.location(), &self.message).message
+    }
+
+    fn verdict(&self) -> Verdict {
+        if self.is_internal() {
+            return Verdict::Unknown(format!("the harness cannot run this case: {}", self.message));
+        }
+        let mut anomaly = panic_anomaly("", &self.location(), &self.message);
+        let blocks = self.message.contains("block_in_place")
+            || self.message.contains("only when running on the multi-threaded runtime");
+        if blocks && !options::current().multi_thread {
+            anomaly.message +=
+                " (for nodes, add `flavor = \"multi_thread\"` to `#[tribunal::test]`)";
+        } else if !self.uncaught {
+            anomaly.message += " (to accept a panic that the service survives, add \
+                                `allow_caught_panics = true` to `#[tribunal::test]`)";
+        }
+        Verdict::Violated(anomaly)
+    }
+}

@@ -1,0 +1,63 @@
+//! Implements `mark` and `buggify` for the service's code.
+
+use super::state::{Stage, State};
+use crate::report::BUGGIFY;
+use crate::scenario::config::Firing;
+use node::NodeId;
+use world::{Happening, Origin};
+
+/// Routes the calls of `mark` and `buggify` to the current run.
+pub(super) fn install() {
+    probe::install(probe::Handler {
+        mark: |label| in_run(|state, machine| state.mark(machine, label)),
+        buggify: |site| in_run(|state, machine| state.buggify(machine, site)),
+    });
+}
+
+/// Runs `action` with the calling thread's machine, if the thread is part of a run.
+fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
+    match (kernel::here(), Stage::current()) {
+        (Some(machine), Some(stage)) => action(&mut stage.state(), machine),
+        _ => T::default(),
+    }
+}
+
+impl State {
+    fn mark(&mut self, machine: kernel::Id, label: &str) {
+        *self.marks.entry(label.to_owned()).or_default() += 1;
+        // The body has no column in the story.
+        if let Some(node) = self.column(machine) {
+            self.note(Happening::Mark, node, self.cause(), &label, || label.to_owned());
+        }
+    }
+
+    fn buggify(&mut self, machine: kernel::Id, site: &str) -> bool {
+        let node = self.column(machine).filter(|_| !self.healed);
+        let Some((case, node)) = self.case.as_ref().zip(node) else { return false };
+        let Some(choices) = case.nodes.get(node.index()).map(|it| &it.choices) else {
+            return false;
+        };
+        let calls = self.machines[node.index()].sites.entry(site.to_owned()).or_default();
+        *calls += 1;
+        let nth = *calls;
+        if !choices.fires(case.seed.0, site, nth) {
+            return false;
+        }
+        // A story shows every fault, so only the few calls that a shrunk case lists are faults.
+        let what = if choices.buggify_seed.is_some() { Happening::Mark } else { Happening::Fault };
+        *self.marks.entry(format!("{BUGGIFY}{site}")).or_default() += 1;
+        self.note(what, node, self.cause(), &(site, nth), || Firing::describe(site, nth));
+        true
+    }
+
+    /// Returns a node's or a client's id in the trace.
+    pub(super) fn column(&self, machine: kernel::Id) -> Option<NodeId> {
+        let nodes = self.machines.iter().map(|machine| &machine.id);
+        nodes.chain(&self.clients).position(|id| *id == machine).map(|at| NodeId(at as u16))
+    }
+
+    /// Returns the latest call, if any is in progress. Stories prefer events that a call caused.
+    fn cause(&self) -> Option<Origin> {
+        self.lines.last().filter(|_| self.open > 0).map(|line| Origin::Call(line.call))
+    }
+}
