@@ -1,4 +1,4 @@
-//! Automerge's sync protocol on trial: two documents and a reliable connection, no fault at all.
+//! Tests Automerge's sync protocol, with two documents, a reliable connection and no faults.
 
 use automerge::sync::{Message, State, SyncDoc};
 use automerge::transaction::Transactable;
@@ -7,12 +7,12 @@ use std::fmt::{self, Debug, Formatter};
 use std::time::Duration;
 use tribunal::prelude::*;
 
-/// So many changes, one after the other.
+/// Makes this many consecutive changes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Edit(u8);
 
-/// A message in the crate's own bytes.
+/// A sync message in the crate's own encoding.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Sync(Vec<u8>);
@@ -40,7 +40,7 @@ struct Document {
     heads: Vec<ChangeHash>,
 }
 
-/// A document is asked so often whether it has something to say.
+/// How often a document is polled for a sync message.
 const POLL: Duration = Duration::from_millis(20);
 
 impl Node for Document {

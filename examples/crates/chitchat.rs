@@ -1,4 +1,4 @@
-//! Chitchat on trial: a member says something of itself, and gossip tells the others.
+//! Tests Chitchat: a member publishes keys, and gossip spreads them to the others.
 
 use chitchat::transport::{ChannelTransport, Socket, Transport};
 use chitchat::{ChitchatConfig, ChitchatHandle, ChitchatId, ChitchatMessage, spawn_chitchat};
@@ -9,7 +9,7 @@ use tokio::{runtime, select, task::yield_now, time::advance};
 use tribunal::foreign::membership::{Boot, Membership, MembershipScenario, Out};
 use tribunal::prelude::*;
 
-/// A message in the crate's own bytes.
+/// A message in the crate's own encoding.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Packet(Vec<u8>);
@@ -20,23 +20,23 @@ impl Debug for Packet {
     }
 }
 
-/// The crate runs on tokio. Here its clock and its network are moved by hand.
+/// A member. The crate runs on tokio, so the adapter drives the runtime's clock and the transport.
 struct Server {
     boot: Boot,
     tokio: runtime::Runtime,
     chitchat: ChitchatHandle,
-    /// Where the other members would listen.
+    /// Sockets at the other members' addresses.
     others: Vec<(NodeId, Box<dyn Socket>)>,
 }
 
-/// So often a member gossips.
+/// The gossip interval.
 const GOSSIP: Duration = Duration::from_millis(100);
 
 fn address(member: NodeId) -> SocketAddr {
     ([10, 0, 0, 1], 7000 + member.0).into()
 }
 
-/// Lets it work until it waits, and takes what it sends.
+/// Runs the member until it is idle, and returns the messages that it sent.
 fn work(server: &mut Server) -> Vec<(NodeId, Packet)> {
     let mut sent = Vec::new();
     server.tokio.block_on(async {
@@ -79,7 +79,7 @@ impl Membership for Server {
         let tokio = tokio.enable_time().start_paused(true).build().expect("there is room");
         let (chitchat, others) = tokio.block_on(async {
             let (net, mut others) = (ChannelTransport::default(), Vec::new());
-            net.remove_link(address(me), address(me)).await; // its earlier lives are no others
+            net.remove_link(address(me), address(me)).await; // no gossip with its old self
             for &other in &boot.others {
                 others.push((other, net.open(address(other)).await.expect("it is free")));
             }
@@ -88,8 +88,8 @@ impl Membership for Server {
         Self { boot, tokio, chitchat, others }
     }
     fn publish(&mut self, key: u8, value: Option<u8>) -> bool {
-        // What is told of two members comes in an order that the crate draws, and a case must run
-        // the same twice. So only the first one says something, and nothing of its later names.
+        // The crate gossips about several members in random order, but a case must be
+        // deterministic. So only the first member publishes, and only in its first incarnation.
         if self.boot.me != NodeId(0) || self.boot.life > 1 {
             return false;
         }
@@ -108,7 +108,7 @@ impl Membership for Server {
     }
     fn tick(&mut self, out: &mut Out<'_, Self>) {
         self.tokio.block_on(advance(GOSSIP));
-        work(self); // it gossips with some that it draws, and is told to do so with all instead
+        work(self); // discard its gossip to random peers, and gossip with all of them instead
         for (other, _) in &self.others {
             if self.chitchat.gossip(address(*other)).is_err() {
                 resume_unwind(Box::new("its task has panicked"));

@@ -1,4 +1,4 @@
-//! cola on trial: a text. The crate says where edits belong, and the application keeps the letters.
+//! Tests cola, a text CRDT. The crate computes where edits belong, and the adapter stores the text.
 
 use cola::{Deletion, Insertion, Replica, Text};
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use tribunal::foreign::document::{Document, DocumentScenario};
 use tribunal::prelude::*;
 use tribunal::proptest::char::range;
 
-/// Places are taken modulo what is there.
+/// An edit. Positions are taken modulo the length of the text.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 enum Edit {
@@ -26,7 +26,7 @@ enum Update {
 struct Notes {
     replica: Replica,
     text: String,
-    /// The letters of others, for insertions that have to wait.
+    /// The characters of remote insertions, kept for those that are backlogged.
     letters: BTreeMap<(u64, usize), char>,
 }
 
@@ -80,7 +80,7 @@ impl Document for Notes {
             }
             Update::Erased(it) => erase(&mut self.text, self.replica.integrate_deletion(it)),
         }
-        // One pass over the backlog may free more of it.
+        // One pass over the backlog may unblock more of it.
         while let Some((text, at)) = self.replica.backlogged_insertions().next() {
             self.text.insert(at, self.letters[&name(&text)]);
         }

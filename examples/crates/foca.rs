@@ -1,4 +1,4 @@
-//! Foca on trial: who is alive. Members that were cut off find each other again when they are not.
+//! Tests Foca's membership: members must find each other again after a partition heals.
 
 use foca::{Config, Foca, Header, Identity, Notification, PostcardCodec, Runtime};
 use rand::{SeedableRng, rngs::SmallRng};
@@ -8,7 +8,7 @@ use tribunal::foreign::Foreign;
 use tribunal::foreign::membership::{Boot, Membership, MembershipScenario, Out};
 use tribunal::prelude::*;
 
-/// A member and which of its names this is: who was declared down comes back with a new one.
+/// A member's id and generation. A member that was declared down rejoins with a new generation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 struct Name(u16, u32);
 
@@ -21,7 +21,7 @@ impl Identity for Name {
     }
 }
 
-/// A message in the crate's own bytes.
+/// A message in the crate's own encoding.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Packet(Vec<u8>);
@@ -73,7 +73,7 @@ impl Membership for Member {
         let dice = SmallRng::seed_from_u64(boot.seed);
         Self { foca: Foca::new(name, config, dice, PostcardCodec), others: boot.others }
     }
-    /// A member announces itself to the addresses that it was given.
+    /// Announces this member to the addresses that it was given.
     fn tick(&mut self, out: &mut Out<'_, Self>) {
         for other in &self.others {
             self.foca.announce(Name(other.0, 0), Host(out)).expect("it can be sent");

@@ -1,11 +1,11 @@
-//! A Merkle search tree on trial: a map in which the largest value of a key stays, and its root.
+//! Tests a Merkle search tree: replicas of a map that keeps each key's maximum compare root hashes.
 
 use merkle_search_tree::MerkleSearchTree;
 use std::collections::BTreeMap;
 use tribunal::foreign::document::{Document, DocumentScenario};
 use tribunal::prelude::*;
 
-/// So many keys from the first on get this value, where it is larger than the one they have.
+/// Sets a range of keys to this value, wherever it is larger than the current one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Put {
@@ -61,6 +61,6 @@ impl Document for Tree {
 
 fn main() -> std::process::ExitCode {
     let mut scenario = DocumentScenario::<Tree>::new("merkle_search_tree");
-    scenario.shape.calls = 5; // later ones cover up what earlier ones have left
+    scenario.shape.calls = 5; // later puts would refresh a stale hash
     tribunal::main(vec![Box::new(scenario)])
 }

@@ -1,4 +1,4 @@
-//! OmniPaxos on trial. One text for all versions: the feature `old` is for those before 0.2.3.
+//! Tests all versions of OmniPaxos. The feature `old` is for those before 0.2.3.
 
 use omnipaxos::storage::{NoSnapshot, StopSign, Storage, StorageResult as Done};
 use omnipaxos::{ClusterConfig, OmniPaxos, OmniPaxosConfig, macros::Entry, util::LogEntry};
@@ -22,7 +22,7 @@ struct Item(Command);
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct State { log: Vec<Item>, promise: Option<Ballot>, accepted: Option<Ballot>, decided: Index }
 
-/// Nobody asks it for a sync: what has returned is durable.
+/// The storage. The crate never requests a sync, so every call is durable when it returns.
 struct Disk(State, Journal<Wrote<State>>);
 
 impl Disk {
@@ -33,7 +33,7 @@ impl Disk {
     }
 }
 
-#[rustfmt::skip] // a call, a line
+#[rustfmt::skip] // one line per method
 impl Storage<Item> for Disk {
     fn append_entry(&mut self, item: Item) -> Done<Put> { self.append_entries(vec![item]) }
     fn append_entries(&mut self, items: Vec<Item>) -> Done<Put> {
@@ -61,7 +61,7 @@ impl Storage<Item> for Disk {
                 StorageOp::SetPromise(ballot) => all.set_promise(ballot)?,
                 StorageOp::SetDecidedIndex(index) => all.set_decided_idx(index)?,
                 StorageOp::SetAcceptedRound(ballot) => all.set_accepted_round(ballot)?,
-                _ => {} // nobody compacts or reconfigures here
+                _ => {} // this test never compacts or reconfigures
             }
         }
         self.call(format_args!("{call}"), |state| *state = all.0)
@@ -99,7 +99,7 @@ impl ReplicatedLog for Server {
     type Msg = Foreign<Message<Item>>;
     type Call = Wrote<State>;
     const NOISE: &[&str] = &["Request", "Reply"]; // heartbeats
-    /// Ballot 2 of the first server is `2@n0`.
+    /// Shortens ballots: ballot 2 of the first server becomes `2@n0`.
     const SHORT: &[(&str, &str)] = &[
         ("Ballot { config_id: *, n: ", ""), (", priority: 0, pid: ", "@"), ("@0 }", ""),
         ("@1 }", "@n0"), ("@2 }", "@n1"), ("@3 }", "@n2"), ("@4 }", "@n3"), ("@5 }", "@n4"),
@@ -129,7 +129,7 @@ impl ReplicatedLog for Server {
         let mut out = Vec::new();
         #[cfg(not(feature = "old"))]
         self.0.take_outgoing_messages(&mut out);
-        out.retain(|message| message.get_receiver() > 0); // its name for "no leader yet"
+        out.retain(|message| message.get_receiver() > 0); // id 0 means "no leader yet"
         let to = |message: &Message<Item>| NodeId(message.get_receiver() as u16 - 1);
         out.into_iter().map(|message| (to(&message), Foreign::new(message))).collect()
     }

@@ -1,4 +1,4 @@
-//! openraft on trial: a note that a cluster has taken stands in the logs of more than half of it.
+//! Tests openraft: every acknowledged note must be in the logs of a majority of the servers.
 
 use openraft::error::{InstallSnapshotError, NetworkError, RPCError, RaftError};
 use openraft::network::RPCOption;
@@ -20,7 +20,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tribunal::checkers::Verdict;
 use tribunal::{Client, Failure, Trial};
 
-/// Logs are in memory, so no server crashes.
+/// Logs are kept in memory, so the faults include no crashes.
 #[tribunal::test(seeds = 200, calls = 60, deadline_s = 120, faults = "pause,cut,delay,slow_link")]
 async fn what_is_taken_is_on_most_servers(trial: Trial) -> Verdict {
     let machines = trial.nodes("server", 7..=7);
@@ -35,7 +35,7 @@ async fn what_is_taken_is_on_most_servers(trial: Trial) -> Verdict {
     Verdict::Holds
 }
 
-/// What servers are asked, by each other and by clients.
+/// A request to a server, from a peer or a client.
 #[derive(Serialize, Deserialize)]
 enum Ask {
     Append(AppendEntriesRequest<TypeConfig>),
@@ -54,7 +54,7 @@ async fn ask<T: DeserializeOwned>(server: SocketAddr, what: &Ask) -> io::Result<
     Ok(serde_json::from_slice(&answer)?)
 }
 
-/// A client asks a server for the leader, and that one to take a note.
+/// Asks a server for the leader, and then asks the leader to append a note.
 async fn take(client: Client, serial: u64) -> Result<(), Failure> {
     let leader: Option<usize> = ask(client.server, &Ask::Leader).await?;
     let leader = leader.ok_or_else(|| Failure::Fail("no leader".into()))?;
@@ -74,7 +74,7 @@ async fn serve(id: usize, servers: Vec<SocketAddr>, stores: Stores) -> Result<()
     raft.initialize(BTreeSet::from_iter(all)).await?;
     loop {
         let (stream, _) = listener.accept().await?;
-        // Who gets no answer asks again.
+        // Errors are ignored, because the caller retries.
         tokio::spawn(answer(raft.clone(), stores.clone(), stream));
     }
 }
@@ -105,7 +105,7 @@ async fn answer(
     Ok(stream.write_all(&answer?).await?)
 }
 
-/// The way from a server to the others, and to one of them.
+/// A server's network: the addresses of all its peers.
 struct Peers(Vec<SocketAddr>);
 struct Peer(SocketAddr);
 

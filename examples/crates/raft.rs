@@ -1,4 +1,4 @@
-//! TiKV's Raft on trial. `raft_versions.rs` has what differs between its versions.
+//! Tests TiKV's Raft. `raft_versions.rs` hides the differences between its versions.
 
 #[path = "raft_versions.rs"]
 mod versions;
@@ -38,8 +38,8 @@ struct Server {
     state: State,
     journal: Journal<Wrote<State>>,
     messages: Vec<Message>,
-    /// The index of the last committed entry, and those that are still to be applied: after so many
-    /// ticks, for each server has its own pace. A change of the members takes effect then.
+    /// The last committed index, and the entries not yet applied. Each server applies them every
+    /// `pace` ticks, and only then does a membership change take effect.
     seen: u64,
     committed: Vec<Entry>,
     pace: u64,
@@ -75,7 +75,7 @@ impl ReplicatedLog for Server {
 
     fn start(boot: Boot<'_, Wrote<State>>) -> Self {
         let saved = Wrote::last(boot.calls);
-        let timeout = 5 + boot.seed as usize % 5; // else it draws one
+        let timeout = 5 + boot.seed as usize % 5; // or the crate picks one at random
         let config = Config {
             id: u64::from(boot.me.0) + 1,
             election_tick: 5,
@@ -118,10 +118,10 @@ impl ReplicatedLog for Server {
         self.work();
         proposed.map_err(|_| Refused::NotLeader(None))
     }
-    /// A removed server is for its application to destroy. So none leaves: who shall, leads.
+    /// The application must stop a removed server, so `Remove` transfers leadership to it instead.
     fn change(&mut self, change: Change) -> Result<(), Refused> {
         let (Change::Add(server) | Change::Remove(server)) = change;
-        let mut new: ConfChange = read(&[]); // without more it adds a server
+        let mut new: ConfChange = read(&[]); // the default change adds a server
         new.node_id = u64::from(server.0) + 1;
         let proposed = match change {
             Change::Add(_) => self.raft.propose_conf_change(Vec::new(), new),

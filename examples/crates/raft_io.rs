@@ -1,4 +1,4 @@
-//! raft-io on trial, with servers that are removed and added again.
+//! Tests raft-io, including the removal and addition of servers.
 
 use raft_io::{Action, EntryKind, Error, Event, HardState, LogEntry, Message, RaftConfig};
 use raft_io::{Index, RaftLog, RaftNode, Result as Done, Term, framing};
@@ -7,7 +7,7 @@ use tribunal::foreign::log::{self, Boot, Change, Command, Entry, Refused, Replic
 use tribunal::foreign::{Codec, Foreign, Journal, Wrote};
 use tribunal::prelude::NodeId;
 
-/// The crate has bytes of its own for its messages.
+/// A codec that uses the crate's own wire format.
 struct Framing;
 impl Codec<Message> for Framing {
     fn encode(message: &Message) -> Vec<u8> {
@@ -30,7 +30,7 @@ impl Codec<Message> for Framing {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct State {
-    /// The term, whether it is a configuration, and the command.
+    /// Each entry's term, whether it is a configuration, and its command.
     log: Vec<(Term, bool, Vec<u8>)>,
     term: Term,
     voted_for: Option<u64>,
@@ -39,7 +39,7 @@ struct State {
 struct Disk(State, Journal<Wrote<State>>);
 
 impl Disk {
-    /// Durable after the next sync.
+    /// Records a storage call, which becomes durable at the next sync.
     fn call(&mut self, call: impl std::fmt::Debug, change: impl FnOnce(&mut State)) -> Done<()> {
         change(&mut self.0);
         self.1.write(Wrote::new(call, &self.0));
@@ -47,7 +47,7 @@ impl Disk {
     }
 }
 
-#[rustfmt::skip] // a call, a line
+#[rustfmt::skip] // one line per method
 impl RaftLog for Disk {
     fn last_index(&self) -> Index { self.0.log.len() as Index }
     fn last_term(&self) -> Term { self.0.log.last().map_or(0, |(term, ..)| *term) }
@@ -81,7 +81,7 @@ impl RaftLog for Disk {
     }
 }
 
-/// A client's command, or the members.
+/// Converts an entry: either a client's command or a configuration.
 fn shown(entry: &LogEntry) -> Entry {
     let members = || entry.command.chunks(8).map(|id| NodeId(id[0].into())).collect::<Vec<_>>();
     let own = || Entry::Own(format!("term {}: members {:?}", entry.term, members()));
@@ -127,7 +127,7 @@ impl ReplicatedLog for Server {
         self.step(Event::Propose(command.to_bytes()))
     }
     fn change(&mut self, change: Change) -> Result<(), Refused> {
-        // One server alone commits before its disk has it: that is another trial.
+        // A lone server commits before it has synced. That is a separate issue, so keep two.
         match change {
             Change::Remove(_) if self.0.members().len() <= 2 => Err(Refused::Never("too few")),
             Change::Remove(server) => self.step(Event::RemoveServer(server.0.into())),

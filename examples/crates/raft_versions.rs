@@ -1,15 +1,15 @@
-//! What differs between the versions of TiKV's Raft: the feature `v4` is for 0.4, `v6` for 0.6.
+//! Hides the differences between versions of TiKV's Raft: feature `v4` is for 0.4, `v6` for 0.6.
 
 use protobuf::Message as Protobuf;
 use raft::eraftpb::{Entry, HardState, Message};
 use raft::{Config, RawNode, storage::MemStorage};
 use serde::{Deserialize, Serialize};
 
-/// What a server has saved: its entries with their indices, and the hard state.
+/// A server's durable state: its entries with their indices, and the hard state.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct State(pub Vec<(u64, Vec<u8>)>, pub Vec<u8>);
 
-/// What a server must do: save the first two, then send, then decide.
+/// A server's pending work: save `entries` and `hard`, send `messages`, then apply `committed`.
 pub struct Ready {
     pub entries: Vec<Entry>,
     pub hard: HardState,
@@ -18,7 +18,7 @@ pub struct Ready {
     pub committed: Vec<Entry>,
 }
 
-/// A server with what it has saved. At first the first one is the only member.
+/// Creates a server from its saved state. Initially, server 1 is the only member.
 pub fn node(config: Config, saved: Option<&State>) -> RawNode<MemStorage> {
     #[cfg(feature = "v4")]
     let (config, store) = (Config { peers: vec![1], ..config }, MemStorage::new());
@@ -38,11 +38,11 @@ pub fn node(config: Config, saved: Option<&State>) -> RawNode<MemStorage> {
     raft.expect("a valid configuration")
 }
 
-/// What is to be done next; committed entries begin after the last one that was seen.
+/// Takes the pending work, with the entries that were committed after index `seen`.
 #[cfg(any(feature = "v4", feature = "v6"))]
 pub fn ready(raft: &mut RawNode<MemStorage>, seen: u64) -> Option<Ready> {
     let mut ready = raft.has_ready_since(Some(seen)).then(|| raft.ready_since(seen))?;
-    // The flag forgets the entries, in 0.4 too. There something else is on trial.
+    // In 0.4 `must_sync` ignores entries too. Always sync there, to expose a different bug.
     #[cfg(feature = "v4")]
     let (entries, must_sync) = (ready.entries.clone(), true);
     #[cfg(feature = "v6")]
@@ -54,7 +54,7 @@ pub fn ready(raft: &mut RawNode<MemStorage>, seen: u64) -> Option<Ready> {
     Some(Ready { entries, hard: raft.raft.hard_state(), must_sync, messages, committed })
 }
 
-/// What is to be done next.
+/// Takes the pending work.
 #[cfg(not(any(feature = "v4", feature = "v6")))]
 pub fn ready(raft: &mut RawNode<MemStorage>, _: u64) -> Option<Ready> {
     let mut ready = raft.has_ready().then(|| raft.ready())?;
@@ -68,7 +68,7 @@ pub fn ready(raft: &mut RawNode<MemStorage>, _: u64) -> Option<Ready> {
     Some(Ready { entries, hard, must_sync, messages, committed })
 }
 
-/// All entries to this one are applied.
+/// Reports that all entries up to `index` have been applied.
 pub fn applied(raft: &mut RawNode<MemStorage>, index: u64) {
     #[cfg(any(feature = "v4", feature = "v6"))]
     raft.advance_apply(index);
@@ -76,12 +76,12 @@ pub fn applied(raft: &mut RawNode<MemStorage>, index: u64) {
     raft.advance_apply_to(index);
 }
 
-/// The bytes of a message or of an entry.
+/// Encodes a message or an entry.
 pub fn write(message: &impl Protobuf) -> Vec<u8> {
     message.write_to_bytes().expect("it has bytes")
 }
 
-/// What has these bytes.
+/// Decodes a message or an entry.
 pub fn read<M: Protobuf + Default>(bytes: &[u8]) -> M {
     let mut message = M::default();
     message.merge_from_bytes(bytes).expect("it was written so");

@@ -1,4 +1,4 @@
-//! redb on trial: the documents that it has committed are there after a power loss.
+//! Tests redb: committed documents must survive a power loss.
 
 use redb::{Database, ReadableTableMetadata as _, TableDefinition};
 use std::fs::{self, File};
@@ -12,7 +12,7 @@ use tribunal::checkers::Verdict;
 use tribunal::prelude::Outcome;
 use tribunal::{Failure, Trial};
 
-/// Documents by their numbers.
+/// Documents, keyed by number.
 const DOCUMENTS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("documents");
 
 #[tribunal::test(seeds = 400, faults = "power_loss")]
@@ -26,7 +26,7 @@ async fn what_is_committed_is_there(trial: Trial) -> Verdict {
     let acknowledged = history.operations().into_iter();
     let acknowledged = acknowledged.filter(|one| matches!(one.outcome, Outcome::Ok(_)));
     let acknowledged: u64 = acknowledged.map(|one| u64::from(*one.op)).sum();
-    // A server that starts has a database to open.
+    // Retry, because a restarted server needs time to open its database.
     for _ in 0..10 {
         match ask(server, 0).await {
             Ok(kept) if kept >= acknowledged => return Verdict::Holds,
@@ -40,7 +40,7 @@ async fn what_is_committed_is_there(trial: Trial) -> Verdict {
     Verdict::violated("documents", "silent", "long after all faults there is no answer")
 }
 
-/// Makes a database. It gets its name when it is whole: redb refuses one that it had only begun.
+/// Creates a database under a temporary name, because redb cannot open a half-created file.
 fn make(file: &Path) -> Result<(), redb::Error> {
     let new = file.with_extension("new");
     _ = fs::remove_file(&new);
@@ -53,8 +53,8 @@ fn make(file: &Path) -> Result<(), redb::Error> {
     Ok(File::open(file.with_file_name(""))?.sync_all()?)
 }
 
-/// Keeps so many more documents, and says how many there are. The database is open for so long:
-/// each time it grows, and is made as small as it can be when it is closed.
+/// Adds `more` documents, and returns the total. The database is reopened for each request, so the
+/// file grows every time and shrinks again when it is closed.
 fn answer(file: &Path, more: u32) -> Result<u64, redb::Error> {
     let database = Database::open(file)?;
     let write = database.begin_write()?;

@@ -1,4 +1,4 @@
-//! y-octo on trial: a document with a text and a map. Its bugs are frequent and would hide each
+//! Tests y-octo on a document with a text and a map. Its bugs are frequent and would hide each
 //! other, so each scenario uses only the edits and the delivery order that one of them needs.
 
 use std::fmt::{self, Debug, Formatter};

@@ -1,4 +1,4 @@
-//! Yrs on trial: a document with a text, a map and a list.
+//! Tests Yrs on a document with a text, a map and a list.
 
 use std::fmt::{self, Debug, Formatter};
 use tribunal::foreign::document::{Document, DocumentScenario};
@@ -7,7 +7,7 @@ use tribunal::proptest::char::range;
 use yrs::{Array, Doc, GetString, Map, ReadTxn, Text, Transact, Update};
 use yrs::{types::ToJson, updates::decoder::Decode};
 
-/// Places are taken modulo what is there.
+/// An edit. Positions are taken modulo the current length.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 enum Edit {
@@ -19,7 +19,7 @@ enum Edit {
     Pull(u32),
 }
 
-/// An update in the crate's own bytes.
+/// An update in the crate's own encoding.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Bytes(Vec<u8>);

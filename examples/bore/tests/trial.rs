@@ -1,4 +1,4 @@
-//! The tunnel on trial: what goes through it arrives as it was, and it opens again when the faults
+//! Tests the TCP tunnel bore: data passes through it unchanged, and it reopens after the faults
 //! have ended.
 
 use bore_cli::{client::Client, server::Server};
@@ -12,7 +12,7 @@ use tribunal::checkers::Verdict;
 use tribunal::prelude::Outcome;
 use tribunal::{Failure, Trial};
 
-/// The tunnel's door in public, and the service that it leads to.
+/// The tunnel's public port, and the port of the service behind it.
 const DOOR: u16 = 5000;
 const SERVICE: u16 = 8000;
 
@@ -24,8 +24,8 @@ async fn a_tunnel_carries_what_it_is_given(trial: Trial) -> Verdict {
     tunnel(trial).await
 }
 
-/// The inner end only listens. So it does not notice that the outer machine has lost its power, and
-/// waits for ever at a connection that is no more.
+/// The tunnel's client only reads from its control connection. So it does not notice when the
+/// server loses power, and waits forever on a dead connection.
 #[tribunal::test(seeds = 200, faults = "power_loss", expected = "violated")]
 async fn a_tunnel_does_not_survive_a_power_loss(trial: Trial) -> Verdict {
     tunnel(trial).await
@@ -36,7 +36,7 @@ async fn tunnel(trial: Trial) -> Verdict {
     outside.serve(|_| Server::new(DOOR..=DOOR, None).listen());
     trial.node("inside").serve(|_| async {
         tokio::spawn(echo());
-        // As a service manager starts it again.
+        // Restart the client when it exits, as a service manager would.
         loop {
             if let Ok(tunnel) = Client::new("localhost", SERVICE, "outside", DOOR, None).await {
                 _ = tunnel.listen().await;
@@ -66,7 +66,7 @@ async fn tunnel(trial: Trial) -> Verdict {
     Verdict::violated("tunnel", "closed", "long after all faults nothing goes through")
 }
 
-/// The service inside: it answers what it is sent.
+/// The service behind the tunnel: an echo server.
 async fn echo() -> io::Result<()> {
     let listener = TcpListener::bind(("localhost", SERVICE)).await?;
     loop {

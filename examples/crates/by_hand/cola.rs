@@ -1,5 +1,5 @@
-//! What the trial found in cola 0.5.1, again without it, on the crate's public API. Not yet
-//! confirmed by the authors.
+//! Reproduces the bug in cola 0.5.1 without Tribunal, through the crate's public API. The authors
+//! have not confirmed it.
 //!
 //! `docs/found.md` quotes what the crate promises.
 

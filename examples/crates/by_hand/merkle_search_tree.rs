@@ -1,11 +1,11 @@
-//! What the trial found in merkle-search-tree 0.8.0, again without it, on the crate's public API.
-//! Not yet confirmed by the authors.
+//! Reproduces the bug in merkle-search-tree 0.8.0 without Tribunal, through the crate's public API.
+//! The authors have not confirmed it.
 //!
-//! What the crate promises: "a deterministic representation irrespective of insert order".
+//! The crate promises "a deterministic representation irrespective of insert order".
 
 use merkle_search_tree::MerkleSearchTree;
 
-/// The root of a tree with these keys, which is also asked for its root when so many are in.
+/// Returns the root hash of a tree with these keys. It is also computed after `early` insertions.
 fn root(keys: &[&str], early: usize) -> Vec<u8> {
     let mut tree = MerkleSearchTree::<String, u8>::default();
     for (nth, key) in keys.iter().enumerate() {
@@ -17,8 +17,8 @@ fn root(keys: &[&str], early: usize) -> Vec<u8> {
     tree.root_hash().as_ref().to_vec()
 }
 
-/// A page that loses all of its high page to a new one keeps the hash that it had: trees with equal
-/// data have different roots, for ever.
+/// A page that loses its whole high page to a new one keeps a stale hash. Trees with equal data
+/// then have permanently different root hashes.
 #[test]
 fn a_root_depends_on_when_it_was_asked_for() {
     let keys = ["k707", "k231", "k299"];

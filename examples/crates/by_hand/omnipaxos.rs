@@ -1,7 +1,7 @@
-//! What the trial found in omnipaxos 0.2.4, again without it: on the crate's public API and its own
-//! `MemoryStorage`. Not yet confirmed by the authors.
+//! Reproduces the bugs in omnipaxos 0.2.4 without Tribunal, through the crate's public API and its
+//! own `MemoryStorage`. The authors have not confirmed them.
 //!
-//! `docs/found.md` quotes what the crate demands.
+//! `docs/found.md` quotes what the crate requires.
 
 use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::messages::{Message, sequence_paxos::PaxosMsg};
@@ -19,7 +19,7 @@ struct Cluster {
     sync: Option<Message<Value>>,
 }
 
-/// The name of a message's kind.
+/// Returns the name of a message's variant.
 fn kind(message: &Message<Value>) -> &'static str {
     let Message::SequencePaxos(message) = message else { return "" };
     match message.msg {
@@ -31,7 +31,7 @@ fn kind(message: &Message<Value>) -> &'static str {
 }
 
 impl Cluster {
-    /// With what each server has promised before it starts; nobody has if this is its first time.
+    /// Starts the servers, each with the ballot that it has promised, or `None` on a first start.
     fn new(promised: [Option<Ballot>; 3]) -> Self {
         let server = |pid: u64| {
             let mut storage = MemoryStorage::default();
@@ -53,7 +53,7 @@ impl Cluster {
         &mut self.servers[pid as usize - 1]
     }
 
-    /// Delivers everything in order, but for one kind of message to or from server 1.
+    /// Delivers all messages in order, but drops those of kind `lost` to or from server 1.
     fn deliver(&mut self, lost: &str) {
         loop {
             let mut post = Vec::new();
@@ -84,7 +84,7 @@ impl Cluster {
         }
     }
 
-    /// Server 3 leads, and is asked for these.
+    /// Appends `values` at the leader, server 3.
     fn append(&mut self, values: &[u64], lost: &str) {
         for value in values {
             self.server(3).append(Value(*value)).expect("nobody reconfigures");
@@ -102,27 +102,27 @@ impl Cluster {
     }
 }
 
-/// An AcceptSync that arrives once more, while its receiver prepares again, takes the log back to
-/// where it was then: two servers have decided different entries at one index.
+/// A duplicate AcceptSync that arrives while its receiver is preparing again rolls the log back.
+/// Two servers then decide different entries at one index.
 #[test]
 fn an_accept_sync_that_comes_twice_overwrites_decided_entries() {
     let mut cluster = Cluster::new([None; 3]);
     cluster.ticks(40);
     assert_eq!(cluster.servers[0].get_current_leader().map(|(pid, _)| pid), Some(3));
     cluster.append(&[1], "nothing");
-    // Server 1 misses a message, notices with the next one, and is synchronised.
+    // Server 1 misses a message, notices the gap at the next one, and is resynchronised.
     cluster.append(&[2], "AcceptDecide");
     cluster.append(&[3], "nothing");
     let old = cluster.sync.clone().expect("it was synchronised");
-    // Server 2 is away: 4 and 5 are decided by 1 and 3.
+    // Server 2 is down, so servers 1 and 3 decide the values 4 and 5.
     cluster.up = vec![1, 3];
     cluster.append(&[4, 5], "nothing");
     assert_eq!(cluster.decided(3), [1, 2, 3, 4, 5]);
-    // Server 1 misses another one. Its Promise is under way when the old AcceptSync comes again.
+    // Server 1 misses another message. The old AcceptSync arrives while its Promise is in flight.
     cluster.append(&[6], "AcceptDecide");
     cluster.append(&[7], "Promise");
     cluster.server(1).handle_incoming(old);
-    // Server 3 is lost, and 1 and 2 go on.
+    // Server 3 fails, and servers 1 and 2 continue.
     cluster.up = vec![1, 2];
     cluster.ticks(600);
     for value in [8, 9, 10] {
@@ -134,13 +134,13 @@ fn an_accept_sync_that_comes_twice_overwrites_decided_entries() {
     assert!(both.clone().any(|(a, b)| a != b), "mended? 1 has {one:?}, 3 has {three:?}");
 }
 
-/// All servers lose power as server 3 begins to lead, and only its own disk has that promise. The
-/// others elect server 2, whose ballot is lower. Server 3 ignores it for good, though nothing is
-/// lost any more, and what its clients append is never decided.
+/// All servers lose power just as server 3 becomes leader, and only its own disk has that promise.
+/// The others elect server 2, whose ballot is lower. Server 3 ignores it forever, although no more
+/// messages are lost, so its clients' entries are never decided.
 #[test]
 fn a_server_that_has_promised_more_never_follows() {
     let higher = Ballot { config_id: 1, n: 1, priority: 0, pid: 3 };
-    let none = Ballot::default(); // as it stands on the disks of servers that have started
+    let none = Ballot::default(); // what a server stores on its first start
     let mut cluster = Cluster::new([Some(none), Some(none), Some(higher)]);
     cluster.ticks(100);
     assert_eq!(cluster.servers[0].get_current_leader().map(|(pid, _)| pid), Some(2));

@@ -1,14 +1,14 @@
-//! What the trial found in raft-io 1.0.0, again without it: on the crate's public API and its own
-//! `MemoryLog`. Not yet confirmed by the authors.
+//! Reproduces the bug in raft-io 1.0.0 without Tribunal, through the crate's public API and its own
+//! `MemoryLog`. The authors have not confirmed it.
 //!
-//! `docs/found.md` quotes what the crate demands. Here nothing is doubled or overtaken, and nothing
-//! crashes.
+//! `docs/found.md` quotes what the crate requires. No message is duplicated or reordered here, and
+//! nothing crashes.
 
 use raft_io::{Action, Event, LogEntry, Message, RaftConfig, RaftLog, RaftNode};
 
 struct Cluster {
     nodes: Vec<RaftNode>,
-    /// Who hears each other.
+    /// The nodes that can reach each other.
     group: Vec<u64>,
     post: Vec<(u64, u64, Message)>,
 }
@@ -32,7 +32,7 @@ impl Cluster {
         (0..ticks).for_each(|_| ids.iter().for_each(|id| self.step(*id, Event::Tick)));
     }
 
-    /// Time goes on for these, and for `id` last, until that one leads.
+    /// Ticks `others` and then `id`, until `id` is the leader.
     fn elect(&mut self, id: u64, others: &[u64]) {
         for _ in 0..500 {
             if self.nodes[id as usize - 1].is_leader() {
@@ -50,8 +50,8 @@ impl Cluster {
     }
 }
 
-/// A new leader changes the members before it has committed anything in its term: the schedule that
-/// Raft's author described in 2015. Two majorities that do not meet commit different entries.
+/// A new leader changes the membership before committing an entry in its term, the schedule that
+/// Raft's author described in 2015. Two disjoint majorities commit different entries.
 #[test]
 fn two_members_changes_commit_at_one_index() {
     let node = |id| RaftNode::new(RaftConfig::new(id, 1..=4));
@@ -68,7 +68,7 @@ fn two_members_changes_commit_at_one_index() {
     cluster.group = vec![2, 3];
     cluster.step(2, Event::RemoveServer(1));
     cluster.ticks(6, &[2]);
-    // Node 1 comes back and meets node 4 alone: 1 and 4 of {1, 3, 4}.
+    // Node 1 reconnects to node 4 only: 1 and 4 are a majority of {1, 3, 4}.
     cluster.group = vec![1, 4];
     cluster.ticks(60, &[1, 4]);
     cluster.elect(1, &[4]);

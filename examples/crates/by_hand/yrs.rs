@@ -1,12 +1,12 @@
-//! What the trial found in yrs 0.28.2, again without it, on the crate's public API. Not yet
-//! confirmed by the authors.
+//! Reproduces the bug in yrs 0.28.2 without Tribunal, through the crate's public API. The authors
+//! have not confirmed it.
 //!
 //! `docs/found.md` quotes what the crate promises.
 
 use yrs::updates::decoder::Decode;
 use yrs::{Doc, GetString, Map, ReadTxn, Text, Transact, TransactionMut, Update};
 
-/// One edit, and its update.
+/// Makes an edit, and returns its update.
 fn edit(doc: &Doc, edit: impl FnOnce(&mut TransactionMut<'_>)) -> Vec<u8> {
     let mut txn = doc.transact_mut();
     edit(&mut txn);
@@ -18,8 +18,8 @@ fn apply(doc: &Doc, update: &[u8]) {
     doc.transact_mut().apply_update(update).expect("it is an update of this document");
 }
 
-/// Four updates of two authors. In some orders a fresh document keeps one of them waiting for what
-/// it has already, and a part of the text is missing.
+/// Applies four updates from two authors to a new document. In some orders, one stays pending
+/// although its dependencies have arrived, and part of the text is missing.
 #[test]
 fn four_updates_in_some_orders_leave_text_out() {
     let (one, two) = (Doc::with_client_id(1), Doc::with_client_id(3));
@@ -40,7 +40,7 @@ fn four_updates_in_some_orders_leave_text_out() {
     let mut wrong = Vec::new();
     for order in (0..256).map(|n| [n / 64, n / 16 % 4, n / 4 % 4, n % 4]) {
         if (0..4).any(|nth| !order.contains(&nth)) {
-            continue; // not all four
+            continue; // not a permutation
         }
         let fresh = Doc::with_client_id(2);
         order.iter().for_each(|nth| apply(&fresh, updates[*nth]));

@@ -1,1 +1,1 @@
-//! Nothing: see Cargo.toml.
+//! An empty library. See Cargo.toml for the purpose of this package.

@@ -17,17 +17,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 
-/// Tickets by their buyers.
+/// Each buyer's ticket number.
 const TICKETS: TableDefinition<'_, &str, u64> = TableDefinition::new("tickets");
 
-/// How long a desk waits for the counter, and how often it asks.
+/// A desk's timeout for the counter, and its number of attempts.
 const PATIENCE: Duration = Duration::from_millis(200);
 const TRIES: u32 = 4;
 
-/// Mistakes that are easily made.
+/// A bug to plant in the service.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mistake {
-    /// None.
+    /// The correct service.
     None,
     /// The counter answers before the ticket is on its disk.
     AnswersFirst,
@@ -67,7 +67,7 @@ impl Counter {
         Ok(self.tickets.begin_read()?.open_table(TICKETS)?.len()?)
     }
 
-    /// The buyer's ticket: a new one for a new buyer.
+    /// Returns the buyer's ticket, issuing a new one to a new buyer.
     async fn ticket(&self, buyer: &str) -> Result<u64, Failure> {
         let seen = self.sold()?;
         if self.mistake == Mistake::LooksThenGives {
@@ -91,7 +91,7 @@ impl Counter {
     }
 }
 
-/// Takes a moment.
+/// Stands in for slow work, during which other requests can run.
 async fn print_ticket() {
     tokio::time::sleep(Duration::from_millis(5)).await;
 }
@@ -102,7 +102,7 @@ fn start_again(error: Failure) -> String {
     std::process::exit(1);
 }
 
-/// Serves the counter, whose database is that file.
+/// Serves the counter, with its database in `file`.
 ///
 /// # Errors
 /// If the file or the address cannot be used.
@@ -128,7 +128,7 @@ struct Desk {
 }
 
 impl Desk {
-    /// Buys a ticket: a counter that does not answer is asked again.
+    /// Buys a ticket, and retries if the counter does not answer.
     async fn sell(&self, buyer: &str) -> Result<String, Failure> {
         let mut tries = 0;
         loop {
@@ -148,7 +148,7 @@ impl Desk {
     }
 }
 
-/// Serves a desk, which asks that counter.
+/// Serves a desk, which forwards purchases to the counter.
 ///
 /// # Errors
 /// If the address cannot be used.

@@ -6,7 +6,7 @@ use tribunal::checkers::Verdict;
 use tribunal::prelude::{Deserialize, Outcome, Serialize, Strategy};
 use tribunal::{Client, Failure, Trial};
 
-/// Somebody buys a ticket.
+/// A ticket purchase.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Buy(u8);

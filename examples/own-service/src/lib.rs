@@ -1,7 +1,7 @@
-//! A small key-value server in plain tokio: numbers under names, kept in a log file.
+//! A small key-value server in plain tokio. It maps names to numbers, and stores them in a log.
 //!
-//! A line is a request: `put NAME NUMBER` is answered by `done`, `get NAME` by the number, or by
-//! `none`. The log holds every put; a server that starts reads it again.
+//! Each request is one line: `put NAME NUMBER` returns `done`, and `get NAME` returns the number or
+//! `none`. Every put is appended to the log, which the server replays when it starts.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -16,20 +16,20 @@ use tokio::net::{TcpListener, TcpStream};
 /// When a put is written to the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Writes {
-    /// Before it is answered.
+    /// Before the put is acknowledged.
     First,
-    /// In a batch, after it is answered: fast, and wrong.
+    /// In a batch, after the put is acknowledged. This is faster, but a crash can lose the put.
     Later,
 }
 
-/// How long a batch collects puts.
+/// The interval between batched writes.
 const TOGETHER: Duration = Duration::from_millis(50);
 
-/// The numbers, and the log that they come from.
+/// An in-memory map, backed by an append-only log.
 pub struct Store {
     numbers: BTreeMap<String, u32>,
     log: File,
-    /// Lines that are not in the log yet.
+    /// Buffered lines that have not been written to the log yet.
     waiting: String,
 }
 
@@ -44,8 +44,8 @@ impl Store {
         // Drop a torn last line, or the next put would be appended to it and be lost.
         bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1));
 
-        // The log may have lines that a crash kept from being synced. A synced copy makes them
-        // durable before any client sees them.
+        // After a crash, the log may have unsynced lines. Writing a synced copy makes them durable
+        // before any client sees them.
         let copy = folder.join("log.new");
         let mut log = File::create(&copy)?;
         log.write_all(&bytes)?;
@@ -63,16 +63,16 @@ impl Store {
         Ok(Self { numbers, log, waiting: String::new() })
     }
 
-    /// The number under a name.
+    /// Returns the number stored under `name`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<u32> {
         self.numbers.get(name).copied()
     }
 
-    /// Stores a number.
+    /// Stores `number` under `name`.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the log cannot be written.
     pub fn put(&mut self, name: &str, number: u32, writes: Writes) -> io::Result<()> {
         self.waiting.push_str(&format!("{name} {number}\n"));
         if writes == Writes::First {
@@ -82,10 +82,10 @@ impl Store {
         Ok(())
     }
 
-    /// Writes the waiting lines to the log.
+    /// Appends the buffered lines to the log, and syncs it.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the log cannot be written.
     pub fn write(&mut self) -> io::Result<()> {
         if !self.waiting.is_empty() {
             self.log.write_all(self.waiting.as_bytes())?;
@@ -96,10 +96,10 @@ impl Store {
     }
 }
 
-/// Serves the store of a folder, until something fails.
+/// Serves the store in `folder` until an error occurs.
 ///
 /// # Errors
-/// If the folder or the address cannot be used.
+/// If the directory or the address cannot be used.
 pub async fn serve(address: SocketAddr, folder: &Path, writes: Writes) -> io::Result<()> {
     let store = Arc::new(Mutex::new(Store::open(folder)?));
     if writes == Writes::Later {
@@ -152,10 +152,10 @@ async fn answer(stream: TcpStream, store: &Mutex<Store>, writes: Writes) -> io::
     Ok(())
 }
 
-/// Sends one request to a server.
+/// Sends one request to a server, and returns its response.
 ///
 /// # Errors
-/// If it does not answer.
+/// If the connection fails or closes before the response.
 pub async fn ask(address: SocketAddr, request: &str) -> io::Result<String> {
     let stream = TcpStream::connect(address).await?;
     let (input, mut output) = tokio::io::split(stream);

@@ -6,7 +6,7 @@ use tribunal::checkers::{Keyed, Verdict, linearizable};
 use tribunal::prelude::{Deserialize, Serialize, Strategy, prop_oneof};
 use tribunal::{Client, Failure, Trial};
 
-/// What clients ask.
+/// A client's operation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 enum Op {

@@ -4,7 +4,7 @@ use payments::{Dedup, api, ledger};
 use tribunal::prelude::{Deserialize, Outcome, Serialize, Strategy, Verdict};
 use tribunal::{Failure, Request, Trial};
 
-/// A payment of so many cents.
+/// A payment, in cents.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 struct Pay(u32);

@@ -1,5 +1,5 @@
-//! SQLite on trial: what it has committed is there after a power loss, if it is asked to sync for
-//! that.
+//! Tests SQLite: committed transactions survive a power loss, provided that it is configured to
+//! sync enough.
 
 use rusqlite::Connection;
 use std::io;
@@ -16,9 +16,9 @@ async fn extra_keeps_what_is_committed(trial: Trial) -> Verdict {
     notes(trial, "extra").await
 }
 
-/// The default. A commit deletes the journal and does not sync its folder, so a power loss soon
-/// after it can bring the journal back: then the next start undoes the commit. SQLite's manual says
-/// so, at `PRAGMA synchronous`.
+/// `FULL` is the default. A commit deletes the journal without syncing its directory, so a power
+/// loss can bring the journal back, and the next start rolls the commit back. SQLite's manual
+/// documents this under `PRAGMA synchronous`.
 #[tribunal::test(seeds = 200, faults = "power_loss", expected = "violated")]
 async fn full_can_lose_the_last_commit(trial: Trial) -> Verdict {
     notes(trial, "full").await
@@ -44,7 +44,7 @@ async fn notes(trial: Trial, synchronous: &'static str) -> Verdict {
     }
 }
 
-/// Asks how many notes there are.
+/// The request that only counts the notes.
 const COUNT: u32 = u32::MAX;
 
 fn open(folder: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
@@ -54,7 +54,7 @@ fn open(folder: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
     Ok(database)
 }
 
-/// Keeps a note, and says how many there are.
+/// Stores a note, and returns the number of notes.
 fn answer(database: &Connection, note: u32) -> rusqlite::Result<u32> {
     if note != COUNT {
         database.execute("insert into notes values (?1)", [note])?;

@@ -1,4 +1,4 @@
-//! gRPC on trial, with tonic: its own health service answers every call, once or not at all.
+//! Tests gRPC with tonic's own health service: every call that succeeds must report `Serving`.
 
 use tonic::transport::{Endpoint, Server};
 use tonic_health::ServingStatus::Serving;
