@@ -10,9 +10,9 @@ use std::{env, io};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
-/// How the server is started, and how a client asks it: all that the trial has to know.
+/// How the server is started, and how clients call it.
 struct Own {
-    /// A flag of the server.
+    /// Whether to pass `--promptly` to the server.
     promptly: bool,
 }
 
