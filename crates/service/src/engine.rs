@@ -1,5 +1,5 @@
 //! The engine for services. It generates cases from what the test's body declares, and runs each in
-//! a new process of the same program.
+//! a new process, which a fork server makes from the same program.
 
 use crate::roles::{BEFORE, CASE, open, role};
 use crate::scenario::ServiceCase;
@@ -8,21 +8,23 @@ use crate::{KINDS, NAME, stage};
 use checkers::Verdict;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use serde::{Deserialize, Serialize};
-use std::fs;
+use std::cell::RefCell;
 use std::future::Future;
 use std::io::{self, BufRead as _, Read as _};
-use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use worker::child::exit_with_host;
 use worker::protocol::MAX_LINE;
-use worker::{Answer, Worker};
+use worker::{Answer, Silence, Worker};
 use world::Faults;
 
 pub use crate::scenario::Service;
+
+/// How long a case's process may take after its deadline, to collect stacks or source lines.
+const REPORT_TIME: Duration = Duration::from_secs(60);
+/// The number of consecutive cases that may reach their deadline before the rest are not run.
+const MAX_TIMEOUTS: u32 = 3;
 
 /// The settings for a case's process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,15 +41,14 @@ pub struct Limits {
 struct Request {
     /// The case, as TOML.
     case: String,
-    /// The parent of the nodes' folders.
-    folder: PathBuf,
-    /// Whether to keep every event.
+    deadline: Duration,
+    /// Whether to return every event.
     recording: bool,
     /// Whether to capture the service's `tracing` events.
     logs: bool,
 }
 
-/// The engine, which starts a process for each case.
+/// The engine, which has a fork server for each case that is running.
 #[derive(Debug)]
 struct Processes {
     program: PathBuf,
@@ -56,27 +57,15 @@ struct Processes {
     /// The test's path.
     name: String,
     limits: Limits,
-    /// The parent of all cases' folders. It is removed on drop.
-    folder: PathBuf,
-    cases: AtomicU64,
-    /// Processes that were started in advance, to hide their startup time.
-    next: Mutex<Vec<Worker>>,
-}
-
-/// Returns this process's temporary directory.
-fn folder() -> PathBuf {
-    std::env::temp_dir().join(format!("tribunal-{:07}", std::process::id()))
-}
-
-/// Makes this process clean up and exit when the test that started it does.
-pub(crate) fn end_with_test() {
-    exit_with_host(|| remove(&folder()));
+    idle: Mutex<Vec<Worker>>,
+    /// The number of consecutive cases that have reached the deadline, and the last one's outcome.
+    timeouts: Mutex<(u32, Option<Outcome>)>,
 }
 
 /// Returns the service that a test's body declares, and the engine for its cases.
 ///
 /// # Errors
-/// If the body never starts its clients, or the temporary directory cannot be created.
+/// If the body never starts its clients.
 pub fn campaign<F, Fut>(
     name: &str,
     body: &F,
@@ -88,44 +77,55 @@ where
 {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let home = std::env::current_dir().map_err(|error| error.to_string())?;
-    let folder = folder();
-    fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    let (name, cases, next) = (name.to_owned(), AtomicU64::new(0), Mutex::default());
-    let processes = Processes { program, home, name, limits, folder, cases, next };
-    let declared = alone(|| stage::declare(&processes.name, body, &processes.folder.join("body")));
-    let service = declared.map_err(|why| format!("{}: {why}", processes.name))?;
-    Ok((service, Arc::new(processes)))
+    let service = stage::declare(name, body, Some(limits.deadline));
+    let service = service.map_err(|why| format!("{name}: {why}"))?;
+    let (name, idle, timeouts) = (name.to_owned(), Mutex::default(), Mutex::default());
+    Ok((service, Arc::new(Processes { program, home, name, limits, idle, timeouts })))
 }
 
-/// Reads one case from the parent process, runs it, and sends back the result.
+/// Runs the cases that the parent process sends, each in a forked process, until it hangs up.
 ///
 /// # Errors
-/// If the request cannot be read, or the result cannot be sent.
+/// If a process cannot be forked, or a result cannot be sent.
 pub fn answer<F, Fut>(body: &F) -> io::Result<()>
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    let mut host = open(CASE)?;
-    let mut line = String::new();
-    if io::stdin().lock().take(MAX_LINE as u64).read_line(&mut line)? == 0 {
-        // This process was started in advance, and the campaign has ended.
-        return Ok(());
-    }
-    let Request { case, folder, recording, logs } = serde_json::from_str(&line)?;
-    if logs {
-        stage::capture_logs();
-    }
-    let all = folder.parent().map(Path::to_owned).unwrap_or_default();
-    // If the campaign is killed, it cannot clean up.
-    exit_with_host(move || remove(&all));
-    let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
-        Ok(case) => alone(|| stage::run(body, &case, &folder, recording)),
-        Err(error) => {
-            (Outcome::violated("engine", "no such case", error.message()), Record::default())
+    let host = RefCell::new(open(CASE)?);
+    let answer_one = || {
+        let mut line = String::new();
+        io::stdin().lock().take(MAX_LINE as u64).read_line(&mut line)?;
+        let Request { case, deadline, recording, logs } = serde_json::from_str(&line)?;
+        if logs {
+            stage::capture_logs();
         }
+        let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
+            Ok(case) => stage::run(body, &case, recording, Some(deadline)),
+            Err(error) => unknown(format!("the case cannot be read: {}", error.message())),
+        };
+        host.borrow_mut().send(&Answer { outcome, record })
     };
-    host.send(&Answer { outcome, record })
+    loop {
+        let status = stage::fork_each(|| answer_one().is_ok())?;
+        if status.success() {
+            return Ok(());
+        }
+        host.borrow_mut().send(&Answer { outcome: died(status), record: Record::default() })?;
+    }
+}
+
+/// Returns the outcome of a case whose process has died. Only a fault is the program's doing.
+fn died(status: ExitStatus) -> Outcome {
+    let text = format!("the case's process died ({status})");
+    match ["SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGABRT"].iter().any(|s| text.contains(s)) {
+        true => Outcome::violated("worker", "died", text + ", as in a stack overflow"),
+        false => Outcome::unknown(text),
+    }
+}
+
+fn unknown(why: String) -> (Outcome, Record) {
+    (Outcome::unknown(why), Record::default())
 }
 
 /// Runs a saved case in this process, with no time limit, and returns its verdict. This is for
@@ -141,57 +141,58 @@ where
     let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
     let saved: explorer::Repro<ServiceCase> = toml::from_str(&text)
         .map_err(|error| format!("{}: {}", path.display(), error.message()))?;
-    // A path's length can affect a run, so use one like that of any other case.
-    let (outcome, _) = alone(|| stage::run(body, &saved.case, &folder().join("0000000"), false));
-    remove(&folder());
-    Ok(outcome.verdict)
+    Ok(stage::run(body, &saved.case, false, None).0.verdict)
 }
 
-/// Runs a function on a new thread. A thread's hash maps take their seed from the first one that it
-/// creates, which must happen inside the simulation.
-fn alone<T: Send>(run: impl FnOnce() -> T + Send) -> T {
-    std::thread::scope(|scope| scope.spawn(run).join().unwrap_or_else(|panic| resume_unwind(panic)))
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Processes {
-    fn start(&self, loud: bool) -> io::Result<Worker> {
+    fn start(&self, loud: bool) -> Result<Worker, String> {
         let mut command = role(&self.program, &self.name, CASE);
         command.current_dir(&self.home);
         command.stderr(if loud { Stdio::inherit() } else { Stdio::null() });
-        Worker::start(&mut command)
+        stage::disable_aslr(&mut command);
+        let mut worker = Worker::start(&mut command).map_err(|error| error.to_string())?;
+        worker.greet(CASE, false, BEFORE)?;
+        Ok(worker)
     }
 
-    fn next(&self) -> MutexGuard<'_, Vec<Worker>> {
-        self.next.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
+    #[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
     fn run_case(&self, case: &str, recording: bool, logs: bool) -> (Outcome, Record) {
-        let number = self.cases.fetch_add(1, Ordering::Relaxed);
-        let folder = self.folder.join(format!("{number:07}"));
-        let request = Request { case: case.to_owned(), folder, recording, logs };
-        let ran = self.run(&request);
-        remove(&request.folder);
-        ran.unwrap_or_else(|why| {
-            let verdict = Verdict::Unknown(format!("no process for a case: {why}"));
-            (Outcome { verdict, ..Outcome::violated("", "", "") }, Record::default())
-        })
+        if let (MAX_TIMEOUTS.., Some(outcome)) = &*lock(&self.timeouts) {
+            return (outcome.clone(), Record::default());
+        }
+        let (deadline, start) = (self.limits.deadline, std::time::Instant::now());
+        let request = Request { case: case.to_owned(), deadline, recording, logs };
+        let (outcome, record) = self.run(&request).unwrap_or_else(unknown);
+        let mut timeouts = lock(&self.timeouts);
+        *timeouts = match outcome.verdict {
+            Verdict::Unknown(_) if start.elapsed() > deadline => {
+                (timeouts.0 + 1, Some(outcome.clone()))
+            }
+            _ => (0, None),
+        };
+        (outcome, record)
     }
 
     fn run(&self, request: &Request) -> Result<(Outcome, Record), String> {
         // The run that captures logs repeats another, whose output has been shown.
-        let ready = if request.logs { None } else { self.next().pop() };
-        let ready = ready.map_or_else(|| self.start(self.limits.loud && !request.logs), Ok);
-        let mut worker = ready.map_err(|error| error.to_string())?;
-        if !request.logs
-            && let Ok(next) = self.start(self.limits.loud)
-        {
-            self.next().push(next);
+        let muted = request.logs && self.limits.loud;
+        let idle = if muted { None } else { lock(&self.idle).pop() };
+        let worker = idle.map_or_else(|| self.start(self.limits.loud && !muted), Ok);
+        let mut worker = worker.map_err(|why| format!("no process for a case: {why}"))?;
+        let answer = worker.ask(request, request.deadline.saturating_add(REPORT_TIME));
+        let Answer { outcome, record } = answer.map_err(|silence| match silence {
+            Silence::Deadline(time) => format!("the case's process did not answer within {time:?}"),
+            Silence::Ended(how) => format!("the process that forks cases died ({how})"),
+            Silence::Nonsense(what) => format!("the case's process sent {what}"),
+        })?;
+        if !muted {
+            lock(&self.idle).push(worker);
         }
-        worker.greet(CASE, false, BEFORE)?;
-        Ok(match worker.ask(request, self.limits.deadline) {
-            Ok(Answer { outcome, record }) => (outcome, record),
-            Err(silence) => (silence.outcome(), Record::default()),
-        })
+        Ok((outcome, record))
     }
 }
 
@@ -231,15 +232,4 @@ impl Engine for Processes {
         }
         (outcome, record)
     }
-}
-
-impl Drop for Processes {
-    fn drop(&mut self) {
-        remove(&self.folder);
-    }
-}
-
-/// Removes a folder, if it exists.
-fn remove(folder: &Path) {
-    let _gone = fs::remove_dir_all(folder);
 }

@@ -12,9 +12,8 @@
 //! 2. The trial. It runs the body without faults, up to the point where the body hands operations
 //!    to clients, to learn what the body declares. That becomes a [`scenario`], whose cases
 //!    `engine` runs.
-//! 3. One process for each case (`stage`). Statics, hasher seeds and `select!` state therefore do
-//!    not leak between runs, and a run that never yields can be killed. The next process starts
-//!    while the previous one runs.
+//! 3. A fork server, which runs each case in a child process (`stage`). Statics, hasher seeds and
+//!    heap addresses therefore start out the same in every run.
 //! 4. The command line for the test's saved cases.
 //!
 //! The body sees the API in [`trial`]. Its operations are typed there, and untyped in cases.

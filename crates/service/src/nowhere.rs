@@ -6,13 +6,23 @@ use explorer::{Outcome, Record};
 use node::NodeId;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus};
+use std::time::Duration;
 
 const WHY: &str = "trials of services need Linux with glibc: use a container";
 
+pub(crate) use std::process::exit;
+
 pub(crate) fn capture_logs() {}
 
-pub(crate) fn declare<F, Fut>(_: &str, _: &F, _: &Path) -> Result<Service, String>
+pub(crate) fn disable_aslr(_: &mut Command) {}
+
+pub(crate) fn fork_each(_: impl Fn() -> bool) -> std::io::Result<ExitStatus> {
+    Err(std::io::Error::other(WHY))
+}
+
+pub(crate) fn declare<F, Fut>(_: &str, _: &F, _: Option<Duration>) -> Result<Service, String>
 where
     F: Fn(Trial) -> Fut,
     Fut: Future<Output: Judgement>,
@@ -20,7 +30,12 @@ where
     Err(WHY.to_owned())
 }
 
-pub(crate) fn run<F, Fut>(body: &F, _: &ServiceCase, _: &Path, _: bool) -> (Outcome, Record)
+pub(crate) fn run<F, Fut>(
+    body: &F,
+    _: &ServiceCase,
+    _: bool,
+    _: Option<Duration>,
+) -> (Outcome, Record)
 where
     F: Fn(Trial) -> Fut,
     Fut: Future<Output: Judgement>,

@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::{self, Stdio};
 use std::time::Duration;
-use worker::child::Host;
+use worker::child::{Host, exit_with_host};
 use worker::{Silence, Worker};
 
 /// The environment variable that holds the role. It is unset in the process that cargo starts.
@@ -85,15 +85,21 @@ pub fn open(role: &str) -> io::Result<Host> {
     // libtest may have printed the test's name without a newline.
     io::stdout().write_all(b"\n")?;
     if role == TRIAL {
-        crate::engine::end_with_test();
+        exit_with_host(exit);
     }
     Host::connect(role)
+}
+
+/// Ends this process. Unlike std's `exit`, this works after a simulated node has called that.
+pub fn exit(status: i32) -> ! {
+    let _closed = io::stdout().flush();
+    crate::stage::exit(status)
 }
 
 /// Returns the command that runs one test of `program` in this role.
 pub fn role(program: &Path, name: &str, role: &str) -> process::Command {
     let mut command = process::Command::new(program);
-    command.args([within(name), "--exact", "--nocapture"]).env(ROLE, role);
+    command.args([within(name), "--exact", "--include-ignored", "--nocapture"]).env(ROLE, role);
     command
 }
 

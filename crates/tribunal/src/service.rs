@@ -56,13 +56,14 @@ pub use service::{Options, Request};
 
 use crate::explored::{Again, Explored, Show, root, trial};
 use explorer::{Broken, Budget, Expected, Narrow, SeedToken, repro};
-use service::roles::{self, ARGUMENTS, CASE, COMMAND, DEBUG, ROLE, TRIAL, Told, open, within};
+use service::roles::{
+    self, ARGUMENTS, CASE, COMMAND, DEBUG, ROLE, TRIAL, Told, exit, open, within,
+};
 use service::{Limits, report};
 use std::future::Future;
 use std::io::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::process::exit;
 use std::sync::Arc;
 use std::time::Duration;
 

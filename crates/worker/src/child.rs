@@ -32,13 +32,12 @@ impl Host {
     }
 }
 
-/// Runs `clean_up` and exits once the host has closed our standard input, however the host ends.
+/// Calls `exit` once the host has closed our standard input, however the host ends.
 #[expect(clippy::disallowed_methods, reason = "the thread is no part of a run")]
-pub fn exit_with_host(clean_up: impl FnOnce() + Send + 'static) {
-    std::thread::spawn(|| {
+pub fn exit_with_host(exit: fn(i32) -> !) {
+    std::thread::spawn(move || {
         if os::wait_for_hangup().is_ok() {
-            clean_up();
-            std::process::exit(1);
+            exit(1);
         }
     });
 }

@@ -41,7 +41,15 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let absolute = path.canonicalize().map_err(|error| Failure::unreadable(&path, &error))?;
     let debugger = arguments.debugger.clone().map_or_else(find_debugger, Ok)?;
     let mut command = Command::new(&debugger);
-    command.args(&arguments.rest).arg(if debugger.contains("lldb") { "--" } else { "--args" });
+    let is_lldb = debugger.contains("lldb");
+    if header.engine.as_deref() == Some(services::ENGINE) {
+        // The simulated kernel catches system calls with this signal.
+        command.args(match is_lldb {
+            true => ["-O", "process handle --stop false --notify false --pass true SIGSYS"],
+            false => ["-iex", "handle SIGSYS nostop noprint pass"],
+        });
+    }
+    command.args(&arguments.rest).arg(if is_lldb { "--" } else { "--args" });
     match header.engine.as_deref() {
         None => {
             repros::scenario(registry, name, &path)?;

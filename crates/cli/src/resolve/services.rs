@@ -33,7 +33,7 @@ pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> 
     let arguments = serde_json::json!({ "words": words, "here": here.to_string_lossy() });
     let mut command = Command::new(build_test(package, target, &[])?);
     command
-        .args([test, "--exact", "--nocapture"])
+        .args([test, "--exact", "--include-ignored", "--nocapture"])
         .current_dir(package)
         .env("TRIBUNAL_ROLE", "command")
         .env("TRIBUNAL_ARGUMENTS", arguments.to_string())

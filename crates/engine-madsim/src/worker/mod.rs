@@ -18,7 +18,7 @@ use worker::protocol::MAX_LINE;
 /// If the input or the output fails, or a line is not a request.
 pub fn main(scenarios: &[Box<dyn AnyScenario>]) -> io::Result<()> {
     let mut host = Host::connect(WORKER)?;
-    exit_with_host(|| ());
+    exit_with_host(std::process::exit);
     let mut input = io::stdin().lock();
     let mut line = String::new();
     loop {

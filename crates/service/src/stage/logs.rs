@@ -19,7 +19,7 @@ pub(crate) fn capture_logs() {
 }
 
 /// Installs the subscriber on this thread, if logs are being captured.
-pub(super) fn install() {
+fn install() {
     CAPTURE.get().into_iter().flatten().for_each(Capture::install_on_this_thread);
 }
 

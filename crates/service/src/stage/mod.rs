@@ -8,6 +8,7 @@
 //! - `panics`: the panic hook
 //! - `probes`: `mark` and `buggify`
 //! - `logs`: the service's own `tracing` events
+//! - `trace`: the events and the digest
 //! - `brief`: shortens the trace
 
 mod adversary;
@@ -19,7 +20,9 @@ mod panics;
 mod probes;
 mod run;
 mod state;
+mod trace;
 
+pub(crate) use kernel::{disable_aslr, exit, fork_each};
 pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
 pub(crate) use state::Stage;

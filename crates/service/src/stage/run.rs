@@ -3,7 +3,7 @@
 use super::adversary::drive;
 use super::block_on;
 use super::brief::brief;
-use super::state::Stage;
+use super::state::{Stage, State};
 use super::{logs, panics, probes};
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Trial};
@@ -12,12 +12,11 @@ use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
 use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::Builder;
-use world::{Faults, Network};
+use world::Faults;
 
 /// How often a body may wake up after the default time limit, before it counts as stuck.
 const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
@@ -26,18 +25,21 @@ const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 ///
 /// # Errors
 /// If the body ends or fails before that.
-pub(crate) fn declare<F, Fut>(name: &str, body: &F, folder: &Path) -> Result<Service, String>
+pub(crate) fn declare<F, Fut>(
+    name: &str,
+    body: &F,
+    deadline: Option<Duration>,
+) -> Result<Service, String>
 where
-    F: Fn(Trial) -> Fut,
+    F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    let (network, sync) = (Network::default(), Duration::ZERO);
-    let config = Config { seed: 0, network, sync, sources: None };
-    let (stage, verdict) = kernel::simulate(config, || {
-        let stage = Stage::new(None, folder, false);
+    let declared = kernel::simulate(Config { deadline, ..Config::default() }, || {
+        let stage = Stage::new(None);
         let verdict = play(&stage, body, |stage| stage.state().workload.is_some());
         (stage, verdict)
     });
+    let (stage, verdict) = declared.map_err(|halt| halt.to_string())?;
     let mut state = stage.state();
     let groups = std::mem::take(&mut state.groups);
     match (state.workload.take(), verdict) {
@@ -54,56 +56,69 @@ where
     }
 }
 
-/// Runs a case and judges it. Node folders are made below `folder`.
+/// Runs a case and judges it. The record has events only if `recording` is set.
 pub(crate) fn run<F, Fut>(
     body: &F,
     case: &ServiceCase,
-    folder: &Path,
     recording: bool,
+    deadline: Option<Duration>,
 ) -> (Outcome, Record)
 where
-    F: Fn(Trial) -> Fut,
+    F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    let config = Config {
-        seed: case.seed.0,
-        network: case.network.clone(),
-        sync: case.sync,
-        // Tests run in the folder of their package.
-        sources: recording.then(|| std::env::current_dir().unwrap_or_default()),
+    let (seed, network, sync) = (case.seed.0, case.network.clone(), case.sync);
+    let config =
+        Config { seed, network, sync, deadline, backtraces: recording, ..Config::default() };
+    let ran = kernel::simulate(config, || {
+        let stage = Stage::new(Some(case));
+        let verdict = play(&stage, body, |stage| stage.state().wrong.is_some());
+        let outcome = conclude(&mut stage.state(), verdict, recording);
+        (stage, outcome)
+    });
+    let (stage, outcome) = match ran {
+        Ok(ran) => ran,
+        Err(halt) => return (Outcome::unknown(halt.to_string()), Record::default()),
     };
-    logs::install();
-    kernel::simulate(config, || {
-        let stage = &Stage::new(Some(case), folder, recording);
-        let verdict = play(stage, body, |stage| stage.state().wrong.is_some());
-        let state = &mut *stage.state();
-        state.catch_up();
-        let verdict = state.wrong.take().unwrap_or(verdict);
-        let outcome = Outcome {
-            verdict,
-            digest: state.trace.digest.value(),
-            ended_at: kernel::now(),
-            steps: state.steps,
-            deliveries: state.sent,
-            operations: state.operations,
-            errors: match state.operations.1 {
-                0 => std::mem::take(&mut state.errors).into_iter().collect(),
-                _ => Vec::new(),
-            },
-            effective: state.plan.effects(),
-            marks: state.marks.iter().map(|(mark, n)| (mark.clone().into(), *n)).collect(),
-            uses: control::uses(),
-            samples: Vec::new(),
-        };
+    let state = &mut *stage.state();
+    let mut record = Record { missed: state.plan.missed().cloned().collect(), ..Record::default() };
+    if recording {
+        // Tests run in the folder of their package.
+        let events = state.take_events(&std::env::current_dir().unwrap_or_default());
         let nodes = state.machines.iter().map(|machine| machine.id);
         let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
-        let record = Record {
-            events: logs::merge(brief(state.trace.events.take().unwrap_or_default()), &machines),
-            drawn: Vec::new(),
-            missed: state.plan.missed().cloned().collect(),
-        };
-        (outcome, record)
-    })
+        record.events = logs::merge(brief(events), &machines);
+    }
+    (outcome, record)
+}
+
+/// Returns the outcome of a run whose body has ended with `verdict`.
+fn conclude(state: &mut State, verdict: Verdict, recording: bool) -> Outcome {
+    state.catch_up();
+    let mut verdict = state.wrong.take().unwrap_or(verdict);
+    // Resolving symbols takes longer than most cases, so the shrinker's runs do without.
+    if recording
+        && let Verdict::Violated(anomaly) = &mut verdict
+        && anomaly.checker == "progress"
+    {
+        anomaly.message += &kernel::thread_dump();
+    }
+    Outcome {
+        verdict,
+        digest: state.trace.digest.value(),
+        ended_at: kernel::now(),
+        steps: state.steps,
+        deliveries: state.sent,
+        operations: state.operations,
+        errors: match state.operations.1 {
+            0 => std::mem::take(&mut state.errors).into_iter().collect(),
+            _ => Vec::new(),
+        },
+        effective: state.plan.effects(),
+        marks: state.marks.iter().map(|(mark, n)| (mark.clone().into(), *n)).collect(),
+        uses: control::uses(),
+        samples: Vec::new(),
+    }
 }
 
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.

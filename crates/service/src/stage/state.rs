@@ -8,20 +8,19 @@ use crate::scenario::{Group, Name, ServiceCase, names, role};
 use crate::trial::{Life, Lines, Workload};
 use checkers::Verdict;
 use history::What;
-use kernel::{Loss, What as Did, control};
+use kernel::{Loss, control};
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::hash::Hash;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use tokio::runtime::Builder;
 use world::case::MAX_NODES;
 use world::parts::{Host, Links, OriginId, Origins, Plan, Trace, nanos};
-use world::{Happening, Origin, TraceEvent};
+use world::{Happening, Origin};
 
 /// The port that every node listens on.
 const PORT: u16 = 7000;
@@ -40,15 +39,6 @@ pub(super) struct Machine {
     pub(super) power: Option<Loss>,
     /// The number of calls of each `buggify` site, over all incarnations.
     pub(super) sites: BTreeMap<String, u32>,
-}
-
-/// A trace event without its payload.
-struct Noted {
-    at: u64,
-    what: Happening,
-    node: NodeId,
-    origin: Option<Origin>,
-    peer: Option<NodeId>,
 }
 
 /// The state of one run.
@@ -91,7 +81,8 @@ pub(super) struct State {
     pub(super) steps: u64,
     /// The number of sends by nodes.
     pub(super) sent: u64,
-    folder: PathBuf,
+    /// The index in the trace of each event that is a kernel record, and the record's number.
+    pub(super) records: Vec<(usize, u64)>,
     waiting: Vec<Waker>,
 }
 
@@ -110,7 +101,7 @@ fn ip(machine: usize) -> Ipv4Addr {
 
 impl Stage {
     /// Creates the initial state of a run.
-    pub(super) fn new(case: Option<&ServiceCase>, folder: &Path, recording: bool) -> Self {
+    pub(super) fn new(case: Option<&ServiceCase>) -> Self {
         let nodes = case.map_or(0, |case| case.nodes.len());
         let mut origins = Origins::new(nodes, nodes + 1);
         for node in 0..nodes {
@@ -145,10 +136,10 @@ impl Stage {
             links: Links::new(&network, 0, machines),
             healed: false,
             wrong: None,
-            trace: Trace { events: recording.then(Vec::new), ..Trace::default() },
+            trace: Trace { events: Some(Vec::new()), ..Trace::default() },
             steps: 0,
             sent: 0,
-            folder: folder.to_owned(),
+            records: Vec::new(),
             waiting: Vec::new(),
         };
         for node in 0..state.names.len() {
@@ -156,7 +147,7 @@ impl Stage {
         }
         for client in 0..case.map_or(0, |case| case.clients.count) {
             let address = ip(state.client(client).index());
-            state.clients.push(control::machine(address, &format!("client-{client}"), None));
+            state.clients.push(control::machine(address, &format!("client-{client}")));
         }
         state.plan_all();
         Self(Arc::new(Mutex::new(state)))
@@ -279,7 +270,8 @@ impl Stage {
         while let Some((machine, status)) = kernel::exited() {
             let node = self.state().machines.iter().position(|there| there.id == machine);
             if let Some(node) = node {
-                self.ended(NodeId(node as u16), &format!("with status {status}"));
+                let why = status.map_or("by `exit`".into(), |code| format!("with status {code}"));
+                self.ended(NodeId(node as u16), &why);
             }
         }
     }
@@ -341,17 +333,13 @@ impl State {
         ids
     }
 
-    /// Creates a node's machine, with an empty folder as its disk.
+    /// Creates a node's machine, with an empty disk.
     fn build(&mut self, node: usize) {
         let name = role(&self.names, NodeId(node as u16));
-        let folder = self.folder.join(&name);
-        if let Err(error) = std::fs::create_dir_all(&folder) {
-            panic!("{}: {error}", folder.display());
-        }
-        let id = control::machine(ip(node), &name, Some(&folder));
+        let id = control::machine(ip(node), &name);
         self.machines.push(Machine {
             id,
-            folder,
+            folder: control::disk(id),
             life: None,
             up: false,
             incarnation: 0,
@@ -370,75 +358,6 @@ impl State {
     pub(super) fn found(&mut self, verdict: Verdict) {
         self.wrong.get_or_insert(verdict);
         self.stir();
-    }
-
-    /// Adds an event to the digest and, when recording, to the trace.
-    pub(super) fn note(
-        &mut self,
-        what: Happening,
-        node: NodeId,
-        origin: Option<Origin>,
-        about: &impl Hash,
-        text: impl FnOnce() -> String,
-    ) {
-        self.catch_up();
-        self.add(Noted { at: kernel::now(), what, node, origin, peer: None }, about, text);
-    }
-
-    /// Moves the kernel's pending events into the trace.
-    pub(super) fn catch_up(&mut self) {
-        for kernel::Seen { at, machine, what, peer, text } in control::seen() {
-            let node = |id| self.machines.iter().position(|machine| machine.id == id);
-            let Some(node_at) = node(machine) else {
-                // A client's calls and results are traced separately.
-                (what, &text).hash(&mut self.trace.digest);
-                continue;
-            };
-            let client = |id| self.clients.iter().position(|client| *client == id);
-            let peer =
-                peer.and_then(|peer| node(peer).or_else(|| Some(self.names.len() + client(peer)?)));
-            let peer = peer.map(|peer| NodeId(peer as u16));
-            if peer.is_none() && matches!(what, Did::Send | Did::Receive) {
-                // The peer is the test's body, which has no column in the trace.
-                (what, &text).hash(&mut self.trace.digest);
-                continue;
-            }
-            let what = match what {
-                Did::Write => Happening::Persist,
-                Did::Sync => Happening::Force,
-                Did::Name => Happening::Mark,
-                Did::Send => Happening::Send,
-                Did::Receive => Happening::Receive,
-            };
-            self.sent += u64::from(what == Happening::Send);
-            // Only recorded runs have source locations, so leave them out of the digest.
-            let about = text.split(" · ").next().unwrap_or_default().to_owned();
-            let node = NodeId(node_at as u16);
-            self.add(Noted { at, what, node, origin: None, peer }, &about, || text);
-        }
-    }
-
-    fn add(&mut self, noted: Noted, about: &impl Hash, text: impl FnOnce() -> String) {
-        let Noted { at, what, node, origin, peer } = noted;
-        self.steps += 1;
-        self.trace.hash(at, what, node, about);
-        let digest = self.trace.digest.value();
-        let incarnation = self.machines.get(node.index()).map_or(0, |m| m.incarnation);
-        if let Some(events) = &mut self.trace.events {
-            let (nth, source, text) = (0, None, text());
-            events.push(TraceEvent {
-                at,
-                node,
-                incarnation,
-                origin,
-                what,
-                peer,
-                nth,
-                text,
-                digest,
-                source,
-            });
-        }
     }
 
     /// Returns a client's machine id.

@@ -1,0 +1,211 @@
+//! File descriptors, and the open files that they refer to.
+//!
+//! All machines share one table, because their closures share statics, which can hold descriptors.
+//! Each entry belongs to the machine that opened it, and is closed when its process ends.
+
+use crate::epoll::{Epoll, Watcher};
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::eventfd::EventFd;
+use crate::fs;
+use crate::machine::Id;
+use crate::net::Socket;
+use crate::pipe::{Pipe, PipeEnd};
+use crate::scheduler::{Channel, ThreadId};
+use crate::state::Kernel;
+use crate::timerfd::TimerFd;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+/// The lowest simulated descriptor. Lower ones, such as standard output, are the real process's.
+pub(crate) const FIRST_FD: i32 = 100;
+
+/// The lowest number that a program cannot ask for, as with `dup2`.
+pub(crate) const FD_LIMIT: i32 = 1 << 16;
+
+/// The index of an open file. It is never reused within a simulation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct FileId(usize);
+
+/// An open file description, which duplicated descriptors share.
+pub(crate) struct OpenFile {
+    /// The machine that opened it.
+    pub(crate) machine: Id,
+    /// The access mode and status flags, as `F_GETFL` returns them.
+    pub(crate) flags: i32,
+    pub(crate) kind: Kind,
+    /// The epoll registrations of this file, oldest first.
+    pub(crate) watchers: Vec<Watcher>,
+    /// The number of descriptors, blocked calls and `SCM_RIGHTS` messages that refer to it.
+    references: u32,
+}
+
+pub(crate) enum Kind {
+    /// Anything that was opened by a path.
+    Inode(fs::Handle),
+    Socket(Socket),
+    Pipe(PipeEnd),
+    EventFd(EventFd),
+    TimerFd(TimerFd),
+    Epoll(Epoll),
+}
+
+impl Kind {
+    /// Returns the file type bits of `st_mode`. For an inode, the file system has the real type.
+    pub(crate) fn mode(&self) -> u32 {
+        match self {
+            Self::Inode(_) => libc::S_IFREG,
+            Self::Socket(_) => libc::S_IFSOCK,
+            Self::Pipe(_) => libc::S_IFIFO,
+            // Anonymous inodes have no type.
+            Self::EventFd(_) | Self::TimerFd(_) | Self::Epoll(_) => 0,
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Slot {
+    Free,
+    Open {
+        file: FileId,
+        owner: Id,
+        cloexec: bool,
+    },
+    /// It was open when its process ended. A static may still hold the number, so it is not reused.
+    Stale,
+}
+
+#[derive(Default)]
+pub(crate) struct Descriptors {
+    slots: Vec<Slot>,
+    /// The indices of the free slots.
+    free: BTreeSet<usize>,
+    files: Vec<Option<OpenFile>>,
+    /// The file on which each thread is blocked. It stays open even if its descriptor is closed.
+    pub(crate) held: BTreeMap<ThreadId, FileId>,
+    pub(crate) pipes: Vec<Pipe>,
+}
+
+impl Descriptors {
+    /// Returns the open file that a descriptor refers to.
+    pub(crate) fn resolve(&self, fd: i32) -> SysResult<FileId> {
+        if (0..FIRST_FD).contains(&fd) {
+            return Err(Stop::Native);
+        }
+        match usize::try_from(fd).ok().and_then(|fd| self.slots.get(fd - FIRST_FD as usize)) {
+            Some(Slot::Open { file, .. }) => Ok(*file),
+            Some(Slot::Stale) => unsupported("a descriptor that a static has kept across a crash"),
+            Some(Slot::Free) | None => fail(libc::EBADF),
+        }
+    }
+
+    /// Returns an open file. Fails with `EBADF` if it was closed.
+    pub(crate) fn file(&mut self, id: FileId) -> Result<&mut OpenFile, Errno> {
+        self.files[id.0].as_mut().ok_or(Errno(libc::EBADF))
+    }
+
+    /// Opens a file at the lowest free descriptor. `flags` may include `O_CLOEXEC`.
+    pub(crate) fn open(&mut self, machine: Id, kind: Kind, flags: i32) -> (i32, FileId) {
+        let (cloexec, flags) = (flags & libc::O_CLOEXEC != 0, flags & !libc::O_CLOEXEC);
+        let file = FileId(self.files.len());
+        let watchers = Vec::new();
+        self.files.push(Some(OpenFile { machine, flags, kind, watchers, references: 0 }));
+        (self.duplicate(file, machine, FIRST_FD, cloexec), file)
+    }
+
+    /// Gives a file another descriptor: the lowest free one that is at least `lowest`.
+    pub(crate) fn duplicate(&mut self, file: FileId, owner: Id, lowest: i32, cloexec: bool) -> i32 {
+        let lowest = index(lowest);
+        let index = self.free.range(lowest..).next().copied().unwrap_or_else(|| {
+            let index = lowest.max(self.slots.len());
+            self.free.extend(self.slots.len()..index);
+            self.slots.resize(index + 1, Slot::Free);
+            index
+        });
+        self.free.remove(&index);
+        self.slots[index] = Slot::Open { file, owner, cloexec };
+        self.retain(file);
+        FIRST_FD + index as i32
+    }
+
+    /// Keeps a file open until a matching [`Kernel::release`].
+    pub(crate) fn retain(&mut self, id: FileId) {
+        if let Ok(file) = self.file(id) {
+            file.references += 1;
+        }
+    }
+
+    /// Returns the close-on-exec flag of an open descriptor.
+    pub(crate) fn cloexec(&mut self, fd: i32) -> Result<&mut bool, Errno> {
+        match self.slots.get_mut(index(fd)) {
+            Some(Slot::Open { cloexec, .. }) => Ok(cloexec),
+            _ => fail(libc::EBADF),
+        }
+    }
+
+    /// Returns the descriptors in a range that a machine's process owns.
+    pub(crate) fn owned_by(&self, machine: Id, range: RangeInclusive<u32>) -> Vec<i32> {
+        let owned = |slot: &Slot| matches!(slot, Slot::Open { owner, .. } if *owner == machine);
+        let slots = (FIRST_FD..).zip(&self.slots);
+        slots
+            .filter(|(fd, slot)| owned(slot) && range.contains(&(*fd as u32)))
+            .map(|s| s.0)
+            .collect()
+    }
+}
+
+/// Returns the index of a descriptor's slot, or of the first slot if it is below them.
+fn index(fd: i32) -> usize {
+    (fd.max(FIRST_FD) - FIRST_FD) as usize
+}
+
+impl Kernel {
+    /// Closes a simulated descriptor, if it is open.
+    pub(crate) fn close(&mut self, fd: i32) {
+        if index(fd) < self.descriptors.slots.len() {
+            self.descriptors.free.insert(index(fd));
+            self.close_slot(index(fd), Slot::Free);
+        }
+    }
+
+    /// Closes all descriptors of a machine's process.
+    pub(crate) fn close_all(&mut self, machine: Id) {
+        for fd in self.descriptors.owned_by(machine, 0..=u32::MAX) {
+            self.close_slot(index(fd), Slot::Stale);
+        }
+        for (thread, file) in std::mem::take(&mut self.descriptors.held) {
+            if self.scheduler.threads[thread].machine == machine {
+                self.release(file);
+            } else {
+                self.descriptors.held.insert(thread, file);
+            }
+        }
+    }
+
+    fn close_slot(&mut self, index: usize, replacement: Slot) {
+        let slot = std::mem::replace(&mut self.descriptors.slots[index], replacement);
+        let Slot::Open { file: id, owner, .. } = slot else { return };
+        if matches!(self.descriptors.file(id), Ok(OpenFile { kind: Kind::Inode(_), .. })) {
+            self.inode_descriptor_closed(id, owner);
+        }
+        self.release(id);
+    }
+
+    /// Drops a reference to a file, and closes the file if that was the last.
+    pub(crate) fn release(&mut self, id: FileId) {
+        let Ok(file) = self.descriptors.file(id) else { return };
+        file.references -= 1;
+        let Some(file) = self.descriptors.files[id.0].take_if(|file| file.references == 0) else {
+            return;
+        };
+        self.unwatch(id, &file.watchers);
+        match file.kind {
+            Kind::Inode(handle) => self.release_inode(id, handle),
+            Kind::Socket(socket) => self.close_socket(socket),
+            Kind::Pipe(end) => self.close_pipe(end),
+            Kind::EventFd(_) => {}
+            Kind::TimerFd(timer) => self.close_timerfd(timer),
+            Kind::Epoll(epoll) => self.close_epoll(id, epoll),
+        }
+        self.wake_all(Channel::File(id));
+    }
+}

@@ -1,0 +1,100 @@
+//! Durability: what is on a disk, and the log of changes that have not been synced.
+//!
+//! A power loss keeps everything that was synced, and some of what came later:
+//!
+//! - Overwritten pages are written back in any order, so each is lost independently.
+//! - Changes to a file's length, such as appends, reach the disk in order. The last ones are lost.
+//! - So do changes to names.
+//! - The first write that is lost may be torn, but only between sectors.
+//!
+//! A sync of a file also makes its names durable, as on ext4, XFS and Btrfs. A sync of a directory
+//! does that for its entries. Modes and timestamps are never lost.
+
+mod contents;
+mod names;
+
+pub(super) use names::Change;
+
+use super::{Ino, Mark};
+use contents::ContentLog;
+use names::NameLog;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What a power loss does to unsynced data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Loss {
+    /// Some of it survives.
+    Part,
+    /// None of it survives.
+    Everything,
+}
+
+/// The faults of a machine's disk.
+#[derive(Default)]
+pub(crate) struct DiskFaults {
+    /// Writes fail with `ENOSPC`.
+    pub(crate) full: bool,
+    /// The next sync fails with `EIO`, and its data never reaches the disk.
+    pub(crate) fail_next_sync: bool,
+    /// A sync has failed since the harness last asked.
+    pub(crate) sync_failed: bool,
+    /// The current or last process has been given an injected error.
+    pub(crate) returned_error: bool,
+    /// The extra time that a sync takes, in nanoseconds.
+    pub(crate) sync_delay: u64,
+}
+
+/// Decides a power loss: given a number of things, it returns how many of them survive.
+type Survivors<'a> = &'a mut dyn FnMut(usize) -> usize;
+
+pub(super) struct Disk {
+    pub(super) root: Ino,
+    pub(super) faults: DiskFaults,
+    pub(super) names: NameLog,
+    /// The files that have been written.
+    pub(super) files: BTreeMap<Ino, ContentLog>,
+    /// Deleted files that a power loss could still bring back.
+    orphans: BTreeSet<Ino>,
+}
+
+impl Disk {
+    pub(super) fn new(root: Ino) -> Self {
+        let (faults, names, files, orphans) = Default::default();
+        Self { root, faults, names, files, orphans }
+    }
+
+    /// Iterates over the log of one file, or with `None` over all.
+    pub(super) fn logs(
+        &mut self,
+        only: Option<Ino>,
+    ) -> impl Iterator<Item = (&Ino, &mut ContentLog)> {
+        self.files.range_mut(only.map_or(Ino(0)..=Ino(usize::MAX), |inode| inode..=inode))
+    }
+
+    /// Makes the changes up to `mark` durable, for one inode or with `None` for all.
+    pub(super) fn sync(&mut self, only: Option<Ino>, mark: Mark) {
+        self.logs(only).for_each(|(_, log)| log.commit(mark));
+        for inode in self.names.sync(only, mark) {
+            if self.orphans.contains(&inode) {
+                self.orphan(inode);
+            }
+        }
+    }
+
+    /// Notes that a file is deleted and closed. Its data is freed once that is durable.
+    pub(super) fn orphan(&mut self, inode: Ino) {
+        if self.names.may_restore(inode) {
+            self.orphans.insert(inode);
+        } else {
+            self.orphans.remove(&inode);
+            self.files.remove(&inode);
+        }
+    }
+
+    pub(super) fn take_orphans(&mut self) -> BTreeSet<Ino> {
+        std::mem::take(&mut self.orphans)
+    }
+}
+
+#[cfg(test)]
+mod tests;

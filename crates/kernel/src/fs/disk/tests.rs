@@ -1,0 +1,201 @@
+//! What a power loss leaves of a file's contents.
+
+use super::contents::{ContentLog, SECTOR};
+use crate::fs::pages::Pages;
+use crate::fs::{Mark, PAGE, Write};
+use node::Dice;
+use std::collections::BTreeSet;
+
+/// A file in the page cache, with its log.
+#[derive(Default)]
+struct File {
+    cache: Pages,
+    log: ContentLog,
+    mark: u64,
+}
+
+impl File {
+    fn apply(&mut self, write: Write) {
+        self.mark += 1;
+        self.log.redirty(Mark(self.mark), &write, &self.cache);
+        self.cache.apply(&write);
+        self.log.push(Mark(self.mark), write);
+    }
+
+    fn write(&mut self, offset: u64, text: &str, times: u64) {
+        self.apply(Write::Data { offset, bytes: text.repeat(times as usize).into() });
+    }
+
+    fn sync(&mut self) {
+        self.log.commit(Mark(self.mark));
+    }
+
+    fn fail_sync(&mut self) {
+        self.log.fail(Mark(self.mark), &self.cache);
+    }
+
+    fn lose(&mut self, mut survivors: impl FnMut(usize) -> usize) -> String {
+        self.log.lose(&mut survivors);
+        self.cache = self.log.durable().clone();
+        String::from_utf8(self.cache.read(0, u64::MAX)).unwrap()
+    }
+}
+
+/// Returns all that a power loss can leave of `len` synced bytes `a`, and of the `change` after.
+fn outcomes(len: u64, change: impl Fn(&mut File)) -> BTreeSet<String> {
+    let outcome = |seed| {
+        let (mut file, mut dice) = (File::default(), Dice::new(seed));
+        file.write(0, "a", len);
+        file.sync();
+        change(&mut file);
+        file.lose(|all| dice.below(all as u64 + 1) as usize)
+    };
+    (0..300).map(outcome).collect()
+}
+
+/// Like [`outcomes`] for two pages, and shows only the first byte of each page.
+fn page_outcomes(change: impl Fn(&mut File)) -> Vec<String> {
+    let firsts = |text: String| text.bytes().step_by(PAGE as usize).map(char::from).collect();
+    Vec::from_iter(outcomes(2 * PAGE, change).into_iter().map(firsts).collect::<BTreeSet<_>>())
+}
+
+fn lengths(outcomes: BTreeSet<String>) -> Vec<usize> {
+    Vec::from_iter(outcomes.iter().map(String::len).collect::<BTreeSet<_>>())
+}
+
+#[test]
+fn a_sync_covers_what_was_written_before_it() {
+    let mut file = File::default();
+    file.write(0, "one ", 1);
+    file.write(4, "two", 1);
+    file.log.commit(Mark(1));
+    assert_eq!(file.lose(|_| 0), "one ");
+}
+
+#[test]
+fn a_later_sync_does_not_repeat_a_failed_one() {
+    let mut file = File::default();
+    file.write(0, "one", 1);
+    file.fail_sync();
+    file.sync();
+    assert_eq!(file.lose(|all| all), "");
+}
+
+#[test]
+fn a_forgotten_page_is_written_once_it_changes_again() {
+    for during_the_sync in [false, true] {
+        let mut file = File::default();
+        file.write(0, "one ", 1);
+        if !during_the_sync {
+            file.fail_sync();
+        }
+        file.write(4, "two", 1);
+        file.log.fail(Mark(1), &file.cache);
+        file.sync();
+        assert_eq!(file.lose(|_| 0), "one two");
+    }
+}
+
+#[test]
+fn a_write_to_the_next_page_does_not_revive_a_failed_sync() {
+    let mut file = File::default();
+    file.write(0, "a", PAGE);
+    file.fail_sync();
+    file.write(PAGE, "b", 1);
+    file.sync();
+    assert_eq!(file.lose(|_| 0), "\0".repeat(PAGE as usize) + "b");
+}
+
+#[test]
+fn an_append_is_torn_only_between_sectors() {
+    assert_eq!(lengths(outcomes(6, |file| file.write(6, "end", 1))), [6, 9]);
+    assert_eq!(lengths(outcomes(6, |file| file.write(6, "b", 1100))), [6, 512, 1024, 1106]);
+}
+
+#[test]
+fn an_overwrite_is_torn_only_between_sectors() {
+    let seen = outcomes(PAGE, |file| file.write(SECTOR - 2, "b", 4));
+    let around: Vec<_> = seen.iter().map(|text| &text[SECTOR as usize - 2..][..4]).collect();
+    assert_eq!(around, ["aaaa", "bbaa", "bbbb"]);
+}
+
+#[test]
+fn a_lost_write_leaves_no_gap() {
+    assert_eq!(lengths(outcomes(5, |file| file.write(510, "end", 1))), [5, 512, 513]);
+}
+
+/// Databases write a page and what leads to it, and sync both at once.
+#[test]
+fn overwritten_pages_are_lost_independently() {
+    let seen = page_outcomes(|file| {
+        file.write(0, "b", 2 * PAGE);
+        file.write(PAGE, "c", 1);
+    });
+    assert_eq!(seen, ["aa", "ab", "ac", "ba", "bb", "bc"]);
+}
+
+#[test]
+fn a_page_can_survive_without_the_new_length() {
+    let seen = page_outcomes(|file| {
+        file.apply(Write::Length(3 * PAGE));
+        file.write(2 * PAGE, "b", 1);
+        file.write(0, "b", 1);
+    });
+    assert_eq!(seen, ["aa", "aa\0", "aab", "ba", "ba\0", "bab"]);
+}
+
+#[test]
+fn a_file_grows_in_order() {
+    let seen = page_outcomes(|file| {
+        file.write(2 * PAGE, "b", PAGE);
+        file.write(3 * PAGE, "c", PAGE);
+    });
+    assert_eq!(seen, ["aa", "aab", "aabc"]);
+}
+
+#[test]
+fn new_data_does_not_reach_a_file_whose_truncation_is_lost() {
+    let seen = page_outcomes(|file| {
+        file.apply(Write::Length(0));
+        file.apply(Write::Length(PAGE));
+        file.write(0, "b", 1);
+    });
+    assert_eq!(seen, ["", "\0", "aa", "b"]);
+}
+
+/// Runs random writes on a file and on a plain vector.
+#[test]
+fn the_extremes_of_a_loss_are_the_last_sync_and_the_cache() {
+    for seed in 0..200 {
+        let (mut dice, mut file) = (Dice::new(seed), File::default());
+        let (mut model, mut synced) = (Vec::new(), Vec::new());
+        for letter in 'a'..='t' {
+            let (start, len) = (dice.below(3 * PAGE) as usize, 1 + dice.below(2 * PAGE) as usize);
+            match dice.below(8) {
+                0 => {
+                    file.sync();
+                    synced.clone_from(&model);
+                }
+                1 => {
+                    file.apply(Write::Length(start as u64));
+                    model.resize(start, 0);
+                }
+                2 => {
+                    file.apply(Write::Hole(start as u64..(start + len) as u64));
+                    model.iter_mut().skip(start).take(len).for_each(|byte| *byte = 0);
+                }
+                _ => {
+                    file.write(start as u64, &letter.to_string(), len as u64);
+                    model.resize(model.len().max(start + len), 0);
+                    model[start..start + len].fill(letter as u8);
+                }
+            }
+        }
+        assert!(file.cache.read(0, u64::MAX) == model, "seed {seed}");
+        let (kept, expected) = match seed % 2 {
+            0 => (file.lose(|_| 0), synced),
+            _ => (file.lose(|all| all), model),
+        };
+        assert!(kept.as_bytes() == expected, "seed {seed}");
+    }
+}

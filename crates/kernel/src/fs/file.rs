@@ -1,0 +1,172 @@
+//! Regular files, whose bytes are on the host, in pages, or in memory that is mapped.
+
+use super::pages::{PAGE, Pages, Write};
+use crate::errno::{Errno, Stop, SysResult};
+use crate::host::files::{self as host, MemoryFile};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+
+#[derive(Default)]
+pub(crate) struct File {
+    pub(super) pages: Pages,
+    /// The host file that has the contents, until the first change.
+    host: Option<PathBuf>,
+    /// While the file is mapped, the memory that its maps share.
+    mirror: Option<Mirror>,
+    /// The number of bytes that `fallocate` has reserved.
+    pub(crate) reserved: u64,
+    /// The number of syncs that have failed. Each open file description reports a failure once.
+    pub(crate) failed_syncs: u32,
+}
+
+/// A copy of a file in real memory. It is ahead of the pages by what was stored through maps.
+struct Mirror {
+    memory: MemoryFile,
+    /// Whether a shared map has been writable.
+    writable: bool,
+}
+
+impl File {
+    /// Returns a file that reads through to the host.
+    pub(super) fn on_host(path: PathBuf, len: u64) -> Self {
+        let mut file = Self { host: Some(path), ..Self::default() };
+        file.pages.apply(&Write::Length(len));
+        file
+    }
+
+    pub(crate) fn len(&self) -> u64 {
+        self.pages.len()
+    }
+
+    /// Returns the number of bytes that the file occupies.
+    pub(crate) fn allocated(&self) -> u64 {
+        let stored = self.pages.stored().len() as u64 * PAGE;
+        let reserved = if self.host.is_some() { self.len() } else { self.reserved };
+        stored.max(reserved.next_multiple_of(PAGE))
+    }
+
+    /// Returns at most `limit` bytes from `offset`.
+    pub(crate) fn read(&self, offset: u64, limit: u64) -> Result<Vec<u8>, Errno> {
+        let count = self.len().saturating_sub(offset).min(limit);
+        match (&self.host, &self.mirror) {
+            _ if count == 0 => Ok(Vec::new()),
+            (Some(path), _) => host::read(path, offset, count).map_err(errno),
+            (_, Some(Mirror { memory, writable: true })) => Ok(memory.read(offset, count)),
+            _ => Ok(self.pages.read(offset, count)),
+        }
+    }
+
+    /// Finds the next data or hole, as `lseek` does. `offset` must be within the file.
+    pub(crate) fn seek(&self, offset: u64, hole: bool) -> Option<u64> {
+        let dense = self.host.is_some() || self.mirror.as_ref().is_some_and(|m| m.writable);
+        match (hole, dense) {
+            (true, true) => Some(self.len()),
+            (false, true) => Some(offset),
+            (true, false) => Some(self.pages.next_hole(offset)),
+            (false, false) => self.pages.next_data(offset),
+        }
+    }
+
+    /// Copies the first `limit` bytes of a host file into pages, so that it can be changed.
+    pub(super) fn copy_up(&mut self, limit: u64) -> Result<(), Errno> {
+        if self.host.is_some() {
+            let bytes = self.read(0, limit)?;
+            self.host = None;
+            if !bytes.is_empty() {
+                self.pages.apply(&Write::Data { offset: 0, bytes });
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies a write. A host file must have been copied up.
+    pub(super) fn apply(&mut self, write: &Write) {
+        self.pages.apply(write);
+        match write {
+            Write::Data { .. } => {}
+            Write::Length(len) => self.reserved = self.reserved.min(*len),
+            Write::Hole(_) => self.reserved = 0,
+        }
+        if let Some(Mirror { memory, .. }) = &self.mirror {
+            match write {
+                Write::Data { offset, bytes } => memory.write(*offset, bytes),
+                Write::Length(len) => memory.set_len(*len),
+                Write::Hole(range) => memory.punch_hole(range.clone()),
+            }
+        }
+    }
+
+    /// Replaces the contents, also in the maps that remain.
+    pub(super) fn replace(&mut self, pages: Pages) {
+        self.pages = pages;
+        self.reserved = self.reserved.min(self.len());
+        if let Some(mirror) = &self.mirror {
+            fill(&mirror.memory, &self.pages);
+        }
+    }
+
+    /// Returns a real file to map. `may_write` is whether the map could ever change the file.
+    pub(crate) fn backing(&mut self, may_write: bool) -> SysResult<OwnedFd> {
+        if let (Some(path), false) = (&self.host, may_write) {
+            return Ok(std::fs::File::open(path).map_err(errno)?.into());
+        }
+        self.copy_up(u64::MAX)?;
+        let exhausted = |error| Stop::Unsupported(format!("a map that the host refuses: {error}"));
+        let mirror = match &mut self.mirror {
+            Some(mirror) => mirror,
+            vacant => {
+                let memory = MemoryFile::new().map_err(exhausted)?;
+                fill(&memory, &self.pages);
+                vacant.insert(Mirror { memory, writable: false })
+            }
+        };
+        mirror.memory.share().map_err(exhausted)
+    }
+
+    /// Notes that a shared map has become writable.
+    pub(crate) fn expect_stores(&mut self) {
+        if let Some(mirror) = &mut self.mirror {
+            mirror.writable = true;
+        }
+    }
+
+    /// Returns the pages that differ in the maps, as writes.
+    pub(super) fn dirty_pages(&self) -> Vec<Write> {
+        const CHUNK: u64 = 64 * PAGE;
+        let Some(Mirror { memory, writable: true }) = &self.mirror else { return Vec::new() };
+        let (mut writes, mut position) = (Vec::new(), 0);
+        while let Some(start) = memory.next_data(position).filter(|start| *start < self.len()) {
+            let count = CHUNK.min(self.len() - start);
+            let (new, old) = (memory.read(start, count), self.pages.read(start, count));
+            let pages = new.chunks(PAGE as usize).zip(old.chunks(PAGE as usize));
+            for (index, (new, old)) in (0..).zip(pages) {
+                if new != old {
+                    writes.push(Write::Data { offset: start + index * PAGE, bytes: new.to_vec() });
+                }
+            }
+            position = start + count;
+        }
+        writes
+    }
+
+    /// Returns the memory that the file's maps share.
+    pub(super) fn mirror(&self) -> Option<&MemoryFile> {
+        self.mirror.as_ref().map(|mirror| &mirror.memory)
+    }
+
+    /// Cuts the file off from its maps.
+    pub(super) fn drop_mirror(&mut self) {
+        self.mirror = None;
+    }
+}
+
+fn fill(memory: &MemoryFile, pages: &Pages) {
+    memory.set_len(0);
+    memory.set_len(pages.len());
+    pages.stored().for_each(|(offset, bytes)| memory.write(offset, bytes));
+}
+
+pub(super) fn errno(error: io::Error) -> Errno {
+    Errno(error.raw_os_error().unwrap_or(libc::EIO))
+}

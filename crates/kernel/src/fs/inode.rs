@@ -1,0 +1,160 @@
+//! Inodes.
+
+use super::file::File;
+use crate::errno::{Errno, fail};
+use crate::machine::Id;
+use crate::memory::Timespec;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+/// The index of an inode. It is never reused within a simulation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Ino(pub(super) usize);
+
+/// A name in a directory.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Slot {
+    pub(crate) directory: Ino,
+    pub(crate) name: Vec<u8>,
+}
+
+/// Identifies a hard link, even when it is renamed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct LinkId(pub(super) u64);
+
+/// A mounted file system. Links and renames cannot cross from one to another.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Mount {
+    /// The host's files, with changes kept in memory.
+    Overlay,
+    /// `/dev`, `/proc` and `/sys`, and the files of `memfd_create`.
+    System,
+    /// A machine's disk.
+    Disk(Id),
+}
+
+/// Every inode belongs to the one simulated user.
+pub(crate) struct Inode {
+    pub(crate) body: Body,
+    pub(crate) mount: Mount,
+    /// The number that `stat` shows.
+    pub(crate) number: u64,
+    /// The permission bits.
+    pub(crate) mode: u32,
+    pub(crate) accessed: Timespec,
+    pub(crate) modified: Timespec,
+    pub(crate) changed: Timespec,
+    pub(crate) created: Timespec,
+    /// Its hard links, oldest first.
+    pub(super) names: Vec<(LinkId, Slot)>,
+    /// The name that it had last, once it has none.
+    pub(super) former_name: Option<Slot>,
+    /// Whether it has no name yet, but may be given one.
+    pub(super) linkable: bool,
+    /// The number of its open file descriptions.
+    pub(super) opens: u32,
+}
+
+pub(crate) enum Body {
+    File(File),
+    Directory(Directory),
+    Symlink(Vec<u8>),
+    /// A link in `/proc/self`, whose target depends on the caller.
+    ProcLink(ProcLink),
+    Device(Device),
+    /// The name of a Unix socket.
+    Socket,
+}
+
+#[derive(Default)]
+pub(crate) struct Directory {
+    pub(super) entries: BTreeMap<Vec<u8>, Ino>,
+    /// The host directory that may have more entries.
+    pub(super) host: Option<PathBuf>,
+    /// The names that have been looked up on the host.
+    pub(super) imported: BTreeSet<Vec<u8>>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum ProcLink {
+    Descriptor(i32),
+    WorkingDirectory,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Device {
+    Null,
+    Zero,
+    Full,
+    Random,
+    Urandom,
+    Stdout,
+    Stderr,
+}
+
+impl Device {
+    /// Returns the major and minor numbers.
+    pub(crate) fn numbers(self) -> (u32, u32) {
+        match self {
+            Self::Null => (1, 3),
+            Self::Zero => (1, 5),
+            Self::Full => (1, 7),
+            Self::Random => (1, 8),
+            Self::Urandom => (1, 9),
+            Self::Stdout | Self::Stderr => (5, 1),
+        }
+    }
+}
+
+impl Inode {
+    /// Returns the `S_IF*` bits.
+    pub(crate) fn format(&self) -> u32 {
+        match self.body {
+            Body::File(_) => libc::S_IFREG,
+            Body::Directory(_) => libc::S_IFDIR,
+            Body::Symlink(_) | Body::ProcLink(_) => libc::S_IFLNK,
+            Body::Device(_) => libc::S_IFCHR,
+            Body::Socket => libc::S_IFSOCK,
+        }
+    }
+
+    pub(crate) fn is_directory(&self) -> bool {
+        self.format() == libc::S_IFDIR
+    }
+
+    pub(crate) fn is_symlink(&self) -> bool {
+        self.format() == libc::S_IFLNK
+    }
+
+    /// Returns the regular file. Fails with `EISDIR` or `EINVAL` if it is something else.
+    pub(crate) fn file(&mut self) -> Result<&mut File, Errno> {
+        match &mut self.body {
+            Body::File(file) => Ok(file),
+            Body::Directory(_) => fail(libc::EISDIR),
+            _ => fail(libc::EINVAL),
+        }
+    }
+
+    /// Returns the directory. Fails with `ENOTDIR` if it is something else.
+    pub(crate) fn directory(&mut self) -> Result<&mut Directory, Errno> {
+        match &mut self.body {
+            Body::Directory(directory) => Ok(directory),
+            _ => fail(libc::ENOTDIR),
+        }
+    }
+
+    /// Checks the owner's permission for a combination of `R_OK`, `W_OK` and `X_OK`.
+    pub(crate) fn permit(&self, access: i32) -> Result<(), Errno> {
+        if access as u32 & !(self.mode >> 6) == 0 { Ok(()) } else { fail(libc::EACCES) }
+    }
+
+    /// Returns its hard link in a slot.
+    pub(super) fn link_at(&self, slot: &Slot) -> Option<LinkId> {
+        self.names.iter().find(|(_, name)| name == slot).map(|(link, _)| *link)
+    }
+
+    /// Notes a change of the contents.
+    pub(super) fn touch(&mut self, now: Timespec) {
+        (self.modified, self.changed) = (now, now);
+    }
+}

@@ -1,0 +1,82 @@
+//! Advisory file locks: `flock`, POSIX record locks and open file description locks.
+
+use super::Ino;
+use crate::descriptor::FileId;
+use crate::machine::Id;
+
+/// Who holds a lock.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Owner {
+    /// A process, by `F_SETLK`.
+    Process(Id),
+    /// An open file description, by `F_OFD_SETLK`.
+    Description(FileId),
+    /// An open file description, by `flock`. These locks do not interact with the other kinds.
+    Flock(FileId),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Lock {
+    pub(crate) inode: Ino,
+    pub(crate) owner: Owner,
+    pub(crate) exclusive: bool,
+    pub(crate) start: u64,
+    /// The first byte that it does not cover.
+    pub(crate) end: u64,
+}
+
+impl Lock {
+    /// The end of a lock that covers the rest of a file, however it grows.
+    pub(crate) const END: u64 = 1 << 63;
+
+    fn overlaps(&self, other: &Self) -> bool {
+        self.inode == other.inode && self.start < other.end && other.start < self.end
+    }
+}
+
+/// The locks that are held. Those of one owner never overlap.
+#[derive(Default)]
+pub(crate) struct Locks(Vec<Lock>);
+
+impl Locks {
+    /// Returns the first lock that prevents `wanted`.
+    pub(crate) fn conflict(&self, wanted: &Lock) -> Option<Lock> {
+        let is_flock = |lock: &Lock| matches!(lock.owner, Owner::Flock(_));
+        let conflicts = |held: &&Lock| {
+            held.overlaps(wanted)
+                && held.owner != wanted.owner
+                && is_flock(held) == is_flock(wanted)
+                && (held.exclusive || wanted.exclusive)
+        };
+        self.0.iter().filter(conflicts).min_by_key(|held| held.start).copied()
+    }
+
+    /// Takes a lock. It replaces what its owner holds in its range, and merges with its neighbours.
+    pub(crate) fn insert(&mut self, mut lock: Lock) {
+        self.remove(&lock);
+        let kind = (lock.inode, lock.owner, lock.exclusive);
+        self.0.retain(|held| {
+            let merges = (held.inode, held.owner, held.exclusive) == kind
+                && (held.end == lock.start || held.start == lock.end);
+            if merges {
+                (lock.start, lock.end) = (lock.start.min(held.start), lock.end.max(held.end));
+            }
+            !merges
+        });
+        self.0.push(lock);
+    }
+
+    /// Unlocks the range of `lock` for its owner.
+    pub(crate) fn remove(&mut self, lock: &Lock) {
+        let affected = |held: &mut Lock| held.owner == lock.owner && held.overlaps(lock);
+        for held in self.0.extract_if(.., affected).collect::<Vec<_>>() {
+            let parts = [Lock { end: lock.start, ..held }, Lock { start: lock.end, ..held }];
+            self.0.extend(parts.into_iter().filter(|part| part.start < part.end));
+        }
+    }
+
+    /// Drops whole locks, and returns whether there were any.
+    pub(crate) fn release(&mut self, released: impl Fn(&Lock) -> bool) -> bool {
+        self.0.extract_if(.., |lock| released(lock)).count() > 0
+    }
+}

@@ -1,0 +1,96 @@
+//! The files that processes have mapped into memory.
+//!
+//! All maps of a file share a real memory file, so they are coherent without our help. Stores are
+//! found by comparing that with the file's pages, at a sync and when a map goes away.
+
+use super::Ino;
+use crate::machine::Id;
+use crate::state::Kernel;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// A range of addresses that shows a file.
+#[derive(Clone)]
+pub(crate) struct Map {
+    pub(crate) addresses: Range<usize>,
+    pub(crate) inode: Ino,
+    /// The offset in the file of the first address.
+    pub(crate) offset: u64,
+    pub(crate) machine: Id,
+    pub(crate) shared: bool,
+    /// Whether the file was open for writing.
+    pub(crate) may_write: bool,
+}
+
+impl Map {
+    fn overlaps(&self, addresses: &Range<usize>) -> bool {
+        self.addresses.start < addresses.end && addresses.start < self.addresses.end
+    }
+
+    /// Returns the part from one address to another, unless it is empty.
+    fn part(&self, start: usize, end: usize) -> Option<Self> {
+        let offset = self.offset + start.checked_sub(self.addresses.start)? as u64;
+        (start < end).then_some(Self { addresses: start..end, offset, ..*self })
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Maps(Vec<Map>);
+
+impl Maps {
+    /// Iterates over the maps that overlap a range. This does not allocate.
+    pub(crate) fn within(&self, addresses: Range<usize>) -> impl Iterator<Item = &Map> {
+        self.0.iter().filter(move |map| map.overlaps(&addresses))
+    }
+
+    pub(super) fn contains(&self, inode: Ino) -> bool {
+        self.0.iter().any(|map| map.inode == inode)
+    }
+
+    pub(super) fn inodes(&self) -> BTreeSet<Ino> {
+        self.0.iter().map(|map| map.inode).collect()
+    }
+}
+
+impl Kernel {
+    /// Replaces the maps in a range of addresses, by `new` or by nothing. This does not allocate if
+    /// there are none.
+    pub(crate) fn replace_maps(&mut self, addresses: Range<usize>, new: Option<Map>) {
+        let maps = &mut self.fs.maps.0;
+        let removed: Vec<_> = maps.extract_if(.., |map| map.overlaps(&addresses)).collect();
+        maps.extend(new);
+        for map in &removed {
+            maps.extend(map.part(map.addresses.start, addresses.start));
+            maps.extend(map.part(addresses.end, map.addresses.end));
+        }
+        removed.iter().for_each(|map| self.unmapped(map));
+    }
+
+    /// Cuts the maps of an ended process off from their files. They stay in the address space,
+    /// because a static may still point into them.
+    pub(super) fn release_maps(&mut self, machine: Id) {
+        let ended: Vec<_> = self.fs.maps.0.extract_if(.., |map| map.machine == machine).collect();
+        for map in ended {
+            self.unmapped(&map);
+            // The mirror is still there if another machine maps the file.
+            if map.shared
+                && map.may_write
+                && let Ok(file) = self.fs[map.inode].file()
+                && let Some(mirror) = file.mirror()
+            {
+                crate::host::maps::make_private(map.addresses, mirror, map.offset);
+            }
+        }
+    }
+
+    fn unmapped(&mut self, map: &Map) {
+        let last = !self.fs.maps.contains(map.inode);
+        if last || map.shared && map.may_write {
+            self.collect_stores(map.machine, map.inode, false);
+        }
+        if last && let Ok(file) = self.fs[map.inode].file() {
+            file.drop_mirror();
+            self.fs.evict(map.inode);
+        }
+    }
+}

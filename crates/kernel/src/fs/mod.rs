@@ -1,0 +1,285 @@
+//! The file system: one tree of inodes in memory, which all machines share.
+//!
+//! The host's files show through it, and are never changed. Each machine's disk is mounted at
+//! `/tribunal/<name>`. Programs see the page cache; what a power loss would keep of it is recorded
+//! separately, in `disk`.
+
+mod data;
+mod disk;
+mod file;
+mod inode;
+mod locks;
+mod maps;
+mod names;
+mod overlay;
+mod pages;
+mod path;
+mod system;
+
+pub(crate) use data::{Mark, SyncTarget};
+pub(crate) use disk::DiskFaults;
+pub use disk::Loss;
+pub(crate) use file::File;
+pub(crate) use inode::{Body, Device, Directory, Ino, Inode, Mount};
+pub(crate) use locks::{Lock, Owner};
+pub(crate) use maps::Map;
+pub(crate) use names::Rename;
+pub(crate) use pages::{PAGE, Write};
+pub(crate) use path::Parent;
+
+use crate::descriptor::{FileId, Kind};
+use crate::machine::Id;
+use crate::memory::Timespec;
+use crate::scheduler::Channel;
+use crate::state::Kernel;
+use disk::Disk;
+use inode::{LinkId, Slot};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::ops::{Index, IndexMut};
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::PathBuf;
+
+/// The root directory.
+const ROOT: Ino = Ino(0);
+
+/// The time of everything that predates the simulation: 2025-01-01T00:00:00Z.
+pub(crate) const LONG_AGO: Timespec = Timespec { seconds: 1_735_689_600, nanos: 0 };
+
+pub(crate) struct FileSystem {
+    seed: u64,
+    inodes: Vec<Inode>,
+    /// The last inode number of each mount.
+    numbers: BTreeMap<Mount, u64>,
+    /// The number of hard links that have been made.
+    links_made: u64,
+    disks: BTreeMap<Id, Disk>,
+    /// The number of changes that the disks have logged.
+    changes: u64,
+    processes: BTreeMap<Id, Process>,
+    host: crate::host::files::Environment,
+    /// The directory that holds the disks' mount points.
+    mount_points: Ino,
+    /// `/proc/self/fd`.
+    descriptor_links: Ino,
+    pub(crate) locks: locks::Locks,
+    pub(crate) maps: maps::Maps,
+    stray_writes: BTreeSet<(Id, PathBuf)>,
+}
+
+/// The settings of a process.
+pub(crate) struct Process {
+    /// `None` stands for the real process's.
+    pub(crate) working_directory: Option<Ino>,
+    pub(crate) umask: u32,
+}
+
+/// An open inode.
+#[derive(Clone, Copy)]
+pub(crate) struct Handle {
+    pub(crate) inode: Ino,
+    /// The name by which it was opened.
+    link: Option<LinkId>,
+    pub(crate) offset: u64,
+    /// The number of the file's failed syncs that have been reported, or that predate the handle.
+    pub(crate) failed_syncs: u32,
+}
+
+impl Index<Ino> for FileSystem {
+    type Output = Inode;
+
+    fn index(&self, inode: Ino) -> &Inode {
+        &self.inodes[inode.0]
+    }
+}
+
+impl IndexMut<Ino> for FileSystem {
+    fn index_mut(&mut self, inode: Ino) -> &mut Inode {
+        &mut self.inodes[inode.0]
+    }
+}
+
+impl FileSystem {
+    pub(crate) fn new(seed: u64) -> Self {
+        let mut fs = Self {
+            seed,
+            inodes: Vec::new(),
+            numbers: BTreeMap::new(),
+            links_made: 0,
+            disks: BTreeMap::new(),
+            changes: 0,
+            processes: BTreeMap::new(),
+            host: crate::host::files::Environment::current(),
+            mount_points: ROOT,
+            descriptor_links: ROOT,
+            locks: locks::Locks::default(),
+            maps: maps::Maps::default(),
+            stray_writes: BTreeSet::new(),
+        };
+        let root = Directory { host: Some("/".into()), ..Directory::default() };
+        fs.allocate(Body::Directory(root), Mount::Overlay, 0o755, LONG_AGO);
+        fs.mount_points = fs.mount(ROOT, "tribunal", Mount::Overlay, 0o755);
+        fs.mount_system();
+        fs
+    }
+
+    /// Returns the faults of a machine's disk, if it has one.
+    pub(crate) fn faults(&mut self, machine: Id) -> Option<&mut DiskFaults> {
+        self.disks.get_mut(&machine).map(|disk| &mut disk.faults)
+    }
+
+    /// Returns the paths outside its own disk that each machine has changed.
+    pub(crate) fn stray_writes(&self) -> Vec<(Id, PathBuf)> {
+        self.stray_writes.iter().cloned().collect()
+    }
+
+    pub(crate) fn process(&mut self, machine: Id) -> &mut Process {
+        self.processes.entry(machine).or_insert(Process { working_directory: None, umask: 0o022 })
+    }
+
+    /// Returns whether an inode is on a machine's own disk. Only there do faults affect it.
+    pub(crate) fn is_own(&self, machine: Id, inode: Ino) -> bool {
+        self[inode].mount == Mount::Disk(machine)
+    }
+
+    /// Opens an inode. [`Kernel::release_inode`] takes the handle back.
+    pub(crate) fn open(&mut self, inode: Ino, at: Option<&Parent>) -> Handle {
+        self[inode].opens += 1;
+        let failed_syncs = self[inode].file().map_or(0, |file| file.failed_syncs);
+        let link = at.and_then(|at| self[inode].link_at(&at.slot));
+        Handle { inode, link, offset: 0, failed_syncs }
+    }
+
+    /// Adds an inode without a name.
+    fn allocate(&mut self, body: Body, mount: Mount, mode: u32, now: Timespec) -> Ino {
+        let number = self.numbers.entry(mount).or_insert(1);
+        *number += 1;
+        let number = *number;
+        self.push(body, mount, number, mode, now)
+    }
+
+    fn push(&mut self, body: Body, mount: Mount, number: u64, mode: u32, now: Timespec) -> Ino {
+        self.inodes.push(Inode {
+            body,
+            mount,
+            number,
+            mode,
+            accessed: now,
+            modified: now,
+            changed: now,
+            created: now,
+            names: Vec::new(),
+            former_name: None,
+            linkable: false,
+            opens: 0,
+        });
+        Ino(self.inodes.len() - 1)
+    }
+
+    /// Adds an empty directory that has always been there.
+    fn mount(&mut self, directory: Ino, name: &str, mount: Mount, mode: u32) -> Ino {
+        let inode = self.allocate(Body::Directory(Directory::default()), mount, mode, LONG_AGO);
+        self.set_entry(&Slot { directory, name: name.into() }, Some(inode));
+        inode
+    }
+
+    /// Sets or removes a directory entry, and returns the inode that it had.
+    fn set_entry(&mut self, slot: &Slot, inode: Option<Ino>) -> Option<Ino> {
+        let entries = &mut self[slot.directory].directory().ok()?.entries;
+        let old = match inode {
+            Some(inode) => entries.insert(slot.name.clone(), inode),
+            None => entries.remove(&slot.name),
+        };
+        if let Some(old) = old {
+            self[old].names.retain(|(_, name)| name != slot);
+            self[old].former_name = Some(slot.clone());
+        }
+        if let Some(inode) = inode {
+            self.links_made += 1;
+            self.inodes[inode.0].names.push((LinkId(self.links_made), slot.clone()));
+        }
+        old
+    }
+
+    /// Frees the cached contents of a file that nothing refers to any more.
+    fn evict(&mut self, inode: Ino) {
+        if self[inode].names.is_empty()
+            && self[inode].opens == 0
+            && !self.maps.contains(inode)
+            && let Ok(file) = self[inode].file()
+        {
+            *file = File::default();
+            if let Some(disk) = self.disk_of(inode) {
+                disk.orphan(inode);
+            }
+        }
+    }
+
+    fn disk_of(&mut self, inode: Ino) -> Option<&mut Disk> {
+        let Mount::Disk(machine) = self[inode].mount else { return None };
+        self.disks.get_mut(&machine)
+    }
+
+    /// Notes that a machine has changed something that is not on its own disk.
+    fn note_stray(&mut self, machine: Id, slot: &Slot) {
+        if machine != Id::TEST && self[slot.directory].mount != Mount::System {
+            self.stray_writes.insert((machine, OsString::from_vec(self.slot_path(slot)).into()));
+        }
+    }
+}
+
+impl Kernel {
+    /// Gives a machine an empty disk, and returns its mount point.
+    pub(crate) fn add_disk(&mut self, machine: Id) -> PathBuf {
+        let fs = &mut self.fs;
+        let root = fs.disks.get(&machine).map(|disk| disk.root).unwrap_or_else(|| {
+            let mut name = self.machines[machine.0].name.replace(['/', '\0'], "_");
+            let taken = |fs: &mut FileSystem, name: &str| {
+                matches!(name, "" | "." | "..")
+                    || fs.entry(fs.mount_points, name.as_bytes()) != Ok(None)
+            };
+            if taken(fs, &name) {
+                name = format!("{name:.60}~{}", machine.0);
+            }
+            let root = fs.mount(fs.mount_points, &name, Mount::Disk(machine), 0o755);
+            fs.disks.insert(machine, Disk::new(root));
+            root
+        });
+        OsString::from_vec(fs.path(root)).into()
+    }
+
+    /// Reads a machine's wall clock, for a timestamp.
+    pub(crate) fn timestamp(&self, machine: Id) -> Timespec {
+        Timespec::from_nanos(self.machines[machine.0].clock.wall(self.now))
+    }
+
+    /// Handles the close of one of an inode's descriptors, by the process of `owner`.
+    pub(crate) fn inode_descriptor_closed(&mut self, file: FileId, owner: Id) {
+        if let Ok(file) = self.descriptors.file(file)
+            && let Kind::Inode(Handle { inode, .. }) = file.kind
+            && file.flags & libc::O_PATH == 0
+        {
+            self.unlock(|lock| lock.inode == inode && lock.owner == Owner::Process(owner));
+        }
+    }
+
+    /// Handles the close of an inode's last descriptor.
+    pub(crate) fn release_inode(&mut self, file: FileId, handle: Handle) {
+        self.unlock(|lock| [Owner::Description(file), Owner::Flock(file)].contains(&lock.owner));
+        self.fs[handle.inode].opens -= 1;
+        self.fs.evict(handle.inode);
+    }
+
+    /// Drops what a process holds besides descriptors: maps, locks and its working directory.
+    pub(crate) fn release_files(&mut self, machine: Id) {
+        self.release_maps(machine);
+        self.unlock(|lock| lock.owner == Owner::Process(machine));
+        self.fs.processes.remove(&machine);
+    }
+
+    fn unlock(&mut self, released: impl Fn(&Lock) -> bool) {
+        if self.fs.locks.release(released) {
+            self.wake_all(Channel::FileLock);
+        }
+    }
+}

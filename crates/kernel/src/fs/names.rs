@@ -1,0 +1,267 @@
+//! Operations that create, remove and rename. Their checks come in the order of Linux's.
+
+use super::disk::Change;
+use super::inode::Slot;
+use super::{Body, File, Ino, Mount, Parent, ROOT};
+use crate::errno::{Errno, Stop, SysResult, fail};
+use crate::log::Activity;
+use crate::machine::Id;
+use crate::state::Kernel;
+
+/// What a rename does to an existing target.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rename {
+    Replace,
+    NoReplace,
+    Exchange,
+}
+
+impl Kernel {
+    /// Creates an inode under a new name. The umask is applied to `mode`.
+    pub(crate) fn create(
+        &mut self,
+        here: Id,
+        at: &Parent,
+        body: Body,
+        mode: u32,
+    ) -> SysResult<Ino> {
+        let (directory, link) =
+            (matches!(body, Body::Directory(_)), matches!(body, Body::Symlink(_)));
+        self.check_vacant(here, at, directory)?;
+        self.permit_change(at)?;
+        let mode = if link { mode } else { mode & !self.fs.process(here).umask };
+        let (mount, now) = (self.fs[at.slot.directory].mount, self.timestamp(here));
+        let inode = self.fs.allocate(body, mount, mode, now);
+        // The creation of a file is not logged, because its first write names it.
+        if directory || link {
+            self.record_names(here, "makes", &[&at.slot]);
+        }
+        self.change_names(here, Change::create(at.slot.clone(), inode));
+        Ok(inode)
+    }
+
+    /// Creates a file without a name in a directory, as `O_TMPFILE` does.
+    pub(crate) fn create_unnamed(
+        &mut self,
+        here: Id,
+        directory: Ino,
+        mode: u32,
+        linkable: bool,
+    ) -> SysResult<Ino> {
+        self.fs[directory].permit(libc::W_OK | libc::X_OK)?;
+        let mode = mode & !self.fs.process(here).umask;
+        let (mount, now) = (self.fs[directory].mount, self.timestamp(here));
+        let inode = self.fs.allocate(Body::File(File::default()), mount, mode, now);
+        let name = format!("#{}", self.fs[inode].number).into();
+        self.fs[inode].former_name = Some(Slot { directory, name });
+        self.fs[inode].linkable = linkable;
+        Ok(inode)
+    }
+
+    /// Creates a file that is in no directory, as `memfd_create` does.
+    pub(crate) fn create_anonymous(&mut self, here: Id, name: &[u8]) -> Ino {
+        let now = self.timestamp(here);
+        let inode = self.fs.allocate(Body::File(File::default()), Mount::System, 0o777, now);
+        let name = [b"memfd:", name].concat();
+        self.fs[inode].former_name = Some(Slot { directory: ROOT, name });
+        inode
+    }
+
+    /// Creates the name of a Unix socket, as `bind` does.
+    pub(crate) fn create_socket_name(&mut self, here: Id, path: &[u8]) -> SysResult<Ino> {
+        let start = self.origin(here, path)?;
+        let at = self.find_parent(here, start, path)?;
+        match self.create(here, &at, Body::Socket, 0o777) {
+            Err(Stop::Error(Errno(libc::EEXIST))) => fail(libc::EADDRINUSE),
+            result => result,
+        }
+    }
+
+    /// Finds the name of a Unix socket, as `connect` does.
+    pub(crate) fn find_socket_name(&mut self, here: Id, path: &[u8]) -> SysResult<Ino> {
+        let start = self.origin(here, path)?;
+        let inode = self.find(here, start, path, true)?;
+        self.fs[inode].permit(libc::W_OK)?;
+        match self.fs[inode].body {
+            Body::Socket => Ok(inode),
+            _ => fail(libc::ECONNREFUSED),
+        }
+    }
+
+    /// Gives an inode another name.
+    pub(crate) fn link(&mut self, here: Id, inode: Ino, at: &Parent) -> SysResult<()> {
+        self.check_vacant(here, at, false)?;
+        if self.fs[inode].mount != self.fs[at.slot.directory].mount {
+            return fail(libc::EXDEV);
+        }
+        self.permit_change(at)?;
+        if self.fs[inode].is_directory() {
+            return fail(libc::EPERM);
+        }
+        if self.fs.is_removed(inode) && !std::mem::take(&mut self.fs[inode].linkable) {
+            return fail(libc::ENOENT);
+        }
+        self.record_names(here, "links", &[&at.slot]);
+        self.change_names(here, Change::create(at.slot.clone(), inode));
+        Ok(())
+    }
+
+    /// Removes a name of anything but a directory.
+    pub(crate) fn unlink(&mut self, here: Id, at: &Parent) -> SysResult<()> {
+        let inode = self.existing(here, at)?;
+        let directory = self.fs[inode].is_directory();
+        if at.trailing_slash || !at.is_name() {
+            return fail(if directory { libc::EISDIR } else { libc::ENOTDIR });
+        }
+        self.permit_change(at)?;
+        if directory {
+            return fail(libc::EISDIR);
+        }
+        self.record_names(here, "removes", &[&at.slot]);
+        self.change_names(here, Change::remove(at.slot.clone(), None));
+        Ok(())
+    }
+
+    /// Removes an empty directory.
+    pub(crate) fn remove_directory(&mut self, here: Id, at: &Parent) -> SysResult<()> {
+        match &at.slot.name[..] {
+            b"" => return fail(libc::EBUSY),
+            b"." => return fail(libc::EINVAL),
+            b".." => return fail(libc::ENOTEMPTY),
+            _ => {}
+        }
+        let inode = self.existing(here, at)?;
+        self.permit_change(at)?;
+        self.fs[inode].directory()?;
+        self.check_movable(inode)?;
+        self.check_empty(inode)?;
+        self.record_names(here, "removes", &[&at.slot]);
+        self.change_names(here, Change::remove(at.slot.clone(), Some(inode)));
+        Ok(())
+    }
+
+    pub(crate) fn rename(
+        &mut self,
+        here: Id,
+        from: &Parent,
+        to: &Parent,
+        mode: Rename,
+    ) -> SysResult<()> {
+        let exchange = mode == Rename::Exchange;
+        if self.fs[from.slot.directory].mount != self.fs[to.slot.directory].mount {
+            return fail(libc::EXDEV);
+        }
+        if !from.is_name() || !to.is_name() {
+            let exists = from.is_name() && mode == Rename::NoReplace;
+            return fail(if exists { libc::EEXIST } else { libc::EBUSY });
+        }
+        let source = self.existing(here, from)?;
+        let target = self.child(here, &to.slot)?;
+        match (mode, target) {
+            (Rename::NoReplace, Some(_)) => return fail(libc::EEXIST),
+            (Rename::Exchange, None) => return fail(libc::ENOENT),
+            _ => {}
+        }
+        let moves_directory = self.fs[source].is_directory();
+        let target_directory = target.filter(|target| self.fs[*target].is_directory());
+        let directory_at_target =
+            if exchange { target_directory.is_some() } else { moves_directory };
+        if from.trailing_slash && !moves_directory || to.trailing_slash && !directory_at_target {
+            return fail(libc::ENOTDIR);
+        }
+        if self.fs.is_within(to.slot.directory, source) {
+            return fail(libc::EINVAL);
+        }
+        if target.is_some_and(|target| self.fs.is_within(from.slot.directory, target)) {
+            return fail(if exchange { libc::EINVAL } else { libc::ENOTEMPTY });
+        }
+        if target == Some(source) {
+            return Ok(());
+        }
+        self.permit_change(from)?;
+        self.permit_change(to)?;
+        if !exchange && target.is_some() && moves_directory != target_directory.is_some() {
+            return fail(if moves_directory { libc::ENOTDIR } else { libc::EISDIR });
+        }
+        target.into_iter().chain([source]).try_for_each(|inode| self.check_movable(inode))?;
+        let replaced_directory = target_directory.filter(|_| !exchange);
+        replaced_directory.map_or(Ok(()), |directory| self.check_empty(directory))?;
+        self.record_names(
+            here,
+            if exchange { "swaps" } else { "renames" },
+            &[&from.slot, &to.slot],
+        );
+        let left_behind = target.filter(|_| exchange);
+        let edits = vec![(from.slot.clone(), left_behind), (to.slot.clone(), Some(source))];
+        let moves_directory = moves_directory || target_directory.is_some();
+        let moved = [(Some(source), from), (left_behind, to)].map(|(inode, at)| {
+            inode.and_then(|inode| Some((inode, self.fs[inode].link_at(&at.slot)?)))
+        });
+        self.change_names(here, Change::rename(edits, moves_directory, replaced_directory));
+        // Open files follow their links to the new names.
+        for (inode, link) in moved.into_iter().flatten() {
+            if let Some((newest, _)) = self.fs[inode].names.last_mut() {
+                *newest = link;
+            }
+        }
+        Ok(())
+    }
+
+    fn existing(&mut self, here: Id, at: &Parent) -> Result<Ino, Errno> {
+        self.child(here, &at.slot)?.ok_or(Errno(libc::ENOENT))
+    }
+
+    fn check_vacant(&mut self, here: Id, at: &Parent, directory: bool) -> Result<(), Errno> {
+        match self.child(here, &at.slot)? {
+            Some(_) => fail(libc::EEXIST),
+            None if at.trailing_slash && !directory => fail(libc::ENOENT),
+            None => Ok(()),
+        }
+    }
+
+    fn check_empty(&mut self, directory: Ino) -> Result<(), Errno> {
+        if self.fs.entries(directory)?.is_empty() { Ok(()) } else { fail(libc::ENOTEMPTY) }
+    }
+
+    /// Fails if an inode is a mount point, or holds the disks.
+    fn check_movable(&self, inode: Ino) -> Result<(), Errno> {
+        let mounted = self.fs[inode].mount != self.fs[self.fs.parent(inode)].mount;
+        if mounted || inode == self.fs.mount_points { fail(libc::EBUSY) } else { Ok(()) }
+    }
+
+    fn permit_change(&self, at: &Parent) -> Result<(), Errno> {
+        self.fs[at.slot.directory].permit(libc::W_OK | libc::X_OK)
+    }
+
+    fn record_names(&mut self, here: Id, verb: &str, slots: &[&Slot]) {
+        if matches!(self.fs[slots[0].directory].mount, Mount::Disk(_)) {
+            let paths: Vec<_> = slots.iter().map(|slot| self.fs.describe_slot(slot)).collect();
+            self.record(here, Activity::Name, None, format!("{verb} {}", paths.join(" to ")), &[]);
+        }
+    }
+
+    /// Applies a change that has passed its checks, and logs it on its disk.
+    fn change_names(&mut self, here: Id, change: Change) {
+        let (now, directory) = (self.timestamp(here), change.edits[0].0.directory);
+        let (fs, mut displaced) = (&mut self.fs, Vec::new());
+        let own = fs.is_own(here, directory);
+        for (slot, inode) in &change.edits {
+            if !own {
+                fs.note_stray(here, slot);
+            }
+            let old = fs.set_entry(slot, *inode);
+            fs[slot.directory].touch(now);
+            old.iter().chain(inode).for_each(|inode| fs[*inode].changed = now);
+            displaced.extend(old);
+        }
+        let mark = fs.next_mark();
+        if let Some(disk) = fs.disk_of(directory) {
+            disk.names.push(mark, change);
+            if !own {
+                disk.names.commit_last();
+            }
+        }
+        displaced.into_iter().for_each(|inode| fs.evict(inode));
+        self.uses.disk |= own;
+    }
+}

@@ -1,0 +1,110 @@
+//! The contents of a file, as sparse pages.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// The unit in which files are stored and written back, in bytes.
+pub(crate) const PAGE: u64 = 4096;
+
+/// A change to a file's contents.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Write {
+    /// Stores bytes, which must not be empty, and extends the file if necessary.
+    Data { offset: u64, bytes: Vec<u8> },
+    /// Truncates or extends the file.
+    Length(u64),
+    /// Zeroes a range, and keeps the length.
+    Hole(Range<u64>),
+}
+
+/// Returns the indices of the pages that a range of bytes touches.
+pub(super) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
+    bytes.start / PAGE..bytes.end.div_ceil(PAGE)
+}
+
+/// Bytes past the length are always zero, and so are missing pages.
+#[derive(Clone, Default)]
+pub(super) struct Pages {
+    len: u64,
+    pages: BTreeMap<u64, Vec<u8>>,
+}
+
+impl Pages {
+    pub(super) fn len(&self) -> u64 {
+        self.len
+    }
+
+    /// Iterates over the stored pages, with their offsets. The last one may be short.
+    pub(super) fn stored(&self) -> impl ExactSizeIterator<Item = (u64, &[u8])> {
+        self.pages.iter().map(|(index, page)| {
+            (index * PAGE, &page[..(self.len - index * PAGE).min(PAGE) as usize])
+        })
+    }
+
+    /// Returns at most `limit` bytes from `offset`.
+    pub(super) fn read(&self, offset: u64, limit: u64) -> Vec<u8> {
+        let mut bytes = vec![0; self.len.saturating_sub(offset).min(limit) as usize];
+        let range = offset..offset + bytes.len() as u64;
+        for (index, page) in self.pages.range(pages_of(&range)) {
+            let (in_page, in_range) = overlap(*index, &range);
+            bytes[in_range].copy_from_slice(&page[in_page]);
+        }
+        bytes
+    }
+
+    pub(super) fn apply(&mut self, write: &Write) {
+        match write {
+            Write::Data { offset, bytes } => {
+                let range = *offset..offset + bytes.len() as u64;
+                for index in pages_of(&range) {
+                    let page = self.pages.entry(index).or_insert_with(|| vec![0; PAGE as usize]);
+                    let (in_page, in_range) = overlap(index, &range);
+                    page[in_page].copy_from_slice(&bytes[in_range]);
+                }
+                self.len = self.len.max(range.end);
+            }
+            Write::Length(len) => {
+                if *len < self.len {
+                    self.zero(*len..self.len.next_multiple_of(PAGE));
+                }
+                self.len = *len;
+            }
+            Write::Hole(range) => self.zero(range.clone()),
+        }
+    }
+
+    fn zero(&mut self, range: Range<u64>) {
+        let mut emptied = Vec::new();
+        for (index, page) in self.pages.range_mut(pages_of(&range)) {
+            match overlap(*index, &range).0 {
+                in_page if in_page.len() == page.len() => emptied.push(*index),
+                in_page => page[in_page].fill(0),
+            }
+        }
+        for index in emptied {
+            self.pages.remove(&index);
+        }
+    }
+
+    /// Returns the first offset from `offset` that is in a stored page.
+    pub(super) fn next_data(&self, offset: u64) -> Option<u64> {
+        self.pages.range(offset / PAGE..).next().map(|(index, _)| offset.max(index * PAGE))
+    }
+
+    /// Returns the first offset from `offset` that is in a hole, or else the length.
+    pub(super) fn next_hole(&self, offset: u64) -> u64 {
+        let mut index = offset / PAGE;
+        while self.pages.contains_key(&index) {
+            index += 1;
+        }
+        offset.max(index * PAGE).min(self.len)
+    }
+}
+
+/// Returns where a page and a range of bytes overlap, relative to each of them.
+fn overlap(index: u64, range: &Range<u64>) -> (Range<usize>, Range<usize>) {
+    let base = index * PAGE;
+    let (start, end) = (range.start.max(base), range.end.min(base + PAGE));
+    let relative = |origin: u64| (start - origin) as usize..(end - origin) as usize;
+    (relative(base), relative(range.start))
+}

@@ -1,0 +1,121 @@
+//! Fixed views of the parts of `/dev`, `/proc` and `/sys` that common libraries read.
+
+use super::inode::{ProcLink, Slot};
+use super::{Body, Device, File, FileSystem, Ino, LONG_AGO, Mount, ROOT, Write};
+use crate::descriptor::FIRST_FD;
+use crate::errno::Stop;
+use crate::machine::Id;
+use crate::state::Kernel;
+use std::os::unix::ffi::OsStrExt as _;
+
+const DEVICES: [(&str, Device); 8] = [
+    ("dev/null", Device::Null),
+    ("dev/zero", Device::Zero),
+    ("dev/full", Device::Full),
+    ("dev/random", Device::Random),
+    ("dev/urandom", Device::Urandom),
+    ("dev/stdin", Device::Null),
+    ("dev/stdout", Device::Stdout),
+    ("dev/stderr", Device::Stderr),
+];
+
+const LINKS: [(&str, &str); 4] = [
+    ("dev/fd", "/proc/self/fd"),
+    ("proc/self/fd/0", "/dev/stdin"),
+    ("proc/self/fd/1", "/dev/stdout"),
+    ("proc/self/fd/2", "/dev/stderr"),
+];
+
+/// They describe an idle machine with two cores and 8 GiB of memory.
+const FILES: [(&str, &str); 9] = [
+    (
+        "proc/cpuinfo",
+        "processor\t: 0\nmodel name\t: Tribunal\nphysical id\t: 0\nsiblings\t: 2\n\
+         core id\t\t: 0\ncpu cores\t: 2\n\n\
+         processor\t: 1\nmodel name\t: Tribunal\nphysical id\t: 0\nsiblings\t: 2\n\
+         core id\t\t: 1\ncpu cores\t: 2\n\n",
+    ),
+    (
+        "proc/meminfo",
+        "MemTotal:        8388608 kB\nMemFree:         6291456 kB\nMemAvailable:    6291456 kB\n\
+         Buffers:               0 kB\nCached:                0 kB\nSwapTotal:             0 kB\n\
+         SwapFree:              0 kB\n",
+    ),
+    (
+        "proc/stat",
+        "cpu  0 0 0 200000000 0 0 0 0 0 0\ncpu0 0 0 0 100000000 0 0 0 0 0 0\n\
+         cpu1 0 0 0 100000000 0 0 0 0 0 0\nintr 0\nctxt 0\nbtime 1766225600\nprocesses 1\n\
+         procs_running 1\nprocs_blocked 0\n",
+    ),
+    ("proc/self/cgroup", "0::/\n"),
+    ("proc/sys/vm/overcommit_memory", "0\n"),
+    ("proc/sys/net/core/somaxconn", "4096\n"),
+    ("sys/devices/system/cpu/online", "0-1\n"),
+    ("sys/devices/system/cpu/possible", "0-1\n"),
+    ("sys/devices/system/cpu/present", "0-1\n"),
+];
+
+/// The end of the range of descriptors that a listing of `/proc/self/fd` covers.
+const LISTED_DESCRIPTORS: i32 = 4096;
+
+impl FileSystem {
+    pub(super) fn mount_system(&mut self) {
+        for (path, device) in DEVICES {
+            self.add_system(path, Body::Device(device), 0o666);
+        }
+        for (path, target) in LINKS {
+            self.add_system(path, Body::Symlink(target.into()), 0o777);
+        }
+        for (path, text) in FILES {
+            let mut file = File::default();
+            file.apply(&Write::Data { offset: 0, bytes: text.into() });
+            self.add_system(path, Body::File(file), 0o444);
+        }
+        let program = self.host.program.as_os_str().as_bytes().to_vec();
+        self.add_system("proc/self/exe", Body::Symlink(program), 0o777);
+        self.add_system("proc/self/cwd", Body::ProcLink(ProcLink::WorkingDirectory), 0o777);
+        self.descriptor_links = self.system_directory("proc/self/fd");
+        let shared_memory = self.system_directory("dev/shm");
+        self[shared_memory].mode = 0o1777;
+    }
+
+    fn add_system(&mut self, path: &str, body: Body, mode: u32) {
+        let (directory, name) = path.rsplit_once('/').unwrap_or_default();
+        let slot = Slot { directory: self.system_directory(directory), name: name.into() };
+        let inode = self.allocate(body, Mount::System, mode, LONG_AGO);
+        self.set_entry(&slot, Some(inode));
+    }
+
+    /// Returns a directory, and creates it if necessary. It hides the host's.
+    fn system_directory(&mut self, path: &str) -> Ino {
+        path.split('/').fold(ROOT, |parent, name| {
+            let directory = self[parent].directory().ok();
+            let existing = directory.and_then(|d| d.entries.get(name.as_bytes()).copied());
+            existing.unwrap_or_else(|| self.mount(parent, name, Mount::System, 0o555))
+        })
+    }
+}
+
+impl Kernel {
+    /// Brings the entry for one descriptor in `/proc/self/fd` up to date.
+    pub(super) fn refresh_descriptor_link(&mut self, here: Id, fd: i32) {
+        let file = match self.descriptors.resolve(fd) {
+            Err(Stop::Native) => return,
+            file => file.ok().and_then(|file| self.descriptors.file(file).ok()),
+        };
+        let open = file.is_some_and(|file| file.machine == here);
+        let slot = Slot { directory: self.fs.descriptor_links, name: fd.to_string().into() };
+        if !open {
+            self.fs.set_entry(&slot, None);
+        } else if self.fs.entry(slot.directory, &slot.name) == Ok(None) {
+            let link = Body::ProcLink(ProcLink::Descriptor(fd));
+            let link = self.fs.allocate(link, Mount::System, 0o700, LONG_AGO);
+            self.fs.set_entry(&slot, Some(link));
+        }
+    }
+
+    /// Brings all of `/proc/self/fd` up to date.
+    pub(super) fn refresh_descriptor_links(&mut self, here: Id) {
+        (FIRST_FD..LISTED_DESCRIPTORS).for_each(|fd| self.refresh_descriptor_link(here, fd));
+    }
+}

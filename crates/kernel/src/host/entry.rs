@@ -1,0 +1,101 @@
+//! Runs one system call of a simulated thread to its end.
+
+use super::memory::LocalMemory;
+use super::simulation::{Reason, halt, is_out_of_time};
+use super::threads::{InKernel, Locked, current};
+use super::{raw, stacks};
+use crate::errno::{Errno, Stop};
+use crate::signal::Action;
+use crate::syscall::{self, Call, Progress};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// Makes a simulated system call, and returns its result or the negated error number.
+///
+/// # Safety
+/// The call must be one that would be sound on Linux.
+pub(super) unsafe fn system_call(inside: InKernel, number: i64, registers: [usize; 6]) -> isize {
+    let errno = raw::errno();
+    let mut simulation = inside.lock();
+    if is_out_of_time() {
+        halt(simulation, Reason::TooSlow);
+    }
+    let thread = current();
+    simulation.threads[thread].call = Some(number);
+    let preemptible = simulation.kernel.begin_call(thread, number, registers);
+    if preemptible {
+        simulation = simulation.preempt(false);
+    }
+    // SAFETY: the caller vouches for the call.
+    let (mut simulation, result) = unsafe { attempt(simulation, number, registers) };
+    if preemptible {
+        simulation = simulation.preempt(true);
+    }
+    simulation.threads[thread].call = None;
+    let signal = simulation.kernel.signals.take_pending(thread);
+    drop(simulation);
+    drop(inside);
+    if let Some((signal, action)) = signal {
+        // SAFETY: the program has installed this handler, and has raised the signal itself.
+        unsafe { run_handler(signal, action) };
+    }
+    raw::set_errno(errno);
+    result
+}
+
+/// Attempts a call until it no longer blocks.
+///
+/// # Safety
+/// As for [`system_call`].
+unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) -> (Locked, isize) {
+    // SAFETY: it is used for this call only, for whose addresses the caller vouches.
+    let memory = &unsafe { LocalMemory::new() };
+    let (thread, here, progress) = (current(), simulation.machine(), &mut Progress::default());
+    loop {
+        let kernel = &mut simulation.kernel;
+        let logged = kernel.log.len();
+        let call = &mut Call { kernel, memory, thread, here, progress };
+        let result = guarded(|| syscall::dispatch(call, number, registers));
+        stacks::remember(kernel, logged);
+        let value = match result {
+            Ok(Ok(value)) => value as isize,
+            Ok(Err(Stop::Error(Errno(errno)))) => -(errno as isize),
+            // SAFETY: the caller vouches that the call is sound on Linux.
+            Ok(Err(Stop::Native)) => unsafe { raw::syscall(number, registers) },
+            Ok(Err(Stop::Block | Stop::Exit)) => {
+                simulation = simulation.switch();
+                continue;
+            }
+            Ok(Err(Stop::Unsupported(what))) => {
+                let what = if what.is_empty() { syscall::name(number) } else { what };
+                halt(simulation, Reason::Unsupported(what))
+            }
+            Err(reason) => halt(simulation, reason),
+        };
+        return (simulation, value);
+    }
+}
+
+/// Catches a panic of the model, so that it cannot be blamed on the program.
+pub(super) fn guarded<T>(model: impl FnOnce() -> T) -> Result<T, Reason> {
+    catch_unwind(AssertUnwindSafe(model)).map_err(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
+        Reason::Failure(format!("the simulated kernel panicked: {text}"))
+    })
+}
+
+/// Calls a program's signal handler.
+///
+/// # Safety
+/// `action.handler` must be a signal handler that can run here.
+unsafe fn run_handler(signal: i32, action: Action) {
+    // SAFETY: all zeros is a valid `siginfo_t` and `ucontext_t`. A handler without `SA_SIGINFO` takes
+    // only the signal, and the calling conventions let it ignore the other arguments.
+    unsafe {
+        let (mut info, mut context): (libc::siginfo_t, libc::ucontext_t) = std::mem::zeroed();
+        info.si_signo = signal;
+        let handler = std::ptr::with_exposed_provenance::<()>(action.handler);
+        let handler = std::mem::transmute::<*const (), raw::SignalHandler>(handler);
+        handler(signal, &raw mut info, (&raw mut context).cast());
+    }
+}

@@ -1,0 +1,145 @@
+//! The host's files, which a simulation may read, and real memory for the files that it maps.
+//!
+//! The kernel calls these functions while it handles a call, so they reach the real kernel.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io;
+use std::ops::Range;
+use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, FromRawFd as _, OwnedFd};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+/// Where the real process is.
+pub(crate) struct Environment {
+    pub(crate) working_directory: PathBuf,
+    pub(crate) program: PathBuf,
+    temporary: Vec<PathBuf>,
+}
+
+impl Environment {
+    pub(crate) fn current() -> Self {
+        let temporary = ["/tmp".into(), std::env::temp_dir()];
+        Self {
+            working_directory: std::env::current_dir().unwrap_or_else(|_| "/".into()),
+            program: std::env::current_exe().unwrap_or_default(),
+            temporary: temporary.iter().filter_map(|path| path.canonicalize().ok()).collect(),
+        }
+    }
+
+    /// If `directory` is a temporary directory, returns the only entries that it starts with: those
+    /// that lead to the working directory, the program or another temporary directory.
+    pub(crate) fn kept_in_temporary(&self, directory: &Path) -> Option<Vec<PathBuf>> {
+        if directory == self.working_directory || !self.temporary.iter().any(|t| t == directory) {
+            return None;
+        }
+        let needed = [&self.working_directory, &self.program].into_iter().chain(&self.temporary);
+        let names = needed.filter_map(|path| path.strip_prefix(directory).ok()?.iter().next());
+        Some(names.collect::<BTreeSet<_>>().into_iter().map(|name| directory.join(name)).collect())
+    }
+}
+
+/// Something on the host that a simulation can see. Devices, pipes and sockets are hidden.
+pub(crate) enum Entry {
+    File { len: u64 },
+    Directory,
+    Symlink(PathBuf),
+}
+
+/// Returns what is at a path, with its permission bits.
+pub(crate) fn inspect(path: &Path) -> io::Result<Option<(Entry, u32)>> {
+    let metadata = match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        metadata => metadata?,
+    };
+    let entry = match metadata.mode() & libc::S_IFMT {
+        libc::S_IFREG => Entry::File { len: metadata.len() },
+        libc::S_IFDIR => Entry::Directory,
+        libc::S_IFLNK => Entry::Symlink(fs::read_link(path)?),
+        _ => return Ok(None),
+    };
+    Ok(Some((entry, metadata.mode() & 0o7777)))
+}
+
+/// Returns the names in a directory.
+pub(crate) fn list(directory: &Path) -> io::Result<BTreeSet<OsString>> {
+    fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name())).collect()
+}
+
+/// Reads `count` bytes of a file.
+pub(crate) fn read(path: &Path, offset: u64, count: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; count as usize];
+    File::open(path)?.read_exact_at(&mut bytes, offset)?;
+    Ok(bytes)
+}
+
+/// Writes to a standard stream of the real process, bypassing the locks of `std`, which the caller
+/// may hold. Errors are ignored, so that they cannot affect the simulation.
+pub(crate) fn write_stream(fd: i32, mut bytes: &[u8]) {
+    while !bytes.is_empty() {
+        // SAFETY: `write` only reads the `bytes.len()` bytes of a live slice.
+        let count = unsafe { libc::write(fd, bytes.as_ptr().cast(), bytes.len()) };
+        let Ok(count @ 1..) = usize::try_from(count) else { return };
+        bytes = &bytes[count..];
+    }
+}
+
+/// A real file in memory.
+///
+/// # Panics
+/// Its operations panic if the host is out of memory.
+pub(crate) struct MemoryFile(File);
+
+impl MemoryFile {
+    pub(crate) fn new() -> io::Result<Self> {
+        // SAFETY: the name is a string with a terminating zero, and the call takes no other pointer.
+        let fd = unsafe { libc::memfd_create(c"tribunal".as_ptr(), libc::MFD_CLOEXEC) };
+        if fd < 0 {
+            return Err(io::Error::last_os_error());
+        }
+        // SAFETY: the descriptor has just been opened, and nothing else owns it.
+        Ok(Self(unsafe { File::from_raw_fd(fd) }))
+    }
+
+    /// Returns another descriptor for the file.
+    pub(crate) fn share(&self) -> io::Result<OwnedFd> {
+        self.0.try_clone().map(OwnedFd::from)
+    }
+
+    /// Reads `count` bytes, which must be within the file.
+    pub(crate) fn read(&self, offset: u64, count: u64) -> Vec<u8> {
+        let mut bytes = vec![0; count as usize];
+        self.0.read_exact_at(&mut bytes, offset).expect("a memory file can be read");
+        bytes
+    }
+
+    pub(crate) fn write(&self, offset: u64, bytes: &[u8]) {
+        self.0.write_all_at(bytes, offset).expect("a memory file can be written");
+    }
+
+    pub(crate) fn set_len(&self, len: u64) {
+        self.0.set_len(len).expect("a memory file can be resized");
+    }
+
+    pub(crate) fn punch_hole(&self, range: Range<u64>) {
+        let mode = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE;
+        let (start, len) = (range.start as i64, (range.end - range.start) as i64);
+        // SAFETY: the call takes no pointers, and the descriptor is ours.
+        let result = unsafe { libc::fallocate(self.0.as_raw_fd(), mode, start, len) };
+        assert_eq!(result, 0, "a memory file can have holes");
+    }
+
+    /// Returns the first offset from `offset` that is in a page that has been touched.
+    pub(crate) fn next_data(&self, offset: u64) -> Option<u64> {
+        // SAFETY: the call takes no pointers, and the descriptor is ours.
+        u64::try_from(unsafe { libc::lseek(self.0.as_raw_fd(), offset as i64, libc::SEEK_DATA) })
+            .ok()
+    }
+}
+
+impl AsFd for MemoryFile {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
+}

@@ -1,0 +1,37 @@
+//! The boundary between the simulation and the real process. All `unsafe` code is here.
+//!
+//! Simulated threads are real threads, of which one runs at a time (`threads`). Their system calls
+//! reach the table (`entry`) in three ways:
+//!
+//! - `interpose` redefines the C library's functions, and the linker prefers these definitions.
+//!   This is fast, and works everywhere.
+//! - `traps` catches every other system call with Syscall User Dispatch: those of `rustix`, and
+//!   those that glibc makes internally, as in `pthread_mutex_lock`. It needs x86-64.
+//! - `vdso` turns the clock reads that would bypass the kernel into system calls.
+//!
+//! While the simulated kernel itself runs, a thread's calls go to the real kernel.
+
+#![expect(unsafe_code, reason = "this module is the boundary with the C library")]
+
+mod entry;
+pub(crate) mod files;
+mod interpose;
+pub(crate) mod maps;
+mod memory;
+mod process;
+mod raw;
+mod simulation;
+mod stacks;
+mod threads;
+#[cfg(target_arch = "x86_64")]
+mod traps;
+#[cfg(target_arch = "x86_64")]
+mod vdso;
+
+pub use process::{disable_aslr, exit, fork_each, gaps};
+pub use simulation::{Halt, simulate};
+pub use stacks::{source_lines, thread_dump};
+pub(crate) use threads::with_kernel;
+pub use threads::{
+    exited, here, is_stuck_on_static, now, on_thread_start, sleep_until, start, uninterrupted,
+};

@@ -1,0 +1,113 @@
+//! The real processes in which simulations run, and what the host allows them.
+
+use super::raw;
+use std::io::{self, Write as _};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::process::{Command, ExitStatus};
+use std::sync::mpsc;
+
+/// The argument with which `personality` only returns the current value.
+const QUERY: libc::c_ulong = 0xffff_ffff;
+
+/// Turns address randomisation off for this thread's next `exec`. Returns the previous setting.
+fn fix_addresses() -> Option<libc::c_ulong> {
+    // SAFETY: `personality` touches no memory, and is async-signal-safe.
+    unsafe {
+        let previous = libc::c_ulong::try_from(libc::personality(QUERY)).ok()?;
+        (libc::personality(previous | libc::ADDR_NO_RANDOMIZE as libc::c_ulong) >= 0)
+            .then_some(previous)
+    }
+}
+
+/// Makes a command's program get the same addresses in every run, if the host allows it.
+pub fn disable_aslr(command: &mut Command) {
+    // SAFETY: the closure makes only async-signal-safe calls.
+    unsafe {
+        command.pre_exec(|| {
+            fix_addresses();
+            Ok(())
+        });
+    }
+}
+
+/// Returns what cannot be simulated on this host, though it can on others. Each is a phrase.
+pub fn gaps() -> Vec<&'static str> {
+    const NO_DISPATCH: &str = "calls that bypass the C library's wrappers (rustix, tempfile, C's \
+        stdio, pthread locks): catching them needs Syscall User Dispatch, on x86-64 Linux 5.11";
+    let mut gaps = Vec::new();
+    #[cfg(not(target_arch = "x86_64"))]
+    gaps.push(NO_DISPATCH);
+    #[cfg(target_arch = "x86_64")]
+    if !super::traps::are_available() {
+        gaps.push(NO_DISPATCH);
+    } else if super::vdso::open_memory().is_err() {
+        gaps.push(
+            "`rdtsc` and rustix's clocks: redirecting them needs write access to /proc/self/mem",
+        );
+    }
+    match fix_addresses() {
+        // SAFETY: this restores the previous value.
+        Some(previous) => _ = unsafe { libc::personality(previous) },
+        None => {
+            gaps.push("repeatable addresses, which seed some hash maps: ASLR cannot be disabled")
+        }
+    }
+    gaps
+}
+
+/// Exits the real process. Unlike std's `exit`, this works after a simulated process has exited.
+pub fn exit(status: i32) -> ! {
+    // SAFETY: `exit` runs the handlers that the program has registered, as at any other exit.
+    unsafe { libc::exit(status) }
+}
+
+/// Runs `job` in one forked child after another, until it returns `false` or a child dies. Returns
+/// how that child ended. Every child starts from the same memory, with fresh statics.
+///
+/// The other threads of this process must be idle and hold no locks, as libtest's main thread is.
+///
+/// # Errors
+/// If a child cannot be created.
+pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
+    const MORE: i32 = 100;
+    io::stdout().flush()?;
+    loop {
+        // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock that
+        // another thread held could only block it.
+        let child = unsafe { libc::fork() };
+        if child == 0 {
+            // SAFETY: this only requests a signal for when the parent dies.
+            unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+            occupy_main_arena();
+            let status = if job() { MORE } else { 0 };
+            // A coverage build writes its counters in an exit handler.
+            if std::env::var_os("LLVM_PROFILE_FILE").is_some() {
+                exit(status);
+            }
+            // SAFETY: `_exit` has no preconditions.
+            unsafe { libc::_exit(status) }
+        }
+        let mut status = 0;
+        // SAFETY: the pointer is to a local.
+        while child < 0 || unsafe { libc::waitpid(child, &raw mut status, 0) } < 0 {
+            if child < 0 || raw::errno() != libc::EINTR {
+                return Err(io::Error::last_os_error());
+            }
+        }
+        if ExitStatus::from_raw(status).code() != Some(MORE) {
+            return Ok(ExitStatus::from_raw(status));
+        }
+    }
+}
+
+/// Keeps simulated threads out of the main thread's arena, which glibc offers to the first new
+/// thread of a forked child. Its contents depend on the command line and the environment.
+#[expect(clippy::disallowed_methods, reason = "the thread is no part of a run")]
+fn occupy_main_arena() {
+    let (sender, receiver) = mpsc::channel();
+    std::thread::spawn(move || {
+        let _ = sender.send(Box::new(0_u8));
+        raw::park_forever()
+    });
+    let _ = receiver.recv();
+}

@@ -1,0 +1,111 @@
+//! Access to the real C library and the real kernel.
+
+use libc::c_long;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// Calls the C library's own function of this name, which ours hides.
+///
+/// This expands to an unsafe call: the types must be the function's, and its contract must hold.
+macro_rules! real {
+    ($name:ident($($argument:expr => $type:ty),* $(,)?) -> $ret:ty) => {{
+        use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
+        static ADDRESS: AtomicPtr<libc::c_void> = AtomicPtr::new(std::ptr::null_mut());
+        let mut address = ADDRESS.load(Relaxed);
+        if address.is_null() {
+            address = libc::dlsym(libc::RTLD_NEXT, concat!(stringify!($name), "\0").as_ptr().cast());
+            assert!(!address.is_null(), concat!("the C library has no ", stringify!($name)));
+            ADDRESS.store(address, Relaxed);
+        }
+        type Function = unsafe extern "C" fn($($type),*) -> $ret;
+        std::mem::transmute::<*mut libc::c_void, Function>(address)($($argument),*)
+    }};
+}
+pub(super) use real;
+
+pub(super) fn errno() -> i32 {
+    // SAFETY: the pointer is to this thread's `errno`, which lives as long as the thread.
+    unsafe { *libc::__errno_location() }
+}
+
+pub(super) fn set_errno(errno: i32) {
+    // SAFETY: as in `errno`.
+    unsafe { *libc::__errno_location() = errno }
+}
+
+/// Makes a real system call, and returns its result or the negated error number.
+///
+/// # Safety
+/// The call must be sound with these arguments.
+pub(super) unsafe fn syscall(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> isize {
+    // SAFETY: `syscall` takes a number and six words. The caller vouches for their meaning.
+    let result = unsafe {
+        real!(syscall(
+            number => c_long, a => usize, b => usize, c => usize, d => usize, e => usize, f => usize
+        ) -> isize)
+    };
+    if result == -1 { -(errno() as isize) } else { result }
+}
+
+/// Returns the real id of this thread.
+pub(super) fn thread_id() -> i32 {
+    // SAFETY: `gettid` has no arguments and no effect.
+    unsafe { syscall(libc::SYS_gettid, [0; 6]) as i32 }
+}
+
+/// Sends a real signal to a thread of this process, and returns whether the thread exists.
+pub(super) fn signal_thread(thread: i32, signal: i32) -> bool {
+    // SAFETY: neither call touches memory.
+    unsafe {
+        let process = syscall(libc::SYS_getpid, [0; 6]) as usize;
+        syscall(libc::SYS_tgkill, [process, thread as usize, signal as usize, 0, 0, 0]) == 0
+    }
+}
+
+/// A handler for real signals.
+pub(super) type SignalHandler = unsafe extern "C" fn(i32, *mut libc::siginfo_t, *mut libc::c_void);
+
+/// Installs a real signal handler, and returns the previous action.
+///
+/// # Safety
+/// The handler must be sound wherever the signal can arrive.
+pub(super) unsafe fn install(signal: i32, handler: SignalHandler, flags: i32) -> libc::sigaction {
+    // SAFETY: all zeros is a valid `sigaction`, and both pointers are to local ones.
+    unsafe {
+        let [mut action, mut previous]: [libc::sigaction; 2] = std::mem::zeroed();
+        action.sa_sigaction = handler as usize;
+        action.sa_flags = libc::SA_SIGINFO | flags;
+        libc::sigaction(signal, &raw const action, &raw mut previous);
+        previous
+    }
+}
+
+/// A binary semaphore on a real futex. A thread that is not running waits at its own.
+#[derive(Default)]
+pub(super) struct Gate(AtomicU32);
+
+impl Gate {
+    pub(super) fn open(&self) {
+        self.0.store(1, Ordering::Release);
+        self.futex(libc::FUTEX_WAKE, 1);
+    }
+
+    /// Waits until the gate is open, and closes it again.
+    pub(super) fn pass(&self) {
+        while self.0.swap(0, Ordering::Acquire) == 0 {
+            self.futex(libc::FUTEX_WAIT, 0);
+        }
+    }
+
+    fn futex(&self, operation: i32, value: usize) {
+        let operation = (operation | libc::FUTEX_PRIVATE_FLAG) as usize;
+        // SAFETY: a wait or a wake only reads the word, which `self` keeps alive.
+        unsafe { syscall(libc::SYS_futex, [self.0.as_ptr() as usize, operation, value, 0, 0, 0]) };
+    }
+}
+
+/// Blocks this thread until the process exits.
+pub(super) fn park_forever() -> ! {
+    loop {
+        Gate::default().pass();
+    }
+}

@@ -1,0 +1,210 @@
+//! Starts a simulation, watches it, and ends it when it cannot go on.
+
+use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
+use super::{interpose, raw, stacks};
+use crate::Config;
+use crate::state::Kernel;
+use libc::c_void;
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
+use std::time::Duration;
+
+/// How long the running thread has to make a system call, once the deadline has passed.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// Why a simulation could not go on. It is a limit of the simulation, and proves no bug.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Halt {
+    /// The reason, in one line.
+    pub summary: String,
+    /// The stacks of the threads involved.
+    pub stacks: String,
+}
+
+impl fmt::Display for Halt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.summary, self.stacks)
+    }
+}
+
+impl std::error::Error for Halt {}
+
+pub(super) enum Reason {
+    /// The named call is not modelled.
+    Unsupported(String),
+    /// The simulation itself has failed.
+    Failure(String),
+    /// Every thread waits, and no timer is set.
+    Deadlock,
+    /// The deadline has passed while threads were still making calls.
+    TooSlow,
+    /// The deadline has passed, and the running thread makes no calls.
+    Stuck,
+}
+
+/// Held for the duration of a simulation, since a process runs one at a time.
+static EXCLUSIVE: Mutex<()> = Mutex::new(());
+/// How the simulation has ended, once it has.
+static END: Mutex<Option<Result<(), Reason>>> = Mutex::new(None);
+static ENDED: Condvar = Condvar::new();
+static OUT_OF_TIME: AtomicBool = AtomicBool::new(false);
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Runs `body` as the first thread of a new simulation, on the machine [`Id::TEST`](crate::Id).
+/// All other simulated threads stop for good when it returns.
+///
+/// # Errors
+/// If the program makes a call that is not modelled, deadlocks, or exceeds the deadline.
+pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Result<T, Halt> {
+    let _exclusive = lock(&EXCLUSIVE);
+    prepare(&config);
+    let (mut body, mut result) = (Some(body), None);
+    let mut main: &mut (dyn FnMut() + Send) = &mut || {
+        stay_on_this_core();
+        let body = body.take().expect("a thread starts once");
+        // The kernel is built on this thread, so that it shares no allocation with the caller.
+        let kernel = Kernel::new(config.clone());
+        result = Some(run_first(kernel, || catch_unwind(AssertUnwindSafe(body))));
+        report(Ok(()));
+    };
+    // SAFETY: `main` outlives the thread's use of it. Below, the thread is either joined, or known
+    // to be parked for good.
+    let thread = unsafe { spawn(&mut main) }?;
+    let end = watch(config.deadline).map_err(|reason| describe(reason, config.deadline));
+    if end.is_ok() {
+        // SAFETY: the thread is joinable, and nothing else joins it.
+        unsafe { libc::pthread_join(thread, std::ptr::null_mut()) };
+    }
+    if let Ok(mut simulation) = SIMULATION.try_lock() {
+        *simulation = None;
+    }
+    end?;
+    Ok(result.expect("the first thread has ended").unwrap_or_else(|panic| resume_unwind(panic)))
+}
+
+fn prepare(config: &Config) {
+    static TUNE_MALLOC: Once = Once::new();
+    // SAFETY: `mallopt` only sets parameters. With these, `malloc` never opens a file while it holds
+    // a lock, and its addresses do not depend on the number of cores.
+    TUNE_MALLOC.call_once(|| unsafe {
+        libc::mallopt(libc::M_ARENA_MAX, 256);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, i32::MAX);
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 32 << 20);
+    });
+    interpose::keep();
+    stacks::prepare();
+    #[cfg(target_arch = "x86_64")]
+    super::traps::prepare(!config.interpose_only);
+    #[cfg(not(target_arch = "x86_64"))]
+    let _ = config;
+    OUT_OF_TIME.store(false, Ordering::Relaxed);
+}
+
+/// Runs `main` on a new thread. Unlike std's `spawn`, this hands it no allocation to free: the
+/// thread would reuse it, and its addresses would depend on the caller's history.
+///
+/// # Safety
+/// `main` must stay valid for as long as the thread runs.
+unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t, Halt> {
+    unsafe extern "C-unwind" fn run(main: *mut c_void) -> *mut c_void {
+        // SAFETY: `spawn` passes this type, and its caller keeps the value alive.
+        unsafe { (*main.cast::<&mut dyn FnMut()>())() };
+        std::ptr::null_mut()
+    }
+    let (mut thread, main) = (0, std::ptr::from_mut(main).cast());
+    // SAFETY: `thread` is local, null selects the default attributes, and `run` expects `main`.
+    let error = unsafe {
+        raw::real!(pthread_create(
+            &raw mut thread => *mut libc::pthread_t, std::ptr::null() => *const c_void,
+            run => Routine, main => *mut c_void
+        ) -> i32)
+    };
+    if error == 0 {
+        return Ok(thread);
+    }
+    let error = std::io::Error::from_raw_os_error(error);
+    Err(Halt {
+        summary: format!("the host cannot create a thread: {error}"),
+        stacks: String::new(),
+    })
+}
+
+/// Makes hand-offs cheap for this thread and its descendants. They cost several times more across
+/// cores, and twice as much if the woken thread preempts the waker before that has parked.
+fn stay_on_this_core() {
+    // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is harmless.
+    unsafe {
+        let (mut cores, parameters): (libc::cpu_set_t, libc::sched_param) = std::mem::zeroed();
+        if let Ok(core @ ..1024) = usize::try_from(libc::sched_getcpu()) {
+            libc::CPU_SET(core, &mut cores);
+            libc::sched_setaffinity(0, size_of_val(&cores), &raw const cores);
+        }
+        libc::sched_setscheduler(0, libc::SCHED_BATCH, &raw const parameters);
+    }
+}
+
+fn report(end: Result<(), Reason>) {
+    *lock(&END) = Some(end);
+    ENDED.notify_one();
+}
+
+/// Ends the simulation from the running thread.
+pub(super) fn halt(simulation: Locked, reason: Reason) -> ! {
+    drop(simulation);
+    report(Err(reason));
+    raw::park_forever()
+}
+
+pub(super) fn is_out_of_time() -> bool {
+    OUT_OF_TIME.load(Ordering::Relaxed)
+}
+
+/// Waits for the simulation to end. When this returns an error, no simulated thread runs again.
+fn watch(deadline: Option<Duration>) -> Result<(), Reason> {
+    let wait = |time| {
+        let waited = ENDED.wait_timeout_while(lock(&END), time, |end| end.is_none());
+        waited.unwrap_or_else(PoisonError::into_inner).0.take()
+    };
+    if let Some(end) = wait(deadline.unwrap_or(Duration::MAX)) {
+        return end;
+    }
+    OUT_OF_TIME.store(true, Ordering::Relaxed);
+    wait(GRACE).unwrap_or(Err(Reason::Stuck))
+}
+
+fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
+    let running = RUNNING.load(Ordering::Relaxed);
+    let deadline = deadline.unwrap_or_default();
+    let only = matches!(reason, Reason::Unsupported(_) | Reason::Failure(_)).then_some(running);
+    let summary = match reason {
+        Reason::Unsupported(what) => format!("not simulated: {what}"),
+        Reason::Failure(what) => what,
+        Reason::Deadlock => "deadlock: every thread waits, and no timer is set".to_owned(),
+        Reason::TooSlow => format!(
+            "the case has not ended within {deadline:?} of real time, though its threads still make \
+             system calls: it is busy, or needs a longer `deadline_s`"
+        ),
+        Reason::Stuck => {
+            let blocked = is_blocked(running);
+            stacks::freeze(running);
+            let what = match blocked {
+                true => "is blocked in the real kernel, in a call that was not intercepted",
+                false => "spins or computes without system calls, so it cannot be preempted",
+            };
+            format!("after {deadline:?} of real time, the running thread {what}")
+        }
+    };
+    Halt { summary, stacks: stacks::dump(only) }
+}
+
+/// Returns whether a real thread is asleep.
+fn is_blocked(thread: i32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/self/task/{thread}/status"));
+    status.is_ok_and(|status| status.contains("State:\tS"))
+}

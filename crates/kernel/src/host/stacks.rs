@@ -1,0 +1,231 @@
+//! Stack traces: of every thread for a hang, and of each logged call for a story.
+//!
+//! Capturing a stack allocates nothing, so it does not change the addresses that a program sees.
+
+use super::raw;
+use super::threads::{InKernel, RUNNING, SIMULATION};
+use crate::scheduler::{Channel, Status};
+use crate::state::Kernel;
+use crate::syscall;
+use libc::{c_int, c_void, siginfo_t};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, Once, PoisonError};
+use std::time::Duration;
+
+const MAX_FRAMES: usize = 128;
+const SHOWN_FRAMES: usize = 12;
+
+/// The return addresses of a stack, innermost first, padded with zeros.
+type Stack = [usize; MAX_FRAMES];
+
+/// The stack of each record. Records beyond its initial capacity have none.
+static LOGGED: Mutex<Vec<(u64, Stack)>> = Mutex::new(Vec::new());
+/// The stack of the thread that was last asked for it.
+static REPLY: Mutex<Option<Stack>> = Mutex::new(None);
+/// Whether the thread that is asked stops for good.
+static FREEZE: AtomicBool = AtomicBool::new(false);
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn prepare() {
+    static INSTALL: Once = Once::new();
+    // SAFETY: only `ask` sends this signal. See `on_request`.
+    INSTALL.call_once(|| unsafe {
+        raw::install(libc::SIGRTMAX(), on_request, libc::SA_NODEFER);
+    });
+    let mut logged = lock(&LOGGED);
+    logged.clear();
+    logged.reserve(50_000);
+}
+
+fn capture() -> Stack {
+    let (mut stack, mut depth) = ([0; MAX_FRAMES], 0);
+    // SAFETY: libgcc's unwinder needs no outside synchronisation.
+    unsafe {
+        backtrace::trace_unsynchronized(|frame| {
+            stack[depth] = frame.ip() as usize;
+            depth += 1;
+            depth < MAX_FRAMES
+        });
+    }
+    stack
+}
+
+/// Saves this thread's stack for the records from index `start` on, if stacks are wanted.
+pub(super) fn remember(kernel: &Kernel, start: usize) {
+    for record in kernel.log.iter().skip(start).filter(|_| kernel.config.backtraces) {
+        let mut logged = lock(&LOGGED);
+        if logged.len() < logged.capacity() {
+            logged.push((record.number, capture()));
+        }
+    }
+}
+
+/// Replies with this thread's stack. The thread is parked, or spins outside the kernel, so it holds
+/// neither `REPLY` nor a lock of the unwinder.
+extern "C" fn on_request(_: c_int, _: *mut siginfo_t, _: *mut c_void) {
+    let _inside = InKernel::enter();
+    let freeze = FREEZE.load(Ordering::SeqCst);
+    let stack = capture();
+    *lock(&REPLY) = Some(stack);
+    if freeze {
+        raw::park_forever();
+    }
+}
+
+/// Returns the stack of a real thread.
+fn ask(thread: i32) -> Option<Stack> {
+    if thread == raw::thread_id() {
+        return Some(capture());
+    }
+    *lock(&REPLY) = None;
+    raw::signal_thread(thread, libc::SIGRTMAX()).then_some(())?;
+    (0..5000).find_map(|_| {
+        std::thread::sleep(Duration::from_millis(1));
+        lock(&REPLY).take()
+    })
+}
+
+/// Stops a real thread for good. It may be using its caller's data, so failure ends the process.
+pub(super) fn freeze(thread: i32) {
+    FREEZE.store(true, Ordering::SeqCst);
+    if ask(thread).is_none() {
+        super::process::exit(70);
+    }
+    FREEZE.store(false, Ordering::SeqCst);
+}
+
+/// Describes every live thread of the simulation: what it waits for, and its stack.
+///
+/// This changes later heap addresses, so call it only at the end of a run.
+pub fn thread_dump() -> String {
+    let _inside = InKernel::enter();
+    dump(None)
+}
+
+/// Describes the thread with this real id, or all threads.
+pub(super) fn dump(only: Option<i32>) -> String {
+    let mut text = String::new();
+    let Ok(simulation) = SIMULATION.try_lock() else { return text };
+    let Some(simulation) = simulation.as_ref() else { return text };
+    let (kernel, this) = (&simulation.kernel, raw::thread_id());
+    for (id, (thread, real)) in kernel.scheduler.threads.iter().zip(&simulation.threads).enumerate()
+    {
+        let dead = matches!(thread.status, Status::Ended | Status::Killed);
+        if dead || real.id == 0 || real.id == this || only.is_some_and(|only| only != real.id) {
+            continue;
+        }
+        let channel = kernel.scheduler.waiters.iter().find(|(_, waiter)| *waiter == id);
+        let state = match (thread.status, channel.map(|(channel, _)| channel), real.call) {
+            (Status::Blocked, Some(Channel::Thread(_)), _) => "joins a thread".to_owned(),
+            (Status::Blocked, _, Some(call)) => {
+                let limit = if thread.timer.is_some() { "with" } else { "without" };
+                format!("waits in {}, {limit} a timeout", syscall::name(call))
+            }
+            // The harness's own threads wait outside any system call.
+            (Status::Blocked, _, None) => continue,
+            _ if real.id == RUNNING.load(Ordering::Relaxed) => "is running".to_owned(),
+            _ => "is ready".to_owned(),
+        };
+        let machine = &kernel.machines[thread.machine.0].name;
+        let _ = write!(text, "\n  {machine}, thread {}, {state}", thread.ordinal);
+        let frames = ask(real.id).into_iter().flatten().flat_map(resolve);
+        for frame in frames.filter(Frame::is_informative).take(SHOWN_FRAMES) {
+            let _ = write!(text, "\n      {}", frame.function);
+            if let Some((file, line)) = frame.source.filter(|(file, _)| !file.starts_with("/rustc"))
+            {
+                let here = std::env::current_dir().unwrap_or_default();
+                let _ = write!(
+                    text,
+                    " at {}:{line}",
+                    file.strip_prefix(here).unwrap_or(&file).display()
+                );
+            }
+        }
+    }
+    text
+}
+
+struct Frame {
+    function: String,
+    source: Option<(PathBuf, u32)>,
+}
+
+impl Frame {
+    /// Returns whether the frame is more than the plumbing of this crate, std or tokio.
+    fn is_informative(&self) -> bool {
+        const PLUMBING: [&str; 13] = [
+            "kernel::",
+            "backtrace::",
+            "core::",
+            "alloc::",
+            "std::panic",
+            "std::sys::",
+            "std::thread::lifecycle",
+            "std::thread::local",
+            "tokio::runtime::",
+            "tokio::task::coop",
+            "tokio::loom",
+            "__",
+            "syscall",
+        ];
+        let function = self.function.trim_start_matches('<').trim_start_matches("tribunal_");
+        !PLUMBING.iter().any(|prefix| function.starts_with(prefix))
+    }
+}
+
+/// Returns the frames at a return address, including inlined ones.
+fn resolve(address: usize) -> Vec<Frame> {
+    let mut frames = Vec::new();
+    if address != 0 {
+        backtrace::resolve(std::ptr::without_provenance_mut(address), |symbol| {
+            let source = symbol.filename().map(Path::to_owned).zip(symbol.lineno());
+            frames
+                .extend(symbol.name().map(|name| Frame { function: format!("{name:#}"), source }));
+        });
+    }
+    frames
+}
+
+/// Returns the innermost line of `package`, such as `src/lib.rs:73`, for each [`Record::number`] of
+/// the last simulation. That needs [`Config::backtraces`] and debug information.
+///
+/// [`Record::number`]: crate::Record::number
+/// [`Config::backtraces`]: crate::Config::backtraces
+pub fn source_lines(package: &Path) -> BTreeMap<u64, String> {
+    let mut cache = BTreeMap::new();
+    let mut line_at = |address: &usize| {
+        let lines = || resolve(*address).into_iter().filter_map(|frame| frame.source);
+        let own = || lines().find_map(|(file, line)| own_line(package, &file, line));
+        cache.entry(*address).or_insert_with(own).clone()
+    };
+    let logged = lock(&LOGGED);
+    let lines =
+        logged.iter().map(|(number, stack)| Some((*number, stack.iter().find_map(&mut line_at)?)));
+    lines.flatten().collect()
+}
+
+/// Formats a line, if it is in the package's own code and not in its tests.
+fn own_line(package: &Path, file: &Path, line: u32) -> Option<String> {
+    let file = file.strip_prefix(package).ok()?;
+    (file.starts_with("src") || file.starts_with("examples"))
+        .then(|| format!("{}:{line}", file.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_lines_of_the_package_are_its_own() {
+        let own = |file| own_line(Path::new("/home/me/service"), Path::new(file), 73);
+        assert_eq!(own("/home/me/service/src/lib.rs"), Some("src/lib.rs:73".into()));
+        assert_eq!(own("/rustc/1/library/std/src/io/mod.rs"), None);
+        assert_eq!(own("/home/me/service/tests/trial.rs"), None);
+    }
+}

@@ -1,0 +1,405 @@
+//! Runs simulated threads on real ones. The running thread wakes its successor and parks itself.
+
+use super::raw::{self, Gate, real};
+use super::simulation::{Reason, halt};
+use crate::machine::Id;
+use crate::scheduler::{Channel, Status, ThreadId};
+use crate::state::Kernel;
+use libc::{c_int, c_void, pthread_attr_t, pthread_t};
+use std::cell::Cell;
+use std::ops::{Deref, DerefMut};
+use std::sync::atomic::{AtomicI32, AtomicU8, Ordering, compiler_fence};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+thread_local! {
+    // None of these has a destructor, so they work until the very end of a thread.
+    static CURRENT: Cell<ThreadId> = const { Cell::new(0) };
+    /// 1 while this thread's calls are simulated, and 0 while they are real. The real kernel reads
+    /// it too, as the selector of Syscall User Dispatch.
+    pub(super) static SELECTOR: AtomicU8 = const { AtomicU8::new(0) };
+    /// The machine for the next thread that this one creates, if it is not its own.
+    static SPAWN_ON: Cell<Option<Id>> = const { Cell::new(None) };
+}
+
+pub(super) static SIMULATION: Mutex<Option<Box<Simulation>>> = Mutex::new(None);
+/// The real id of the running thread.
+pub(super) static RUNNING: AtomicI32 = AtomicI32::new(0);
+/// The real id of a thread that has left the simulation and may not have exited yet.
+static EXITING: AtomicI32 = AtomicI32::new(0);
+static THREAD_HOOK: OnceLock<fn()> = OnceLock::new();
+
+pub(super) struct Simulation {
+    pub(super) kernel: Kernel,
+    /// The real thread behind each simulated one.
+    pub(super) threads: Vec<RealThread>,
+}
+
+#[derive(Default)]
+pub(super) struct RealThread {
+    gate: Arc<Gate>,
+    /// Its handle, until it is joined.
+    handle: Option<pthread_t>,
+    /// Its real id, or 0 before it first runs.
+    pub(super) id: i32,
+    /// The system call that it is making.
+    pub(super) call: Option<i64>,
+}
+
+/// Proof that this thread is simulated. Until it is dropped, the thread's calls are real.
+pub(super) struct InKernel(());
+
+impl InKernel {
+    /// Returns `None` on other threads, and inside the kernel.
+    #[inline]
+    pub(super) fn enter() -> Option<Self> {
+        let simulated = SELECTOR.with(|selector| selector.load(Ordering::Relaxed)) == 1;
+        simulated.then(|| {
+            select(0);
+            Self(())
+        })
+    }
+
+    #[inline]
+    pub(super) fn lock(&self) -> Locked {
+        Locked::new()
+    }
+}
+
+impl Drop for InKernel {
+    #[inline]
+    fn drop(&mut self) {
+        select(1);
+    }
+}
+
+#[inline]
+fn select(value: u8) {
+    compiler_fence(Ordering::SeqCst);
+    SELECTOR.with(|selector| selector.store(value, Ordering::Relaxed));
+    compiler_fence(Ordering::SeqCst);
+}
+
+/// The running thread's access to the simulation.
+pub(super) struct Locked(MutexGuard<'static, Option<Box<Simulation>>>);
+
+impl Deref for Locked {
+    type Target = Simulation;
+
+    fn deref(&self) -> &Simulation {
+        self.0.as_ref().expect("a simulated thread runs only during its simulation")
+    }
+}
+
+impl DerefMut for Locked {
+    fn deref_mut(&mut self) -> &mut Simulation {
+        self.0.as_mut().expect("a simulated thread runs only during its simulation")
+    }
+}
+
+pub(super) fn current() -> ThreadId {
+    CURRENT.get()
+}
+
+impl Locked {
+    fn new() -> Self {
+        Self(SIMULATION.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(super) fn machine(&self) -> Id {
+        self.kernel.scheduler.threads[current()].machine
+    }
+
+    /// Runs other threads until this one is scheduled again. A killed thread never is.
+    pub(super) fn switch(self) -> Self {
+        let (simulation, next) = self.pick();
+        if next == current() {
+            return simulation;
+        }
+        let theirs = simulation.threads[next].gate.clone();
+        let ours = simulation.threads[current()].gate.clone();
+        drop(simulation);
+        theirs.open();
+        resume(&ours)
+    }
+
+    /// Lets other threads run, if this one is due for preemption before or after its call.
+    pub(super) fn preempt(mut self, after: bool) -> Self {
+        let logged = self.kernel.log.len();
+        if !self.kernel.preempt(current(), after) {
+            return self;
+        }
+        super::stacks::remember(&self.kernel, logged);
+        self.switch()
+    }
+
+    /// Returns the next thread to run, or ends the simulation if there is none.
+    fn pick(mut self) -> (Self, ThreadId) {
+        // A thread outside the simulation may hold a lock, such as one of the allocator's.
+        for _ in 0..20 {
+            if let Some(next) = self.kernel.next_thread() {
+                return (self, next);
+            }
+            std::thread::sleep(Duration::from_millis(25));
+            self.kernel.wake_changed_futexes(|address, expected| {
+                let word = std::ptr::with_exposed_provenance::<u32>(address.0);
+                // SAFETY: a thread is blocked in `futex` on this word, so it is still allocated.
+                unsafe { word.read_volatile() != expected }
+            });
+        }
+        halt(self, Reason::Deadlock)
+    }
+
+    /// Blocks this thread until a channel is woken, or until the deadline.
+    fn wait(mut self, channels: &[Channel], deadline: Option<u64>) -> Self {
+        self.kernel.block(current(), channels, deadline);
+        self.switch()
+    }
+}
+
+/// Waits for this thread's turn.
+fn resume(gate: &Gate) -> Locked {
+    gate.pass();
+    // An exiting thread returns its stack and its arena to the C library. Later addresses would
+    // depend on a race if that were still going on.
+    let exiting = EXITING.swap(0, Ordering::Relaxed);
+    while exiting != 0 && raw::signal_thread(exiting, 0) {
+        std::thread::yield_now();
+    }
+    let mut simulation = Locked::new();
+    let thread = &mut simulation.threads[current()];
+    if thread.id == 0 {
+        thread.id = raw::thread_id();
+    }
+    RUNNING.store(thread.id, Ordering::Relaxed);
+    simulation
+}
+
+/// Runs `body` on this thread, as the first thread of a new simulation.
+pub(super) fn run_first<T>(mut kernel: Kernel, body: impl FnOnce() -> T) -> T {
+    CURRENT.set(kernel.spawn(Id::TEST));
+    kernel.next_thread();
+    let first = RealThread { id: raw::thread_id(), ..RealThread::default() };
+    RUNNING.store(first.id, Ordering::Relaxed);
+    *Locked::new().0 = Some(Box::new(Simulation { kernel, threads: vec![first] }));
+    begin();
+    let result = body();
+    select(0);
+    result
+}
+
+/// Starts to simulate this thread's calls.
+fn begin() {
+    #[cfg(target_arch = "x86_64")]
+    super::traps::enable_on_this_thread();
+    select(1);
+    THREAD_HOOK.get().into_iter().for_each(|hook| hook());
+}
+
+/// A thread's start routine. `pthread_exit` unwinds through it.
+pub(super) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_void;
+
+/// What a new thread needs to start.
+struct Launch {
+    thread: ThreadId,
+    gate: Arc<Gate>,
+    routine: Routine,
+    argument: *mut c_void,
+}
+
+/// Creates a simulated thread, and returns 0 or an error number.
+///
+/// # Safety
+/// As for `pthread_create`.
+pub(super) unsafe fn create(
+    inside: &InKernel,
+    handle: *mut pthread_t,
+    attributes: *const pthread_attr_t,
+    routine: Routine,
+    argument: *mut c_void,
+) -> c_int {
+    let mut simulation = inside.lock();
+    let machine = SPAWN_ON.take().unwrap_or(simulation.machine());
+    let thread = simulation.kernel.spawn(machine);
+    simulation.threads.push(RealThread::default());
+    let gate = simulation.threads[thread].gate.clone();
+    let launch = Box::into_raw(Box::new(Launch { thread, gate, routine, argument }));
+    // SAFETY: the caller vouches for `handle` and `attributes`, and `run` expects this box.
+    let error = unsafe {
+        real!(pthread_create(
+            handle => *mut pthread_t, attributes => *const pthread_attr_t, run => Routine,
+            launch.cast() => *mut c_void
+        ) -> c_int)
+    };
+    if error != 0 {
+        let error = std::io::Error::from_raw_os_error(error);
+        halt(simulation, Reason::Failure(format!("the host cannot create a thread: {error}")));
+    }
+    // SAFETY: `pthread_create` has just initialised it.
+    simulation.threads[thread].handle = Some(unsafe { *handle });
+    if simulation.kernel.begin_call(current(), libc::SYS_clone, [0; 6]) {
+        drop(simulation.preempt(true));
+    }
+    0
+}
+
+/// The start routine of every simulated thread but the first.
+///
+/// # Safety
+/// `launch` must come from `Box::<Launch>::into_raw`, and belong to this thread.
+unsafe extern "C-unwind" fn run(launch: *mut c_void) -> *mut c_void {
+    // SAFETY: the caller vouches for it. The box is freed only once this thread has its turn.
+    let launch = unsafe { Box::from_raw(launch.cast::<Launch>()) };
+    CURRENT.set(launch.thread);
+    drop(resume(&launch.gate).preempt(false));
+    let (routine, argument) = (launch.routine, launch.argument);
+    drop(launch);
+    finish_in_round(1);
+    begin();
+    // SAFETY: the caller of `pthread_create` vouched for both.
+    unsafe { routine(argument) }
+}
+
+/// Makes this thread leave the simulation after its other thread-local destructors have run.
+///
+/// The C library runs the destructors of keys in up to four rounds. Ours waits for the last.
+fn finish_in_round(round: usize) {
+    const ROUNDS: usize = 4;
+    static KEY: OnceLock<libc::pthread_key_t> = OnceLock::new();
+    extern "C" fn destructor(round: *mut c_void) {
+        if round.addr() < ROUNDS { finish_in_round(round.addr() + 1) } else { finish() }
+    }
+    let key = *KEY.get_or_init(|| {
+        let mut key = 0;
+        // SAFETY: the pointer is to a local key, and the destructor ignores what its value points to.
+        let error = unsafe { libc::pthread_key_create(&raw mut key, Some(destructor)) };
+        assert_eq!(error, 0, "a thread-local key is available");
+        key
+    });
+    // SAFETY: the key was created above and is never deleted.
+    unsafe { libc::pthread_setspecific(key, std::ptr::without_provenance(round)) };
+}
+
+/// Ends this simulated thread, and wakes the next.
+fn finish() {
+    select(0);
+    let mut simulation = Locked::new();
+    simulation.kernel.end_thread(current());
+    let (simulation, next) = simulation.pick();
+    let gate = simulation.threads[next].gate.clone();
+    EXITING.store(simulation.threads[current()].id, Ordering::Relaxed);
+    drop(simulation);
+    gate.open();
+}
+
+/// Waits until the simulated thread with this handle has ended.
+pub(super) fn await_end(inside: &InKernel, handle: pthread_t) {
+    let mut simulation = inside.lock();
+    let threads = &mut simulation.threads;
+    let Some(thread) = threads.iter().rposition(|thread| thread.handle == Some(handle)) else {
+        return;
+    };
+    threads[thread].handle = None;
+    while simulation.kernel.scheduler.threads[thread].status != Status::Ended {
+        simulation = simulation.wait(&[Channel::Thread(thread)], None);
+    }
+}
+
+/// Gives the harness access to the kernel. Does not return if `action` kills the calling thread.
+pub(crate) fn with_kernel<T>(action: impl FnOnce(&mut Kernel) -> T) -> T {
+    let inside = InKernel::enter().expect("the calling thread is part of a simulation");
+    let mut simulation = inside.lock();
+    let result = super::entry::guarded(|| action(&mut simulation.kernel));
+    match result {
+        Ok(_) if simulation.kernel.scheduler.threads[current()].status == Status::Killed => loop {
+            simulation = simulation.switch();
+        },
+        Ok(result) => result,
+        Err(reason) => halt(simulation, reason),
+    }
+}
+
+/// Returns the nanoseconds since the simulation started, or 0 outside a simulation.
+pub fn now() -> u64 {
+    InKernel::enter().map_or(0, |inside| inside.lock().kernel.now)
+}
+
+/// Returns the machine of the calling thread, or `None` outside a simulation.
+pub fn here() -> Option<Id> {
+    InKernel::enter().map(|inside| inside.lock().machine())
+}
+
+/// Runs harness code on a program's thread. Its calls take no time, and are never preempted.
+pub fn uninterrupted<T>(action: impl FnOnce() -> T) -> T {
+    let shield = |shielded| {
+        let inside = InKernel::enter()?;
+        let mut simulation = inside.lock();
+        Some(std::mem::replace(
+            &mut simulation.kernel.scheduler.threads[current()].shielded,
+            shielded,
+        ))
+    };
+    let before = shield(true);
+    let result = action();
+    before.map(shield);
+    result
+}
+
+/// Returns whether a restarted process seems to depend on a thread from before its crash, through
+/// a static: it waits for a static lock, or has tried to wake such a thread.
+pub fn is_stuck_on_static() -> bool {
+    /// The value of a contended lock, in std and in glibc.
+    const CONTENDED: u32 = 2;
+    let is_static = |address: usize| {
+        let mut info = std::mem::MaybeUninit::uninit();
+        // SAFETY: `dladdr` only compares the address, and writes to `info`.
+        unsafe { libc::dladdr(std::ptr::without_provenance(address), info.as_mut_ptr()) != 0 }
+    };
+    with_kernel(|kernel| {
+        let scheduler = &kernel.scheduler;
+        let waits_for_lock = |&(channel, id): &(Channel, ThreadId)| {
+            let thread = &scheduler.threads[id];
+            kernel.machines[thread.machine.0].incarnation > 0
+                && thread.futex_value == CONTENDED
+                && matches!(channel, Channel::Futex(word) if is_static(word.0))
+        };
+        scheduler.woke_killed || scheduler.waiters.iter().any(waits_for_lock)
+    })
+}
+
+/// Sets a function that runs first on each simulated thread. Only the first call has an effect.
+pub fn on_thread_start(hook: fn()) {
+    THREAD_HOOK.get_or_init(|| hook);
+}
+
+/// Blocks this thread until [`now`] reaches `time`.
+pub fn sleep_until(time: u64) {
+    let Some(inside) = InKernel::enter() else { return };
+    let simulation = inside.lock();
+    if simulation.kernel.now < time {
+        drop(simulation.wait(&[], Some(time)));
+    }
+}
+
+/// Starts a thread on a machine, and restores the machine's power.
+///
+/// # Panics
+/// If the calling thread is not part of a simulation.
+#[expect(clippy::disallowed_methods, reason = "this thread is simulated")]
+pub fn start(machine: Id, main: impl FnOnce() + Send + 'static) {
+    with_kernel(|kernel| kernel.boot(machine));
+    SPAWN_ON.set(Some(machine));
+    drop(std::thread::spawn(main));
+}
+
+/// Waits for a process to exit. Returns its machine, and its status if that is known.
+pub fn exited() -> Option<(Id, Option<i32>)> {
+    let inside = InKernel::enter()?;
+    let mut simulation = inside.lock();
+    loop {
+        if let Some(exit) = simulation.kernel.exits.pop_front() {
+            return Some(exit);
+        }
+        simulation = simulation.wait(&[Channel::Exit], None);
+    }
+}

@@ -1,0 +1,91 @@
+//! The links between machines, and their faults.
+
+use super::Event;
+use super::tcp::Segment;
+use super::udp::Datagram;
+use crate::log::{Activity, preview};
+use crate::machine::{Id, Purpose};
+use crate::state::{self, Kernel};
+use node::Dice;
+use world::parts::nanos;
+
+pub(crate) struct Packet {
+    pub(super) from: Id,
+    pub(super) to: Id,
+    pub(super) body: Body,
+}
+
+pub(super) enum Body {
+    Tcp(Segment),
+    Udp(Datagram),
+    /// An ICMP "port unreachable" message, which quotes the datagram.
+    Unreachable(Datagram),
+}
+
+impl Kernel {
+    /// Returns whether packets arrive before the call that sends them returns, as they do on
+    /// Linux's loopback interface. Under the `delay` fault, even those take a few microseconds.
+    pub(super) fn is_immediate(&self, from: Id, to: Id) -> bool {
+        from == to && self.config.network.delay == 0
+    }
+
+    pub(super) fn link_dice(&mut self, from: Id, to: Id) -> Dice {
+        self.machines[from.0].dice(self.config.seed, Purpose::Link(to))
+    }
+
+    /// Draws the latency of a packet that is not delayed.
+    pub(super) fn latency(&self, from: Id, to: Id, dice: &mut Dice) -> u64 {
+        if from == to {
+            return 10_000 + dice.below(20_000);
+        }
+        let network = &self.config.network;
+        let (fastest, slowest) = (nanos(network.fastest), nanos(network.slowest));
+        let extra = self.net.extra_latency.get(&(from, to)).copied().unwrap_or(0);
+        (fastest + dice.below(slowest.saturating_sub(fastest) + 1)).saturating_add(extra)
+    }
+
+    /// Draws the time that the `delay` fault adds to a packet's latency.
+    pub(super) fn delay(&self, from: Id, to: Id, dice: &mut Dice) -> u64 {
+        let network = &self.config.network;
+        let delayed = from != to && dice.per_mille(network.delay);
+        if delayed { dice.below(nanos(network.tail).max(1)) } else { 0 }
+    }
+
+    pub(super) fn schedule_arrival(&mut self, at: u64, packet: Packet) {
+        self.set_timer(at, state::Event::Net(Event::Arrival(packet)));
+    }
+
+    /// Delivers the pending loopback packets, and those that they cause.
+    pub(super) fn flush_loopback(&mut self) {
+        while let Some(packet) = self.net.loopback.pop_front() {
+            self.deliver(packet);
+        }
+    }
+
+    pub(super) fn deliver(&mut self, Packet { from, to, body }: Packet) {
+        if !self.machines[to.0].powered || from != to && self.net.cut.contains(&(from, to)) {
+            return;
+        }
+        match body {
+            Body::Tcp(segment) => self.on_segment(from, to, segment),
+            Body::Udp(datagram) => self.on_datagram(from, to, datagram),
+            Body::Unreachable(datagram) => self.on_unreachable(to, datagram),
+        }
+    }
+
+    /// Logs a send or a receive. What stays on its machine is only hashed, when it is sent.
+    pub(super) fn record_transfer(
+        &mut self,
+        machine: Id,
+        activity: Activity,
+        peer: Option<Id>,
+        prefix: &str,
+        bytes: &[u8],
+    ) {
+        if peer.is_some_and(|peer| peer != machine) {
+            self.record(machine, activity, peer, format!("{prefix}{}", preview(bytes)), bytes);
+        } else if activity == Activity::Send {
+            self.record(machine, activity, None, String::new(), bytes);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The network, and the sockets of all machines.
+//!
+//! Nothing here waits. An operation that would block fails with `EAGAIN`, and the socket's file is
+//! notified when it is worth trying again.
+
+mod inet;
+mod link;
+pub(crate) mod options;
+mod socket;
+mod tcp;
+mod udp;
+mod unix;
+
+pub(crate) use socket::{Address, Ancillary, Read, Socket};
+pub(crate) use unix::{UnixKey, UnixName};
+
+use crate::machine::Id;
+use crate::state::Kernel;
+use inet::Ports;
+use link::Packet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+#[derive(Default)]
+pub(crate) struct Net {
+    /// The links, from one machine to another, that drop every packet.
+    pub(crate) cut: BTreeSet<(Id, Id)>,
+    /// The extra latency of links, in nanoseconds.
+    pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
+    /// The loopback packets that are delivered before the current operation returns.
+    loopback: VecDeque<Packet>,
+    /// The sockets of each protocol. An index is never reused, and a closed socket keeps no data.
+    tcp: Vec<tcp::Tcp>,
+    udp: Vec<udp::Udp>,
+    unix: Vec<unix::Unix>,
+    tcp_ports: Ports,
+    udp_ports: Ports,
+    connections: tcp::Connections,
+    unix_names: BTreeMap<(Id, UnixKey), usize>,
+}
+
+/// What happens when one of the network's timers fires.
+pub(crate) enum Event {
+    Arrival(Packet),
+    /// A TCP socket retransmits, probes a closed window, or ends a lingering state.
+    Timeout(usize),
+    Keepalive(usize),
+}
+
+impl Kernel {
+    pub(crate) fn on_net_event(&mut self, event: Event) {
+        match event {
+            Event::Arrival(packet) => self.deliver(packet),
+            Event::Timeout(socket) => self.on_tcp_timeout(socket),
+            Event::Keepalive(socket) => self.on_keepalive(socket),
+        }
+        self.flush_loopback();
+    }
+
+    /// Forgets what a machine's kernel knew of its connections, after a power loss.
+    pub(crate) fn reset_network(&mut self, machine: Id) {
+        self.forget_connections(machine);
+    }
+}

@@ -1,0 +1,191 @@
+//! What TCP does when a segment arrives.
+
+use super::output::{Content, Flow, Segment};
+use super::{Phase, State, Tcp};
+use crate::machine::Id;
+use crate::net::socket::Shutdown;
+use crate::readiness::{ANY, READABLE, WRITABLE};
+use crate::state::Kernel;
+use std::collections::VecDeque;
+
+impl Kernel {
+    pub(in crate::net) fn on_segment(&mut self, from: Id, here: Id, segment: Segment) {
+        let flow = segment.flow.reversed(from);
+        let known = self.net.connections.sockets.get(&(here, flow.local, flow.remote)).copied();
+        let number = known.and_then(|id| self.net.tcp[id].flow).map(|flow| flow.number);
+        match (known, &segment.content) {
+            (Some(id), _) if number == Some(flow.number) => self.on_own_segment(id, segment),
+            (_, Content::Reset) => {}
+            (None, Content::Syn) => self.on_syn(here, flow, segment.window_end),
+            // The peer has forgotten the old connection, and is reusing its addresses.
+            (Some(old), Content::Syn) if number < Some(flow.number) => {
+                self.end_connection(old, Some(libc::ECONNRESET));
+                self.on_syn(here, flow, segment.window_end);
+            }
+            _ => self.refuse(here, flow),
+        }
+    }
+
+    fn find_listener(&self, here: Id, flow: Flow) -> Option<usize> {
+        let rank = |id: &usize| {
+            let Tcp { binding, common, .. } = &self.net.tcp[*id];
+            binding.accepts(common, flow.local.ip()).then(|| binding.specificity(common))
+        };
+        let listeners = self.net.connections.listeners.get(&(here, flow.local.port()))?;
+        let best = listeners.iter().filter_map(rank).max()?;
+        let group: Vec<_> = listeners.iter().copied().filter(|id| rank(id) == Some(best)).collect();
+        self.balance(&group, flow.remote)
+    }
+
+    fn on_syn(&mut self, here: Id, flow: Flow, window_end: u64) {
+        let Some(listener) = self.find_listener(here, flow) else { return self.refuse(here, flow) };
+        let parent = &self.net.tcp[listener];
+        if parent.pending.len() > parent.backlog {
+            return;
+        }
+        let (id, mut child) = (self.net.tcp.len(), Tcp::new(parent.common.child()));
+        child.common.options = parent.common.options.clone();
+        (child.state, child.phase) = (State::SynReceived, Phase::Connected);
+        (child.flow, child.listener) = (Some(flow), Some(listener));
+        child.sender.window_end = window_end;
+        child.binding.address = flow.local;
+        child.binding.requested.set_ip(parent.binding.requested.ip());
+        self.net.tcp_ports.hold(here, id, &mut child.binding, flow.local.port());
+        self.net.tcp.push(child);
+        self.net.connections.sockets.insert((here, flow.local, flow.remote), id);
+        self.send_segment(id, Content::SynAck);
+        self.restart_timer(id);
+    }
+
+    fn on_own_segment(&mut self, id: usize, segment: Segment) {
+        let socket = &mut self.net.tcp[id];
+        socket.timers.heard_from_peer(self.now);
+        match (socket.state, &segment.content) {
+            (State::SynSent, Content::Reset | Content::Syn) => {
+                return self.end_connection(id, Some(libc::ECONNREFUSED));
+            }
+            (State::CloseWait, Content::Reset) => {
+                return self.end_connection(id, Some(libc::EPIPE));
+            }
+            (_, Content::Reset) => return self.end_connection(id, Some(libc::ECONNRESET)),
+            (State::SynReceived, Content::Syn) => return self.send_segment(id, Content::SynAck),
+            (State::SynSent, Content::SynAck) => self.establish(id),
+            (State::SynSent, _) | (_, Content::Syn) => return,
+            (State::SynReceived, _) => {
+                if !self.enqueue_connection(id) {
+                    return;
+                }
+                self.establish(id);
+            }
+            _ => {}
+        }
+        self.on_acknowledgement(id, segment.acknowledged, segment.window_end);
+        if self.net.tcp[id].state == State::Closed {
+            return;
+        }
+        match segment.content {
+            Content::Data { sequence, bytes, fin } => self.on_data(id, sequence, &bytes, fin),
+            Content::SynAck | Content::Probe => self.send_segment(id, Content::Ack),
+            Content::Syn | Content::Ack | Content::Reset => {}
+        }
+    }
+
+    /// Hands a connection to its listener at the end of the handshake, if the listener can take it.
+    fn enqueue_connection(&mut self, id: usize) -> bool {
+        let listener = self.net.tcp[id].listener.map(|listener| &mut self.net.tcp[listener]);
+        let Some(listener) = listener.filter(|listener| listener.is_listening()) else {
+            self.tcp_disconnect(id);
+            return false;
+        };
+        if listener.pending.len() > listener.backlog {
+            return false;
+        }
+        listener.pending.push_back(id);
+        let file = listener.common.file;
+        self.notify(file, READABLE);
+        true
+    }
+
+    fn establish(&mut self, id: usize) {
+        self.net.tcp[id].state = State::Established;
+        self.restart_timer(id);
+        self.restart_keepalive(id);
+        self.notify(self.net.tcp[id].common.file, ANY);
+    }
+
+    fn on_acknowledgement(&mut self, id: usize, acknowledged: u64, window_end: u64) {
+        let socket = &mut self.net.tcp[id];
+        let was_writable = socket.is_writable();
+        let sender = &mut socket.sender;
+        let count = acknowledged.saturating_sub(sender.acknowledged);
+        if count == 0 && window_end <= sender.window_end {
+            return;
+        }
+        let was_probing = sender.next == sender.acknowledged;
+        sender.buffer.drain(..sender.buffer.len().min(count as usize));
+        sender.acknowledged += count;
+        sender.next = sender.next.max(sender.acknowledged);
+        sender.window_end = sender.window_end.max(window_end);
+        let (file, finished) =
+            (socket.common.file, sender.fin.is_some_and(|fin| acknowledged > fin));
+        match socket.state {
+            State::LastAck if finished => return self.end_connection(id, None),
+            State::Closing if finished => return self.enter_time_wait(id),
+            State::FinWait1 if finished => {
+                socket.state = State::FinWait2;
+                self.notify(file, ANY);
+            }
+            _ if !was_writable && socket.is_writable() => self.notify(file, WRITABLE),
+            _ => {}
+        }
+        if count > 0 || was_probing {
+            self.restart_timer(id);
+        }
+        self.send_queued(id);
+    }
+
+    fn on_data(&mut self, id: usize, sequence: u64, bytes: &[u8], fin: bool) {
+        let socket = &mut self.net.tcp[id];
+        // A segment after a gap is dropped, and so is the part that has arrived before.
+        let seen = socket.receiver.next.checked_sub(sequence);
+        let Some(new) = seen.and_then(|seen| bytes.get(seen as usize..)) else {
+            return self.send_segment(id, Content::Ack);
+        };
+        let finishing = matches!(socket.state, State::FinWait1 | State::FinWait2);
+        if finishing && socket.common.shutdown.read && !new.is_empty() {
+            self.send_segment(id, Content::Reset);
+            return self.end_connection(id, Some(libc::ECONNRESET));
+        }
+        socket.receiver.buffer.extend(new);
+        socket.receiver.next += new.len() as u64 + u64::from(fin);
+        let file = socket.common.file;
+        self.send_segment(id, Content::Ack);
+        if fin {
+            self.on_fin(id);
+        } else if !new.is_empty() {
+            self.notify(file, READABLE);
+        }
+    }
+
+    fn on_fin(&mut self, id: usize) {
+        let socket = &mut self.net.tcp[id];
+        (socket.receiver.finished, socket.common.shutdown.read) = (true, true);
+        socket.state = match socket.state {
+            State::Established => State::CloseWait,
+            State::FinWait1 => State::Closing,
+            _ => return self.enter_time_wait(id),
+        };
+        let file = socket.common.file;
+        self.notify(file, ANY);
+    }
+
+    fn enter_time_wait(&mut self, id: usize) {
+        self.stop_timers(id);
+        let socket = &mut self.net.tcp[id];
+        (socket.state, socket.common.shutdown) = (State::TimeWait, Shutdown::BOTH);
+        socket.sender.buffer = VecDeque::new();
+        let file = socket.common.file;
+        self.restart_timer(id);
+        self.notify(file, ANY);
+    }
+}

@@ -1,0 +1,124 @@
+//! The segments that TCP sends, and how the network's faults affect them.
+//!
+//! The segments of a connection arrive in order. One that the `loss` fault hits is late by a
+//! retransmission timeout. One that meets a cut link or a machine without power is dropped.
+
+use super::timers::MIN_TIMEOUT;
+use super::{Sender, copy};
+use crate::machine::Id;
+use crate::net::link::{Body, Packet};
+use crate::state::Kernel;
+use std::net::SocketAddr;
+
+/// One in this many writes arrives in two parts, because a stream has no message boundaries.
+const SPLIT_ONE_IN: u64 = 8;
+
+/// A connection, as one of its ends sees it.
+#[derive(Clone, Copy)]
+pub(super) struct Flow {
+    /// Tells apart connections with the same addresses, as initial sequence numbers do.
+    pub(super) number: usize,
+    /// Whether this end called `connect`.
+    pub(super) initiator: bool,
+    pub(super) local: SocketAddr,
+    pub(super) remote: SocketAddr,
+    /// The machine that has the remote address, if there is one.
+    pub(super) peer: Option<Id>,
+}
+
+impl Flow {
+    /// Returns the view from the other end, given the machine of this one.
+    pub(super) fn reversed(self, machine: Id) -> Self {
+        let Self { number, initiator, local, remote, .. } = self;
+        Self { number, initiator: !initiator, local: remote, remote: local, peer: Some(machine) }
+    }
+}
+
+pub(in crate::net) struct Segment {
+    /// The sender's view of the connection.
+    pub(super) flow: Flow,
+    pub(super) acknowledged: u64,
+    pub(super) window_end: u64,
+    pub(super) content: Content,
+}
+
+pub(super) enum Content {
+    Syn,
+    SynAck,
+    Ack,
+    /// A keepalive or a window probe, which asks for an acknowledgement.
+    Probe,
+    Data {
+        sequence: u64,
+        bytes: Vec<u8>,
+        fin: bool,
+    },
+    Reset,
+}
+
+impl Kernel {
+    /// Sends the queued bytes that the peer's window has room for, and the FIN after them.
+    pub(super) fn send_queued(&mut self, id: usize) {
+        let socket = &mut self.net.tcp[id];
+        let Sender { ref buffer, acknowledged, next: mut sequence, window_end, fin } =
+            socket.sender;
+        let skip = ((sequence - acknowledged) as usize).min(buffer.len());
+        let mut bytes = copy(buffer, skip, window_end.saturating_sub(sequence) as usize);
+        let end = sequence + bytes.len() as u64;
+        let fin = fin == Some(end);
+        socket.sender.next = end + u64::from(fin);
+        let (from, to) = (socket.common.machine, socket.peer_machine());
+        if let Some(to) = to.filter(|to| bytes.len() > 1 && !self.is_immediate(from, *to)) {
+            let mut dice = self.link_dice(from, to);
+            if dice.below(SPLIT_ONE_IN) == 0 {
+                let rest = bytes.split_off(1 + dice.below(bytes.len() as u64 - 1) as usize);
+                self.send_segment(id, Content::Data { sequence, bytes, fin: false });
+                (sequence, bytes) = (end - rest.len() as u64, rest);
+            }
+        }
+        if fin || !bytes.is_empty() {
+            self.send_segment(id, Content::Data { sequence, bytes, fin });
+        }
+        self.ensure_timer(id);
+    }
+
+    /// Sends a segment, which also acknowledges what has arrived and advertises the window.
+    pub(super) fn send_segment(&mut self, id: usize, content: Content) {
+        let socket = &mut self.net.tcp[id];
+        let Some(flow) = socket.flow else { return };
+        let window_end = socket.window_end().max(socket.receiver.window_end);
+        socket.receiver.window_end = window_end;
+        let (from, acknowledged) = (socket.common.machine, socket.receiver.next);
+        self.transmit(from, Segment { flow, acknowledged, window_end, content });
+    }
+
+    /// Answers a segment for which there is no socket.
+    pub(super) fn refuse(&mut self, from: Id, flow: Flow) {
+        let content = Content::Reset;
+        self.transmit(from, Segment { flow, acknowledged: 0, window_end: 0, content });
+    }
+
+    fn transmit(&mut self, from: Id, segment: Segment) {
+        let Flow { number, initiator, peer, .. } = segment.flow;
+        let Some(to) = peer.filter(|_| self.machines[from.0].powered) else { return };
+        let is_ack = matches!(segment.content, Content::Ack);
+        let packet = Packet { from, to, body: Body::Tcp(segment) };
+        if self.is_immediate(from, to) {
+            return self.net.loopback.push_back(packet);
+        }
+        let mut dice = self.link_dice(from, to);
+        let mut at = self.now.saturating_add(self.latency(from, to, &mut dice));
+        // Nothing queues behind a bare acknowledgement, since the next segment repeats it.
+        if !is_ack {
+            let lost = from != to && dice.per_mille(self.config.network.loss);
+            let late = self.delay(from, to, &mut dice) + if lost { MIN_TIMEOUT } else { 0 };
+            at = at.saturating_add(late);
+        }
+        let last = &mut self.net.connections.arrivals[number][usize::from(initiator)];
+        at = at.max(last.saturating_add(1));
+        if !is_ack {
+            *last = at;
+        }
+        self.schedule_arrival(at, packet);
+    }
+}

@@ -1,0 +1,278 @@
+//! Decides which thread runs. When all threads wait, time moves to the next timer.
+//!
+//! By default a thread runs until it blocks or its time slice ends, and ready threads run in the
+//! order in which they became ready. A machine's [`Schedule`] departs from that at system calls.
+
+use crate::descriptor::FileId;
+use crate::log::Activity;
+use crate::machine::Id;
+use crate::memory::Addr;
+use crate::state::{Event, Kernel, TimerId};
+use node::Dice;
+use std::collections::VecDeque;
+use std::time::Duration;
+use world::parts::nanos;
+
+/// The virtual time that a system call takes, in nanoseconds.
+const CALL_TIME: u64 = 200;
+/// The number of calls after which a thread that has not blocked yields.
+const TIME_SLICE: u32 = 1000;
+/// The number of consecutive clock reads and yields after which a thread counts as spinning.
+const SPIN_AFTER: u32 = 5000;
+/// The time that a spinning thread's call takes, so that waiting for a deadline is cheap.
+const SPIN_TIME: u64 = 10_000;
+
+/// The preemptions of one machine's threads.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Schedule {
+    /// Preempts at one in this many calls, at random. Zero means never.
+    pub one_in: u32,
+    /// Preempts at these calls.
+    pub preemptions: Vec<Preemption>,
+}
+
+/// Takes a thread off the processor at one of its system calls.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Preemption {
+    /// The machine's incarnation, counted from 0.
+    pub incarnation: u32,
+    /// The thread, counted from 0 in the order in which the incarnation started them.
+    pub thread: u32,
+    /// The thread's call, counted from 1. Call 0 is the start of the thread.
+    pub call: u32,
+    /// Whether the call is made first.
+    pub after: bool,
+    /// How long the thread stays off the processor. With zero, only the ready threads go first.
+    pub delay: Duration,
+}
+
+/// The index of a thread, over the whole simulation.
+pub(crate) type ThreadId = usize;
+
+/// What a thread can wait for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Channel {
+    /// A wake at a futex word.
+    Futex(Addr),
+    /// A change in an open file's readiness.
+    File(FileId),
+    /// The release of any file lock.
+    FileLock,
+    /// The end of a thread.
+    Thread(ThreadId),
+    /// The exit of any process.
+    Exit,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Status {
+    /// Running, or in the ready queue.
+    Runnable,
+    Blocked,
+    Ended,
+    /// Its process has ended.
+    Killed,
+}
+
+pub(crate) struct Thread {
+    pub(crate) machine: Id,
+    /// Its number within its process.
+    pub(crate) ordinal: u32,
+    pub(crate) status: Status,
+    /// Whether its last wait ended at the deadline.
+    pub(crate) timed_out: bool,
+    pub(crate) timer: Option<TimerId>,
+    /// The value of the futex word at which it waits.
+    pub(crate) futex_value: u32,
+    /// The time of its last wall-clock read, and the number of consecutive ones.
+    pub(crate) wall_reads: (u64, u32),
+    /// Whether it is running harness code, whose calls are neither counted nor preempted.
+    pub(crate) shielded: bool,
+    calls: u32,
+    /// The number of calls since it last blocked or yielded.
+    slice: u32,
+    /// The number of consecutive clock reads and yields.
+    idle_calls: u32,
+}
+
+#[derive(Default)]
+pub(crate) struct Scheduler {
+    pub(crate) threads: Vec<Thread>,
+    ready: VecDeque<ThreadId>,
+    /// The waiting threads, in the order in which they blocked.
+    pub(crate) waiters: Vec<(Channel, ThreadId)>,
+    /// The futex words at which killed threads were waiting, with their machines.
+    pub(crate) abandoned: Vec<(Addr, Id)>,
+    /// Whether a process has tried to wake a thread of an earlier incarnation.
+    pub(crate) woke_killed: bool,
+    /// The preemptions so far.
+    pub(crate) preempted: Vec<(Id, Preemption)>,
+}
+
+impl Kernel {
+    /// Adds a thread to a machine's process, at the back of the ready queue.
+    pub(crate) fn spawn(&mut self, machine: Id) -> ThreadId {
+        let ordinal = self.machines[machine.0].threads;
+        self.machines[machine.0].threads += 1;
+        let id = self.scheduler.threads.len();
+        self.scheduler.threads.push(Thread {
+            machine,
+            ordinal,
+            status: Status::Runnable,
+            timed_out: false,
+            timer: None,
+            futex_value: 0,
+            wall_reads: (0, 0),
+            shielded: false,
+            calls: 0,
+            slice: 0,
+            idle_calls: 0,
+        });
+        self.scheduler.ready.push_back(id);
+        id
+    }
+
+    pub(crate) fn end_thread(&mut self, thread: ThreadId) {
+        self.scheduler.threads[thread].status = Status::Ended;
+        self.scheduler.ready.retain(|ready| *ready != thread);
+        self.wake_all(Channel::Thread(thread));
+    }
+
+    /// Stops all threads of a machine for good.
+    pub(crate) fn kill_threads(&mut self, machine: Id) {
+        let Scheduler { threads, ready, waiters, abandoned, .. } = &mut self.scheduler;
+        ready.retain(|thread| threads[*thread].machine != machine);
+        for (channel, _) in waiters.extract_if(.., |(_, t)| threads[*t].machine == machine) {
+            if let Channel::Futex(address) = channel {
+                abandoned.push((address, machine));
+            }
+        }
+        for id in 0..threads.len() {
+            let thread = &mut self.scheduler.threads[id];
+            if thread.machine == machine && thread.status != Status::Ended {
+                thread.status = Status::Killed;
+                if let Some(timer) = thread.timer.take() {
+                    self.cancel_timer(timer);
+                }
+            }
+        }
+    }
+
+    /// Blocks a thread until one of the channels is woken, or until the deadline.
+    pub(crate) fn block(&mut self, id: ThreadId, channels: &[Channel], deadline: Option<u64>) {
+        let timer = deadline.map(|at| self.set_timer(at, Event::Timeout(id)));
+        let thread = &mut self.scheduler.threads[id];
+        (thread.status, thread.timer, thread.timed_out) = (Status::Blocked, timer, false);
+        (thread.slice, thread.idle_calls) = (0, 0);
+        self.scheduler.waiters.extend(channels.iter().map(|channel| (*channel, id)));
+    }
+
+    /// Moves a running thread to the back of the ready queue.
+    pub(crate) fn yield_thread(&mut self, id: ThreadId) {
+        self.scheduler.threads[id].slice = 0;
+        self.scheduler.ready.push_back(id);
+    }
+
+    /// Wakes at most `limit` threads, the longest waiting first, and returns their number.
+    pub(crate) fn wake(&mut self, channel: Channel, limit: usize) -> usize {
+        let mut woken = 0;
+        while woken < limit
+            && let Some(&(_, id)) = self.scheduler.waiters.iter().find(|(on, _)| *on == channel)
+        {
+            self.unblock(id);
+            woken += 1;
+        }
+        woken
+    }
+
+    pub(crate) fn wake_all(&mut self, channel: Channel) {
+        self.wake(channel, usize::MAX);
+    }
+
+    /// Wakes the threads whose futex word no longer has the value that they saw.
+    pub(crate) fn wake_changed_futexes(&mut self, has_changed: impl Fn(Addr, u32) -> bool) {
+        for (channel, id) in self.scheduler.waiters.clone() {
+            let expected = self.scheduler.threads[id].futex_value;
+            if matches!(channel, Channel::Futex(word) if has_changed(word, expected)) {
+                self.unblock(id);
+            }
+        }
+    }
+
+    pub(crate) fn time_out(&mut self, id: ThreadId) {
+        self.scheduler.threads[id].timed_out = true;
+        self.unblock(id);
+    }
+
+    fn unblock(&mut self, id: ThreadId) {
+        self.scheduler.waiters.retain(|(_, waiter)| *waiter != id);
+        self.scheduler.threads[id].status = Status::Runnable;
+        self.scheduler.ready.push_back(id);
+        if let Some(timer) = self.scheduler.threads[id].timer.take() {
+            self.cancel_timer(timer);
+        }
+    }
+
+    /// Lets time pass until a thread can run, and returns it. `None` means that none ever will.
+    pub(crate) fn next_thread(&mut self) -> Option<ThreadId> {
+        loop {
+            self.fire_timers();
+            let Scheduler { threads, ready, .. } = &mut self.scheduler;
+            let can_run = |id: &ThreadId| !self.machines[threads[*id].machine.0].paused;
+            if let Some(position) = ready.iter().position(can_run) {
+                return ready.remove(position);
+            }
+            self.now = self.now.max(self.next_timer()?);
+        }
+    }
+
+    /// Charges a thread for a call. `idle` is whether the call only reads a clock or yields.
+    pub(crate) fn charge(&mut self, id: ThreadId, idle: bool) {
+        let thread = &mut self.scheduler.threads[id];
+        thread.calls = thread.calls.saturating_add(1);
+        thread.slice += 1;
+        thread.idle_calls = if idle { thread.idle_calls.saturating_add(1) } else { 0 };
+        self.now += if thread.idle_calls > SPIN_AFTER { SPIN_TIME } else { CALL_TIME };
+    }
+
+    /// Preempts a thread before or after its current call, if that is due. Returns whether it was.
+    pub(crate) fn preempt(&mut self, id: ThreadId, after: bool) -> bool {
+        let delay = self.scheduled_preemption(id, after).map(|preemption| {
+            let (machine, Preemption { thread, delay, .. }) =
+                (self.scheduler.threads[id].machine, preemption);
+            self.scheduler.preempted.push((machine, preemption));
+            let time = if delay.is_zero() { String::new() } else { format!(" for {delay:?}") };
+            let text = format!("thread {thread} is preempted{time}");
+            self.record(machine, Activity::Preempt, None, text, &[]);
+            nanos(delay)
+        });
+        let expired = after && self.scheduler.threads[id].slice >= TIME_SLICE;
+        match delay {
+            None if !expired => return false,
+            None | Some(0) => self.yield_thread(id),
+            Some(delay) => self.block(id, &[], Some(self.now.saturating_add(delay))),
+        }
+        true
+    }
+
+    fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
+        const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
+        let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
+        let machine = &self.machines[machine.0];
+        let (Schedule { one_in, preemptions }, incarnation) =
+            (&machine.schedule, machine.incarnation);
+        let address = (incarnation, thread, call, after);
+        let listed =
+            preemptions.iter().find(|p| (p.incarnation, p.thread, p.call, p.after) == address);
+        // Preempting a process's only thread would show nothing that a pause does not.
+        if listed.is_some() || *one_in == 0 || machine.threads < 2 {
+            return listed.copied();
+        }
+        let mut dice = Dice::at(machine.key(self.config.seed), [thread.into(), call.into()]);
+        // The start of a thread is drawn more often, because it decides the order of the threads.
+        let odds = if call == 0 { 2 } else { u64::from(*one_in) };
+        let chosen = dice.below(odds) == 0 && (call == 0 || (dice.below(2) == 0) == after);
+        let delay = Duration::from_micros(DELAYS_US[dice.below(4) as usize]);
+        chosen.then_some(Preemption { incarnation, thread, call, after, delay })
+    }
+}

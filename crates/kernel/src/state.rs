@@ -1,0 +1,147 @@
+//! The state of a simulation, and its timers.
+
+use crate::Config;
+use crate::descriptor::{Descriptors, FileId};
+use crate::fs::{FileSystem, Loss};
+use crate::log::Record;
+use crate::machine::{Id, Machine};
+use crate::net::{self, Net};
+use crate::scheduler::{Channel, Scheduler, ThreadId};
+use crate::signal::Signals;
+use std::collections::{BTreeMap, VecDeque};
+use std::net::Ipv4Addr;
+use world::Uses;
+
+pub(crate) struct Kernel {
+    /// Nanoseconds since the simulation started, on no machine's clock.
+    pub(crate) now: u64,
+    /// The number of records logged so far.
+    pub(crate) records: u64,
+    pub(crate) config: Config,
+    pub(crate) machines: Vec<Machine>,
+    pub(crate) scheduler: Scheduler,
+    pub(crate) signals: Signals,
+    pub(crate) descriptors: Descriptors,
+    pub(crate) fs: FileSystem,
+    pub(crate) net: Net,
+    pub(crate) log: Vec<Record>,
+    pub(crate) uses: Uses,
+    /// The processes that have exited, with their status if it is known.
+    pub(crate) exits: VecDeque<(Id, Option<i32>)>,
+    timers: BTreeMap<TimerId, Event>,
+    timers_set: u64,
+}
+
+/// What happens when a timer fires.
+pub(crate) enum Event {
+    /// A thread's wait times out.
+    Timeout(ThreadId),
+    Net(net::Event),
+    /// A `timerfd` expires.
+    TimerFd(FileId),
+}
+
+/// A pending timer. Timers for the same time fire in the order in which they were set.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct TimerId {
+    at: u64,
+    order: u64,
+}
+
+impl Kernel {
+    pub(crate) fn new(config: Config) -> Self {
+        let mut kernel = Self {
+            now: 0,
+            records: 0,
+            machines: Vec::new(),
+            scheduler: Scheduler::default(),
+            signals: Signals::default(),
+            descriptors: Descriptors::default(),
+            fs: FileSystem::new(config.seed),
+            net: Net::default(),
+            log: Vec::new(),
+            uses: Uses::default(),
+            exits: VecDeque::new(),
+            timers: BTreeMap::new(),
+            timers_set: 0,
+            config,
+        };
+        kernel.add_machine(Ipv4Addr::new(10, 1, 255, 255), "test");
+        kernel
+    }
+
+    pub(crate) fn add_machine(&mut self, ip: Ipv4Addr, name: &str) -> Id {
+        let id = Id(self.machines.len());
+        self.machines.push(Machine::new(id, ip, name));
+        id
+    }
+
+    /// Returns the address of a host name.
+    pub(crate) fn resolve_host(&self, name: &str) -> Option<Ipv4Addr> {
+        let machine = self.machines.iter().find(|machine| machine.name == name);
+        if name == "localhost" { Some(Ipv4Addr::LOCALHOST) } else { machine.map(|m| m.ip) }
+    }
+
+    /// Prepares a machine for a new process.
+    pub(crate) fn boot(&mut self, machine: Id) {
+        self.machines[machine.0].powered = true;
+        if let Some(disk) = self.fs.faults(machine) {
+            disk.returned_error = false;
+        }
+    }
+
+    /// Ends a machine's process. Its peers are told, and what it wrote stays in the page cache.
+    pub(crate) fn crash(&mut self, machine: Id) {
+        self.end_process(machine);
+    }
+
+    /// Ends a machine's process with a status, as `exit` does.
+    pub(crate) fn exit(&mut self, machine: Id, status: Option<i32>) {
+        self.exits.push_back((machine, status));
+        self.crash(machine);
+        self.wake_all(Channel::Exit);
+    }
+
+    /// Cuts a machine's power, and returns the number of lost writes. Its peers are not told.
+    pub(crate) fn lose_power(&mut self, machine: Id, loss: Loss) -> usize {
+        self.machines[machine.0].powered = false;
+        self.end_process(machine);
+        self.reset_network(machine);
+        self.lose_unsynced(machine, loss)
+    }
+
+    fn end_process(&mut self, machine: Id) {
+        self.kill_threads(machine);
+        self.close_all(machine);
+        self.release_files(machine);
+        self.machines[machine.0].end_incarnation();
+    }
+
+    /// Sets a timer for the time `at`, or for now if that has passed.
+    pub(crate) fn set_timer(&mut self, at: u64, event: Event) -> TimerId {
+        self.timers_set += 1;
+        let id = TimerId { at: at.max(self.now), order: self.timers_set };
+        self.timers.insert(id, event);
+        id
+    }
+
+    pub(crate) fn cancel_timer(&mut self, id: TimerId) {
+        self.timers.remove(&id);
+    }
+
+    /// Fires the timers that are due.
+    pub(crate) fn fire_timers(&mut self) {
+        while let Some(timer) = self.timers.first_entry().filter(|t| t.key().at <= self.now) {
+            match timer.remove() {
+                Event::Timeout(thread) => self.time_out(thread),
+                Event::Net(event) => self.on_net_event(event),
+                Event::TimerFd(file) => self.expire_timerfd(file),
+            }
+        }
+    }
+
+    /// Returns the time of the next timer.
+    pub(crate) fn next_timer(&self) -> Option<u64> {
+        self.timers.first_key_value().map(|(id, _)| id.at)
+    }
+}

@@ -1,0 +1,155 @@
+//! Locks, and the `fcntl` and `ioctl` commands that are specific to files.
+
+use super::{Call, Opened, unsigned};
+use crate::descriptor::FileId;
+use crate::errno::{SysResult, fail, unsupported};
+use crate::fs::{Body, Lock, Owner};
+use crate::memory::{Addr, plain};
+use crate::scheduler::Channel;
+use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_SETLK, F_SETLKW};
+
+plain! {
+    /// `struct flock`.
+    struct Flock {
+        kind: i16, whence: i16, padding: u32, start: i64, len: i64, pid: i32, more_padding: u32,
+    }
+}
+
+pub(crate) fn fcntl(call: &mut Call<'_>, file: FileId, command: i32, argument: usize) -> SysResult {
+    let (opened, address) = (call.opened(file, libc::EINVAL)?, Addr(argument));
+    let owner = match command {
+        F_GETLK | F_SETLK | F_SETLKW => Owner::Process(call.here),
+        F_OFD_GETLK | F_OFD_SETLK | F_OFD_SETLKW => Owner::Description(file),
+        libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => return fail(libc::EBADF),
+        libc::F_ADD_SEALS => return unsupported("fcntl(F_ADD_SEALS)"),
+        libc::F_GET_SEALS => return unsupported("fcntl(F_GET_SEALS)"),
+        libc::F_SETLEASE => return unsupported("fcntl(F_SETLEASE)"),
+        libc::F_GETLEASE => return Ok(libc::F_UNLCK as usize),
+        libc::F_NOTIFY => return unsupported("fcntl(F_NOTIFY)"),
+        _ => return unsupported(format!("fcntl({command}) on a file")),
+    };
+    let request: Flock = call.memory.get(address)?;
+    let lock = decode_lock(call, opened, owner, request)?;
+    if owner == Owner::Description(file) && request.pid != 0 {
+        return fail(libc::EINVAL);
+    }
+    match (command, i32::from(request.kind)) {
+        (F_GETLK | F_OFD_GETLK, libc::F_RDLCK | libc::F_WRLCK) => {
+            call.memory.put(address, &describe_conflict(call, &lock, request))?;
+            Ok(0)
+        }
+        (F_GETLK | F_OFD_GETLK, _) => fail(libc::EINVAL),
+        (_, libc::F_UNLCK) => Ok(release(call, &lock)),
+        (_, libc::F_RDLCK) if !opened.is_readable() => fail(libc::EBADF),
+        (_, libc::F_WRLCK) if !opened.is_writable() => fail(libc::EBADF),
+        (_, libc::F_RDLCK | libc::F_WRLCK) => {
+            acquire(call, lock, matches!(command, F_SETLKW | F_OFD_SETLKW))
+        }
+        _ => fail(libc::EINVAL),
+    }
+}
+
+fn decode_lock(
+    call: &mut Call<'_>,
+    opened: Opened,
+    owner: Owner,
+    request: Flock,
+) -> SysResult<Lock> {
+    let base = match i32::from(request.whence) {
+        libc::SEEK_SET => 0,
+        libc::SEEK_CUR => opened.offset,
+        libc::SEEK_END => call.kernel.fs[opened.inode].file().map_or(0, |file| file.len()),
+        _ => return fail(libc::EINVAL),
+    };
+    let Some(anchor) = request.start.checked_add(base as i64) else { return fail(libc::EOVERFLOW) };
+    let start = unsigned(anchor)?;
+    let (start, end) = match request.len {
+        0 => (start, Lock::END),
+        len @ 1.. => (start, start + len as u64),
+        len => (unsigned(anchor + len)?, start),
+    };
+    if end > Lock::END {
+        return fail(libc::EOVERFLOW);
+    }
+    let exclusive = i32::from(request.kind) == libc::F_WRLCK;
+    Ok(Lock { inode: opened.inode, owner, exclusive, start, end })
+}
+
+/// Returns the answer of `F_GETLK`.
+fn describe_conflict(call: &Call<'_>, wanted: &Lock, request: Flock) -> Flock {
+    let Some(held) = call.kernel.fs.locks.conflict(wanted) else {
+        return Flock { kind: libc::F_UNLCK as i16, ..request };
+    };
+    Flock {
+        kind: if held.exclusive { libc::F_WRLCK } else { libc::F_RDLCK } as i16,
+        whence: libc::SEEK_SET as i16,
+        start: held.start as i64,
+        len: if held.end == Lock::END { 0 } else { (held.end - held.start) as i64 },
+        pid: match held.owner {
+            Owner::Process(machine) => call.kernel.machines[machine.0].pid(),
+            Owner::Description(_) | Owner::Flock(_) => -1,
+        },
+        ..request
+    }
+}
+
+pub(crate) fn flock(call: &mut Call<'_>, fd: i32, operation: i32) -> SysResult {
+    let (wait, operation) = (operation & libc::LOCK_NB == 0, operation & !libc::LOCK_NB);
+    if ![libc::LOCK_SH, libc::LOCK_EX, libc::LOCK_UN].contains(&operation) {
+        return fail(libc::EINVAL);
+    }
+    let file = call.kernel.descriptors.resolve(fd)?;
+    if call.handle(file).is_err() {
+        return unsupported("flock on a socket or a pipe");
+    }
+    let opened = call.opened(file, libc::EBADF)?;
+    let (owner, exclusive) = (Owner::Flock(file), operation == libc::LOCK_EX);
+    let lock = Lock { inode: opened.inode, owner, exclusive, start: 0, end: Lock::END };
+    if operation == libc::LOCK_UN {
+        return Ok(release(call, &lock));
+    }
+    if !opened.is_readable() && !opened.is_writable() {
+        return fail(libc::EBADF);
+    }
+    // A conversion is not atomic: the old lock is dropped even if the new one is not granted.
+    if !call.progress.restarted && call.kernel.fs.locks.conflict(&lock).is_some() {
+        release(call, &lock);
+    }
+    acquire(call, lock, wait)
+}
+
+fn acquire(call: &mut Call<'_>, lock: Lock, wait: bool) -> SysResult {
+    if call.kernel.fs.locks.conflict(&lock).is_some() {
+        return if wait { call.block(&[Channel::FileLock], None) } else { fail(libc::EAGAIN) };
+    }
+    call.kernel.fs.locks.insert(lock);
+    // A shared lock may have replaced an exclusive one.
+    if !lock.exclusive {
+        call.kernel.wake_all(Channel::FileLock);
+    }
+    Ok(0)
+}
+
+fn release(call: &mut Call<'_>, lock: &Lock) -> usize {
+    call.kernel.fs.locks.remove(lock);
+    call.kernel.wake_all(Channel::FileLock);
+    0
+}
+
+pub(crate) fn ioctl(call: &mut Call<'_>, file: FileId, request: u32, argument: Addr) -> SysResult {
+    const TERMINAL: u32 = b'T' as u32;
+    const BLOCK_DEVICE: u32 = 0x12;
+    const F2FS: u32 = 0xf5;
+    let opened = call.opened(file, libc::ENOTTY)?;
+    match (request.into(), &call.kernel.fs[opened.inode].body) {
+        (libc::FIONREAD, Body::File(file)) => {
+            call.memory.put(argument, &(file.len().wrapping_sub(opened.offset) as i32))?;
+            Ok(0)
+        }
+        // As on ext4, files cannot share their blocks.
+        (libc::FICLONE | libc::FICLONERANGE, _) => fail(libc::EOPNOTSUPP),
+        (libc::FS_IOC_GETFLAGS | libc::FS_IOC_SETFLAGS, _) => fail(libc::ENOTTY),
+        _ if [TERMINAL, BLOCK_DEVICE, F2FS].contains(&(request >> 8 & 0xff)) => fail(libc::ENOTTY),
+        _ => unsupported(format!("ioctl({request:#x}) on a file")),
+    }
+}

@@ -1,0 +1,380 @@
+//! Reading, writing, seeking and resizing.
+
+use super::sync::{change_file, wait_for_write};
+use super::{Call, Opened, unsigned};
+use crate::descriptor::FileId;
+use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::fs::{Body, Device, Write};
+use crate::host;
+use crate::machine::Purpose;
+use crate::memory::{Addr, Buffers};
+use crate::syscall::io::write_bytes;
+
+/// The size of the largest file, as on ext4.
+const MAX_SIZE: u64 = (1 << 44) - 4096;
+
+pub(crate) fn read(call: &mut Call<'_>, file: FileId, buffers: &Buffers) -> SysResult {
+    let opened = call.opened(file, libc::EINVAL)?;
+    read_at(call, opened, buffers, None)
+}
+
+pub(crate) fn write(call: &mut Call<'_>, file: FileId, buffers: &Buffers) -> SysResult {
+    let opened = call.opened(file, libc::EINVAL)?;
+    write_at(call, opened, buffers, None)
+}
+
+pub(crate) fn pread(call: &mut Call<'_>, fd: i32, base: Addr, len: usize, at: i64) -> SysResult {
+    let (at, opened) = (unsigned(at)?, call.opened_fd(fd, libc::ESPIPE)?);
+    read_at(call, opened, &Buffers::single(base, len), Some(at))
+}
+
+pub(crate) fn pwrite(call: &mut Call<'_>, fd: i32, base: Addr, len: usize, at: i64) -> SysResult {
+    let (at, opened) = (unsigned(at)?, call.opened_fd(fd, libc::ESPIPE)?);
+    write_at(call, opened, &Buffers::single(base, len), Some(at))
+}
+
+pub(crate) fn preadv(
+    call: &mut Call<'_>,
+    fd: i32,
+    array: Addr,
+    count: usize,
+    at: i64,
+) -> SysResult {
+    unsigned(at)?;
+    preadv2(call, fd, array, count, at, 0, 0)
+}
+
+pub(crate) fn pwritev(
+    call: &mut Call<'_>,
+    fd: i32,
+    array: Addr,
+    count: usize,
+    at: i64,
+) -> SysResult {
+    unsigned(at)?;
+    pwritev2(call, fd, array, count, at, 0, 0)
+}
+
+pub(crate) fn preadv2(
+    call: &mut Call<'_>,
+    fd: i32,
+    array: Addr,
+    count: usize,
+    at: i64,
+    _high: usize,
+    flags: i32,
+) -> SysResult {
+    let (opened, at) = vectored(call, fd, at, flags)?;
+    read_at(call, opened, &Buffers::vector(call.memory, array, count)?, at)
+}
+
+pub(crate) fn pwritev2(
+    call: &mut Call<'_>,
+    fd: i32,
+    array: Addr,
+    count: usize,
+    at: i64,
+    _high: usize,
+    flags: i32,
+) -> SysResult {
+    let (opened, at) = vectored(call, fd, at, flags)?;
+    write_at(call, opened, &Buffers::vector(call.memory, array, count)?, at)
+}
+
+/// Decodes the offset of `preadv2` or `pwritev2`, and folds its flags into those of the file.
+fn vectored(call: &mut Call<'_>, fd: i32, at: i64, flags: i32) -> SysResult<(Opened, Option<u64>)> {
+    let at = if at == -1 { None } else { Some(unsigned(at)?) };
+    // Callers that probe for these calls fall back to `readv` and `writev` on `EOPNOTSUPP`.
+    let mut opened = call.opened_fd(fd, at.map_or(libc::EOPNOTSUPP, |_| libc::ESPIPE))?;
+    let meanings = [
+        (libc::RWF_APPEND, libc::O_APPEND),
+        (libc::RWF_DSYNC | libc::RWF_SYNC, libc::O_SYNC),
+        // Everything is in the page cache, so no read has to wait.
+        (libc::RWF_HIPRI | libc::RWF_NOWAIT, 0),
+    ];
+    let mut unknown = flags;
+    for (flag, meaning) in meanings.into_iter().filter(|(flag, _)| flags & flag != 0) {
+        opened.flags |= meaning;
+        unknown &= !flag;
+    }
+    if unknown == 0 { Ok((opened, at)) } else { fail(libc::EOPNOTSUPP) }
+}
+
+/// Reads at an offset, or with `None` at the file's position.
+fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u64>) -> SysResult {
+    if !opened.is_readable() {
+        return fail(libc::EBADF);
+    }
+    let (offset, len) = (at.unwrap_or(opened.offset), buffers.len());
+    unsigned(offset.saturating_add(len as u64) as i64)?;
+    if let Body::Device(device) = call.kernel.fs[opened.inode].body {
+        let bytes = read_device(call, device, len);
+        return Ok(buffers.scatter(call.memory, 0, &bytes)?);
+    }
+    let bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
+    let count = buffers.scatter(call.memory, 0, &bytes)?;
+    if at.is_none() {
+        call.handle(opened.id)?.offset = offset + count as u64;
+    }
+    Ok(count)
+}
+
+fn read_device(call: &mut Call<'_>, device: Device, len: usize) -> Vec<u8> {
+    match device {
+        Device::Null | Device::Stdout | Device::Stderr => Vec::new(),
+        Device::Zero | Device::Full => vec![0; len],
+        Device::Random | Device::Urandom => {
+            let seed = call.kernel.config.seed;
+            let mut dice = call.machine().dice(seed, Purpose::Program);
+            std::iter::repeat_with(|| dice.bits().to_le_bytes()).flatten().take(len).collect()
+        }
+    }
+}
+
+/// Writes at an offset, or with `None` at the file's position.
+fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u64>) -> SysResult {
+    if !opened.is_writable() {
+        return fail(libc::EBADF);
+    }
+    let len = buffers.len();
+    unsigned(at.unwrap_or(0).saturating_add(len as u64) as i64)?;
+    let stream = match call.kernel.fs[opened.inode].body {
+        Body::Device(Device::Full) => return fail(libc::ENOSPC),
+        Body::Device(Device::Stdout) => libc::STDOUT_FILENO,
+        Body::Device(Device::Stderr) => libc::STDERR_FILENO,
+        Body::File(_) if len > 0 => {
+            return change_file(call, opened, |call| {
+                store(call, opened, buffers.gather(call.memory, 0, len)?, at)
+            });
+        }
+        _ => return Ok(len),
+    };
+    host::files::write_stream(stream, &buffers.gather(call.memory, 0, len)?);
+    Ok(len)
+}
+
+/// Writes bytes to a regular file. As on Linux, `O_APPEND` overrides an offset.
+fn store(call: &mut Call<'_>, opened: Opened, bytes: Vec<u8>, at: Option<u64>) -> SysResult {
+    let end_of_file = call.kernel.fs[opened.inode].file()?.len();
+    let offset = if opened.has(libc::O_APPEND) { end_of_file } else { at.unwrap_or(opened.offset) };
+    let count = bytes.len();
+    let end = checked_end(offset, count as u64)?;
+    call.kernel.fs.check_space(call.here, opened.inode)?;
+    call.kernel.write_file(call.here, opened.inode, Write::Data { offset, bytes })?;
+    if at.is_none() {
+        call.handle(opened.id)?.offset = end;
+    }
+    Ok(count)
+}
+
+fn checked_end(offset: u64, len: u64) -> SysResult<u64> {
+    offset.checked_add(len).filter(|end| *end <= MAX_SIZE).map_or(fail(libc::EFBIG), Ok)
+}
+
+pub(crate) fn lseek(call: &mut Call<'_>, fd: i32, offset: i64, whence: i32) -> SysResult {
+    let opened = call.opened_fd(fd, libc::ESPIPE)?;
+    let relative = |base: u64| unsigned((base as i64).checked_add(offset).unwrap_or(-1));
+    let position = match (whence, &call.kernel.fs[opened.inode].body) {
+        (0..=libc::SEEK_HOLE, Body::Device(_)) => 0,
+        (libc::SEEK_SET, _) => relative(0)?,
+        (libc::SEEK_CUR, _) => relative(opened.offset)?,
+        (libc::SEEK_END, Body::File(file)) => relative(file.len())?,
+        (libc::SEEK_END, _) => relative(i64::MAX as u64)?,
+        (libc::SEEK_DATA | libc::SEEK_HOLE, Body::File(file)) => {
+            let offset = u64::try_from(offset).ok().filter(|offset| *offset < file.len());
+            let found = offset.and_then(|offset| file.seek(offset, whence == libc::SEEK_HOLE));
+            found.map_or(fail::<_, Stop>(libc::ENXIO), Ok)?
+        }
+        _ => return fail(libc::EINVAL),
+    };
+    call.handle(opened.id)?.offset = position;
+    Ok(position as usize)
+}
+
+pub(crate) fn truncate(call: &mut Call<'_>, path: Addr, len: i64) -> SysResult {
+    let (len, inode) = (unsigned(len)?, call.inode_at(libc::AT_FDCWD, path, 0)?);
+    call.kernel.fs[inode].file()?;
+    call.kernel.fs[inode].permit(libc::W_OK)?;
+    wait_for_write(call, inode)?;
+    call.kernel.write_file(call.here, inode, Write::Length(checked_end(0, len)?))?;
+    Ok(0)
+}
+
+/// A truncation needs no space, so it works on a full disk.
+pub(crate) fn ftruncate(call: &mut Call<'_>, fd: i32, len: i64) -> SysResult {
+    let (len, opened) = (unsigned(len)?, call.opened_fd(fd, libc::EINVAL)?);
+    if !opened.is_writable() || call.kernel.fs[opened.inode].file().is_err() {
+        return fail(libc::EINVAL);
+    }
+    change_file(call, opened, |call| {
+        call.kernel.write_file(call.here, opened.inode, Write::Length(checked_end(0, len)?))?;
+        Ok(0)
+    })
+}
+
+pub(crate) fn fallocate(call: &mut Call<'_>, fd: i32, mode: i32, at: i64, len: i64) -> SysResult {
+    use libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE};
+    let opened = call.opened_fd(fd, libc::ESPIPE)?;
+    let (start, len, inode) = (unsigned(at)?, unsigned(len)?, opened.inode);
+    let keep_size = mode & FALLOC_FL_KEEP_SIZE != 0;
+    let (reserves, zeroes) = match mode & !FALLOC_FL_KEEP_SIZE {
+        _ if len == 0 => return fail(libc::EINVAL),
+        0 => (true, false),
+        FALLOC_FL_ZERO_RANGE => (true, true),
+        FALLOC_FL_PUNCH_HOLE if keep_size => (false, true),
+        // Many file systems have none of the other modes.
+        _ => return fail(libc::EOPNOTSUPP),
+    };
+    if !opened.is_writable() {
+        return fail(libc::EBADF);
+    }
+    if call.kernel.fs[inode].file().is_err() {
+        return fail(libc::ENODEV);
+    }
+    let end = checked_end(start, len)?;
+    change_file(call, opened, |call| {
+        if reserves {
+            call.kernel.fs.check_space(call.here, inode)?;
+        }
+        let size = call.kernel.fs[inode].file()?.len();
+        if zeroes && start < size {
+            call.kernel.write_file(call.here, inode, Write::Hole(start..end))?;
+        }
+        if !keep_size && end > size {
+            call.kernel.write_file(call.here, inode, Write::Length(end))?;
+        }
+        let file = call.kernel.fs[inode].file()?;
+        file.reserved = file.reserved.max(if reserves { end } else { 0 });
+        Ok(0)
+    })
+}
+
+pub(crate) fn fadvise(call: &mut Call<'_>, fd: i32, _at: i64, len: i64, advice: i32) -> SysResult {
+    call.opened_fd(fd, libc::ESPIPE)?;
+    unsigned(len)?;
+    match advice {
+        libc::POSIX_FADV_NORMAL..=libc::POSIX_FADV_NOREUSE => Ok(0),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+pub(crate) fn readahead(call: &mut Call<'_>, fd: i32) -> SysResult {
+    let opened = call.opened_fd(fd, libc::EINVAL)?;
+    match call.kernel.fs[opened.inode].body {
+        _ if !opened.is_readable() => fail(libc::EBADF),
+        Body::File(_) => Ok(0),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+/// One end of a copy between files.
+struct End {
+    opened: Opened,
+    /// Where the caller keeps the offset. If it is null, the file's position is used.
+    pointer: Addr,
+}
+
+impl End {
+    /// Fails with `EINVAL` for anything but an inode. Callers then fall back to `read` and `write`.
+    fn new(call: &mut Call<'_>, fd: i32, pointer: Addr) -> SysResult<Self> {
+        match call.opened_fd(fd, libc::EINVAL) {
+            Err(Stop::Native) => fail(libc::EINVAL),
+            opened => Ok(Self { opened: opened?, pointer }),
+        }
+    }
+
+    fn offset(&self, call: &Call<'_>) -> SysResult<u64> {
+        call.memory.get_optional(self.pointer)?.map_or(Ok(self.opened.offset), unsigned)
+    }
+
+    fn seek(&self, call: &mut Call<'_>, offset: u64) -> SysResult<()> {
+        match self.pointer.is_null() {
+            true => call.handle(self.opened.id)?.offset = offset,
+            false => call.memory.put(self.pointer, &offset)?,
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn copy_file_range(
+    call: &mut Call<'_>,
+    from: i32,
+    from_offset: Addr,
+    to: i32,
+    to_offset: Addr,
+    len: usize,
+    flags: u32,
+) -> SysResult {
+    let (from, to) = (End::new(call, from, from_offset)?, End::new(call, to, to_offset)?);
+    if flags != 0 {
+        return fail(libc::EINVAL);
+    }
+    for end in [&from, &to] {
+        call.kernel.fs[end.opened.inode].file()?;
+    }
+    if !from.opened.is_readable() || !to.opened.is_writable() || to.opened.has(libc::O_APPEND) {
+        return fail(libc::EBADF);
+    }
+    copy(call, &from, &to, len, false)
+}
+
+pub(crate) fn sendfile(call: &mut Call<'_>, to: i32, from: i32, at: Addr, len: usize) -> SysResult {
+    let from = End::new(call, from, at)?;
+    if !from.opened.is_readable() {
+        return fail(libc::EBADF);
+    }
+    if let Ok(stream) = call.kernel.descriptors.resolve(to)
+        && call.handle(stream).is_err()
+    {
+        return send(call, &from, stream, len);
+    }
+    let to = End::new(call, to, Addr::default())?;
+    if !to.opened.is_writable() {
+        return fail(libc::EBADF);
+    }
+    let regular = [&from, &to].iter().all(|end| call.kernel.fs[end.opened.inode].file().is_ok());
+    if !regular || to.opened.has(libc::O_APPEND) {
+        return fail(libc::EINVAL);
+    }
+    copy(call, &from, &to, len, true)
+}
+
+/// Copies from a regular file to a socket or a pipe. The copy may be short.
+fn send(call: &mut Call<'_>, from: &End, to: FileId, len: usize) -> SysResult {
+    const CHUNK: usize = 1 << 16;
+    let offset = from.offset(call)?;
+    let Ok(file) = call.kernel.fs[from.opened.inode].file() else { return fail(libc::EINVAL) };
+    let bytes = file.read(offset, len.min(CHUNK) as u64)?;
+    let count = if bytes.is_empty() { 0 } else { write_bytes(call, to, &bytes)? };
+    from.seek(call, offset + count as u64)?;
+    Ok(count)
+}
+
+/// Copies between regular files. `is_sendfile` tells how overlapping ranges are refused.
+fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool) -> SysResult {
+    const MAX_LEN: usize = 0x7fff_f000;
+    change_file(call, to.opened, |call| {
+        let (source, target) = (from.offset(call)?, to.offset(call)?);
+        let file = call.kernel.fs[from.opened.inode].file()?;
+        let bytes = file.read(source, len.min(MAX_LEN) as u64)?;
+        let count = bytes.len() as u64;
+        if from.opened.inode == to.opened.inode && source.abs_diff(target) < count {
+            return if is_sendfile {
+                unsupported("sendfile onto its own input")
+            } else {
+                fail(libc::EINVAL)
+            };
+        }
+        if count > 0 {
+            store(call, to.opened, bytes, Some(target))?;
+            from.seek(call, source + count)?;
+            to.seek(call, target + count)?;
+        }
+        Ok(count as usize)
+    })
+}
+
+/// Fails as for files that do not support splicing. Callers then fall back to `read` and `write`.
+pub(crate) fn splice(_: &mut Call<'_>) -> SysResult {
+    fail(libc::EINVAL)
+}

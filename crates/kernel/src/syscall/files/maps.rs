@@ -1,0 +1,179 @@
+//! Calls on the address space.
+//!
+//! The allocator makes these calls while it holds its lock. So for anonymous memory, the handlers
+//! return [`Stop::Native`] without allocating or freeing.
+
+use super::sync::wait_for_sync;
+use super::{Call, check_flags};
+use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::fs::{Body, Device, Ino, Map, SyncTarget};
+use crate::memory::{Addr, Mapping};
+use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_PRIVATE, MAP_SHARED, MAP_SHARED_VALIDATE, PROT_WRITE};
+use std::ops::Range;
+use std::os::fd::AsFd as _;
+
+/// Returns the whole pages that a call is about. Fails with `EINVAL` if they are not aligned.
+fn pages(call: &Call<'_>, start: Addr, len: usize) -> SysResult<Range<usize>> {
+    let size = call.memory.page_size();
+    match len.checked_next_multiple_of(size).and_then(|len| start.0.checked_add(len)) {
+        Some(end) if start.0.is_multiple_of(size) => Ok(start.0..end),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+pub(crate) fn mmap(
+    call: &mut Call<'_>,
+    address: Addr,
+    len: usize,
+    protection: i32,
+    flags: i32,
+    fd: i32,
+    offset: u64,
+) -> SysResult {
+    let file = match flags & MAP_ANONYMOUS {
+        0 => call.opened_fd(fd, libc::ENODEV),
+        _ => Err(Stop::Native),
+    };
+    let opened = match file {
+        Err(Stop::Native) if flags & MAP_FIXED != 0 => return munmap(call, address, len),
+        file => file?,
+    };
+    let shared = match flags & libc::MAP_TYPE {
+        _ if len == 0 || pages(call, Addr(offset as usize), 0).is_err() => {
+            return fail(libc::EINVAL);
+        }
+        MAP_PRIVATE => false,
+        MAP_SHARED_VALIDATE if flags & libc::MAP_SYNC != 0 => return fail(libc::EOPNOTSUPP),
+        MAP_SHARED | MAP_SHARED_VALIDATE => true,
+        _ => return fail(libc::EINVAL),
+    };
+    let (inode, may_write) = (opened.inode, opened.is_writable());
+    let stores = shared && protection & PROT_WRITE != 0;
+    if !opened.is_readable() || stores && !may_write {
+        return fail(libc::EACCES);
+    }
+    let backing = match &mut call.kernel.fs[inode].body {
+        Body::File(file) => Some(file.backing(shared && may_write)?),
+        Body::Device(Device::Zero) => None,
+        _ => return fail(libc::ENODEV),
+    };
+    // Whether pages can be locked depends on the host's limits, and nothing here is swapped.
+    let flags = flags & !libc::MAP_LOCKED;
+    let file = backing.as_ref().map(|backing| (backing.as_fd(), offset));
+    let address = call.memory.map(Mapping { address, len, protection, flags, file })?;
+    let addresses = pages(call, address, len)?;
+    let map = backing.map(|_| {
+        let (addresses, machine) = (addresses.clone(), call.here);
+        Map { addresses, inode, offset, machine, shared, may_write }
+    });
+    if stores && let Ok(file) = call.kernel.fs[inode].file() {
+        file.expect_stores();
+    }
+    call.kernel.replace_maps(addresses, map);
+    Ok(address.0)
+}
+
+/// Forgets the files that are mapped in a range, and leaves the rest to the real kernel.
+pub(crate) fn munmap(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult {
+    if len > 0 {
+        let addresses = pages(call, address, len)?;
+        call.kernel.replace_maps(addresses, None);
+    }
+    Err(Stop::Native)
+}
+
+pub(crate) fn mremap(
+    call: &mut Call<'_>,
+    address: Addr,
+    old_len: usize,
+    len: usize,
+    flags: i32,
+    target: Addr,
+) -> SysResult {
+    let old = pages(call, address, old_len)?;
+    let Some(map) = call.kernel.fs.maps.within(old.start..old.start + 1).next().cloned() else {
+        return if flags & libc::MREMAP_FIXED == 0 {
+            Err(Stop::Native)
+        } else {
+            munmap(call, target, len)
+        };
+    };
+    if flags & libc::MREMAP_DONTUNMAP != 0 || old_len == 0 {
+        return unsupported("mremap that duplicates a map of a file");
+    }
+    let address = call.memory.remap(address, old_len, len, flags, target)?;
+    let addresses = pages(call, address, len)?;
+    let offset = map.offset + (old.start - map.addresses.start) as u64;
+    // The new map comes first, so that the file is never without one.
+    let moved = Map { addresses: addresses.clone(), offset, ..map };
+    call.kernel.replace_maps(addresses.clone(), Some(moved));
+    let vacated = if addresses.start == old.start { addresses.end..old.end } else { old };
+    if !vacated.is_empty() {
+        call.kernel.replace_maps(vacated, None);
+    }
+    Ok(address.0)
+}
+
+pub(crate) fn mprotect(
+    call: &mut Call<'_>,
+    address: Addr,
+    len: usize,
+    protection: i32,
+) -> SysResult {
+    if protection & PROT_WRITE != 0 && len > 0 {
+        for (inode, may_write) in shared_files(call, pages(call, address, len)?) {
+            if !may_write {
+                return fail(libc::EACCES);
+            }
+            call.kernel.fs[inode].file()?.expect_stores();
+        }
+    }
+    Err(Stop::Native)
+}
+
+/// Returns the files that have shared maps in a range, and whether those may be written. This does
+/// not allocate if there are none.
+fn shared_files(call: &Call<'_>, addresses: Range<usize>) -> Vec<(Ino, bool)> {
+    let maps = call.kernel.fs.maps.within(addresses);
+    maps.filter(|map| map.shared).map(|map| (map.inode, map.may_write)).collect()
+}
+
+pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i32) -> SysResult {
+    let addresses = pages(call, address, len)?;
+    let of_file = call.kernel.fs.maps.within(addresses).next().is_some();
+    match advice {
+        // Linux frees such pages when memory is short. Here, it never is.
+        libc::MADV_FREE if !of_file => Ok(0),
+        libc::MADV_REMOVE if of_file => unsupported("madvise(MADV_REMOVE) on a file"),
+        _ => Err(Stop::Native),
+    }
+}
+
+/// `MS_SYNC` syncs the whole file, and not only the range. The other flags do nothing on Linux.
+pub(crate) fn msync(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) -> SysResult {
+    check_flags(flags, libc::MS_ASYNC | libc::MS_SYNC | libc::MS_INVALIDATE)?;
+    let addresses = pages(call, address, len)?;
+    if flags & libc::MS_SYNC == 0 || flags & libc::MS_ASYNC != 0 || len == 0 {
+        return Err(Stop::Native);
+    }
+    let mut files = shared_files(call, addresses);
+    files.retain(|(_, may_write)| *may_write);
+    files.dedup();
+    if files.is_empty() {
+        return Err(Stop::Native);
+    }
+    while let Some((inode, _)) = files.get(call.progress.done) {
+        if !wait_for_sync(call, SyncTarget::Inode(*inode), true)? {
+            return fail(libc::EIO);
+        }
+        (call.progress.done, call.progress.sync) = (call.progress.done + 1, None);
+    }
+    Ok(0)
+}
+
+/// Reports every page as resident, because what the host has swapped out must not show.
+pub(crate) fn mincore(call: &mut Call<'_>, address: Addr, len: usize, vector: Addr) -> SysResult {
+    let count = pages(call, address, len)?.len() / call.memory.page_size();
+    (0..count).try_for_each(|page| call.memory.put(vector.offset(page), &1_u8))?;
+    Ok(0)
+}

@@ -1,0 +1,125 @@
+//! System calls on files and directories.
+//!
+//! Checks come in the same order as in Linux, so a call with two mistakes gives the same error.
+
+mod control;
+mod data;
+#[cfg(target_arch = "x86_64")]
+pub(super) mod legacy;
+mod maps;
+mod names;
+mod open;
+mod status;
+mod sync;
+
+pub(super) use control::*;
+pub(super) use data::*;
+pub(super) use maps::*;
+pub(super) use names::*;
+pub(super) use open::*;
+pub(super) use status::*;
+pub(super) use sync::*;
+
+use super::Call;
+use crate::descriptor::{FileId, Kind, OpenFile};
+use crate::errno::{Errno, Stop, SysResult, fail};
+use crate::fs::{Handle, Ino, Parent};
+use crate::memory::Addr;
+
+/// A copy of the state of an open inode.
+#[derive(Clone, Copy)]
+struct Opened {
+    id: FileId,
+    inode: Ino,
+    offset: u64,
+    flags: i32,
+}
+
+impl Opened {
+    fn has(&self, flags: i32) -> bool {
+        self.flags & flags != 0
+    }
+
+    fn is_readable(&self) -> bool {
+        matches!(self.flags & libc::O_ACCMODE, libc::O_RDONLY | libc::O_RDWR)
+    }
+
+    fn is_writable(&self) -> bool {
+        matches!(self.flags & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
+    }
+}
+
+impl Call<'_> {
+    /// Returns an open inode. Fails with `EBADF` if it was opened with `O_PATH`, and with
+    /// `otherwise` if the file is of another kind, such as a socket.
+    fn opened(&mut self, id: FileId, otherwise: i32) -> SysResult<Opened> {
+        let OpenFile { flags, kind, .. } = self.kernel.descriptors.file(id)?;
+        match *kind {
+            _ if *flags & libc::O_PATH != 0 => fail(libc::EBADF),
+            Kind::Inode(Handle { inode, offset, .. }) => {
+                Ok(Opened { id, inode, offset, flags: *flags })
+            }
+            _ => fail(otherwise),
+        }
+    }
+
+    /// Like [`Self::opened`], for a descriptor.
+    fn opened_fd(&mut self, fd: i32, otherwise: i32) -> SysResult<Opened> {
+        let id = self.kernel.descriptors.resolve(fd)?;
+        self.opened(id, otherwise)
+    }
+
+    fn handle(&mut self, id: FileId) -> Result<&mut Handle, Errno> {
+        match &mut self.kernel.descriptors.file(id)?.kind {
+            Kind::Inode(handle) => Ok(handle),
+            _ => fail(libc::ENOTDIR),
+        }
+    }
+
+    /// Returns the inode at which a path of an `*at` call begins.
+    fn start(&mut self, directory: i32, path: &[u8]) -> SysResult<Ino> {
+        if directory == libc::AT_FDCWD || path.starts_with(b"/") {
+            return self.kernel.origin(self.here, path);
+        }
+        let id = self.kernel.descriptors.resolve(directory)?;
+        Ok(self.handle(id)?.inode)
+    }
+
+    /// Reads a path, which must not be empty.
+    fn path(&self, path: Addr) -> SysResult<Vec<u8>> {
+        let path = self.memory.string(path)?;
+        if path.is_empty() { fail(libc::ENOENT) } else { Ok(path) }
+    }
+
+    /// Resolves all but the last component of a path.
+    fn parent_at(&mut self, directory: i32, path: Addr) -> SysResult<Parent> {
+        let path = self.path(path)?;
+        let start = self.start(directory, &path)?;
+        self.kernel.find_parent(self.here, start, &path)
+    }
+
+    /// Resolves a path, subject to `AT_SYMLINK_NOFOLLOW` and `AT_EMPTY_PATH`.
+    fn inode_at(&mut self, directory: i32, path: Addr, flags: i32) -> SysResult<Ino> {
+        if self.names_descriptor(path, flags)? {
+            return self.start(directory, b"");
+        }
+        let path = self.path(path)?;
+        let start = self.start(directory, &path)?;
+        self.kernel.find(self.here, start, &path, flags & libc::AT_SYMLINK_NOFOLLOW == 0)
+    }
+
+    /// Returns whether an `*at` call is about its descriptor itself.
+    fn names_descriptor(&self, path: Addr, flags: i32) -> SysResult<bool> {
+        Ok(flags & libc::AT_EMPTY_PATH != 0 && self.memory.get::<u8>(path)? == 0)
+    }
+}
+
+/// Fails with `EINVAL` if `flags` has a bit that Linux does not know for the call.
+fn check_flags(flags: i32, known: i32) -> SysResult<()> {
+    if flags & !known == 0 { Ok(()) } else { fail(libc::EINVAL) }
+}
+
+/// Converts an offset or a length. Fails with `EINVAL` if it is negative.
+fn unsigned(value: i64) -> Result<u64, Stop> {
+    u64::try_from(value).or(fail(libc::EINVAL))
+}

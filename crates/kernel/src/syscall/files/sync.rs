@@ -1,0 +1,109 @@
+//! Syncs, and the time that disks take.
+
+use super::{Call, Opened, check_flags, unsigned};
+use crate::errno::{SysResult, fail};
+use crate::fs::{Body, Ino, SyncTarget};
+
+/// How long a write to a disk takes, in nanoseconds. Its process can end in that time.
+const WRITE_TIME: u64 = 20_000;
+
+pub(crate) fn fsync(call: &mut Call<'_>, fd: i32) -> SysResult {
+    let opened = call.opened_fd(fd, libc::EINVAL)?;
+    if !matches!(call.kernel.fs[opened.inode].body, Body::File(_) | Body::Directory(_)) {
+        return fail(libc::EINVAL);
+    }
+    sync_opened(call, opened)?;
+    Ok(0)
+}
+
+pub(crate) fn syncfs(call: &mut Call<'_>, fd: i32) -> SysResult {
+    let file = call.kernel.descriptors.resolve(fd)?;
+    if call.handle(file).is_err() {
+        return Ok(0);
+    }
+    let inode = call.opened(file, libc::EBADF)?.inode;
+    if wait_for_sync(call, SyncTarget::Disk(inode), true)? { Ok(0) } else { fail(libc::EIO) }
+}
+
+pub(crate) fn sync(call: &mut Call<'_>) -> SysResult {
+    if let Some(root) = call.kernel.fs.disk_root(call.here) {
+        // This call cannot report an error, so an injected one is left for the next sync.
+        wait_for_sync(call, SyncTarget::Disk(root), false)?;
+    }
+    Ok(0)
+}
+
+/// As its man page warns, this call makes nothing durable.
+pub(crate) fn sync_file_range(
+    call: &mut Call<'_>,
+    fd: i32,
+    offset: i64,
+    len: i64,
+    flags: i32,
+) -> SysResult {
+    let opened = call.opened_fd(fd, libc::ESPIPE)?;
+    let known = libc::SYNC_FILE_RANGE_WAIT_BEFORE
+        | libc::SYNC_FILE_RANGE_WRITE
+        | libc::SYNC_FILE_RANGE_WAIT_AFTER;
+    check_flags(flags, known as i32)?;
+    unsigned(offset | len | offset.wrapping_add(len))?;
+    match call.kernel.fs[opened.inode].body {
+        Body::Device(_) => fail(libc::ESPIPE),
+        _ => Ok(0),
+    }
+}
+
+/// Syncs an open file. It also fails if a sync through another one has failed since its last.
+fn sync_opened(call: &mut Call<'_>, opened: Opened) -> SysResult<()> {
+    let succeeded = wait_for_sync(call, SyncTarget::Inode(opened.inode), true)?;
+    let failures = call.kernel.fs[opened.inode].file().map_or(0, |file| file.failed_syncs);
+    let reported = std::mem::replace(&mut call.handle(opened.id)?.failed_syncs, failures);
+    let missed = reported != failures && call.kernel.fs.is_own(call.here, opened.inode);
+    if succeeded && !missed { Ok(()) } else { fail(libc::EIO) }
+}
+
+/// Blocks for the duration of a sync, and returns whether it has succeeded.
+pub(super) fn wait_for_sync(
+    call: &mut Call<'_>,
+    target: SyncTarget,
+    fallible: bool,
+) -> SysResult<bool> {
+    match call.progress.sync {
+        _ if !call.kernel.fs.is_own(call.here, target.inode()) => {
+            call.kernel.collect_stores(call.here, target.inode(), false);
+            Ok(true)
+        }
+        None => {
+            let (mark, end) = call.kernel.start_sync(call.here, target);
+            (call.progress.sync, call.progress.deadline) = (Some(mark), None);
+            call.block(&[], Some(end))
+        }
+        Some(_) if !call.timed_out() => call.block(&[], None),
+        Some(mark) => Ok(call.kernel.finish_sync(call.here, target, mark, fallible)),
+    }
+}
+
+/// Blocks for the duration of a write, if the inode is on the caller's disk.
+pub(super) fn wait_for_write(call: &mut Call<'_>, inode: Ino) -> SysResult<()> {
+    if call.kernel.fs.is_own(call.here, inode) && !call.timed_out() {
+        return call.block(&[], Some(call.kernel.now + WRITE_TIME));
+    }
+    Ok(())
+}
+
+/// Runs `change` once, after the time that a write takes, and then syncs if the file is
+/// synchronous.
+pub(super) fn change_file(
+    call: &mut Call<'_>,
+    opened: Opened,
+    change: impl FnOnce(&mut Call<'_>) -> SysResult,
+) -> SysResult {
+    if call.progress.sync.is_none() {
+        wait_for_write(call, opened.inode)?;
+        call.progress.done = change(call)?;
+    }
+    if opened.has(libc::O_SYNC) {
+        sync_opened(call, opened)?;
+    }
+    Ok(call.progress.done)
+}

@@ -1,0 +1,283 @@
+//! The calls that work on any descriptor.
+
+use super::{Call, files, sockets};
+use crate::descriptor::{FD_LIMIT, FIRST_FD, FileId, Kind};
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::memory::{Addr, Buffers, Plain};
+use crate::payload::Payload;
+use crate::readiness::{IN, OUT};
+use crate::scheduler::Channel;
+
+/// The error of an operation that would have to wait.
+pub(super) const WOULD_BLOCK: Errno = Errno(libc::EAGAIN);
+const STANDARD_STREAMS: std::ops::RangeInclusive<i32> = 0..=2;
+
+/// Runs a handler on a descriptor's file. As on Linux, a call that blocks keeps that file, even if
+/// another thread closes the descriptor.
+pub(super) fn with_file(
+    call: &mut Call<'_>,
+    fd: i32,
+    handler: impl FnOnce(&mut Call<'_>, FileId) -> SysResult,
+) -> SysResult {
+    let held = call.kernel.descriptors.held.remove(&call.thread);
+    let file = held.filter(|_| call.progress.restarted);
+    let result = file.map_or_else(|| call.kernel.descriptors.resolve(fd), Ok).and_then(|file| {
+        let result = handler(call, file);
+        if matches!(result, Err(Stop::Block)) {
+            call.kernel.descriptors.retain(file);
+            call.kernel.descriptors.held.insert(call.thread, file);
+        }
+        result
+    });
+    if let Some(file) = held {
+        call.kernel.release(file);
+    }
+    result
+}
+
+/// How a call waits for a file.
+#[derive(Clone, Copy)]
+pub(super) struct Wait {
+    pub(super) file: FileId,
+    pub(super) blocking: bool,
+    /// The limit in nanoseconds.
+    pub(super) timeout: Option<u64>,
+}
+
+impl Wait {
+    pub(super) fn new(call: &mut Call<'_>, file: FileId) -> Result<Self, Errno> {
+        let blocking = call.kernel.descriptors.file(file)?.flags & libc::O_NONBLOCK == 0;
+        Ok(Self { file, blocking, timeout: None })
+    }
+
+    /// Blocks the call if `result` is `EAGAIN` and it may still wait. Otherwise returns `result`.
+    pub(super) fn retry<T>(self, call: &mut Call<'_>, result: Result<T, Errno>) -> SysResult<T> {
+        match result {
+            Err(WOULD_BLOCK) if self.blocking && !call.timed_out() => {
+                let deadline = self.timeout.map(|nanos| call.after(nanos));
+                call.block(&[Channel::File(self.file)], deadline)
+            }
+            result => Ok(result?),
+        }
+    }
+
+    /// Ends a transfer that has met an error. Once there is progress, the call returns that.
+    pub(super) fn interrupt(self, call: &mut Call<'_>, error: Errno) -> SysResult {
+        match self.retry(call, Err(error)) {
+            Err(Stop::Error(_)) if call.progress.done > 0 => Ok(call.progress.done),
+            result => result,
+        }
+    }
+}
+
+pub(super) fn read(call: &mut Call<'_>, fd: i32, buffer: Addr, len: usize) -> SysResult {
+    if fd == libc::STDIN_FILENO {
+        return Ok(0);
+    }
+    with_file(call, fd, |call, file| read_file(call, file, &Buffers::single(buffer, len)))
+}
+
+pub(super) fn readv(call: &mut Call<'_>, fd: i32, vector: Addr, count: usize) -> SysResult {
+    if fd == libc::STDIN_FILENO {
+        return Ok(0);
+    }
+    with_file(call, fd, |call, file| {
+        read_file(call, file, &Buffers::vector(call.memory, vector, count)?)
+    })
+}
+
+pub(super) fn write(call: &mut Call<'_>, fd: i32, buffer: Addr, len: usize) -> SysResult {
+    with_file(call, fd, |call, file| write_file(call, file, &Buffers::single(buffer, len)))
+}
+
+pub(super) fn writev(call: &mut Call<'_>, fd: i32, vector: Addr, count: usize) -> SysResult {
+    with_file(call, fd, |call, file| {
+        write_file(call, file, &Buffers::vector(call.memory, vector, count)?)
+    })
+}
+
+/// Reads from a file of any kind, at its current position.
+pub(super) fn read_file(call: &mut Call<'_>, file: FileId, buffers: &Buffers) -> SysResult {
+    let wait = Wait::new(call, file)?;
+    let word = |value: u64| value.to_ne_bytes().to_vec();
+    let result = match &mut call.kernel.descriptors.file(file)?.kind {
+        Kind::Inode(_) => return files::read(call, file, buffers),
+        Kind::Socket(_) => return sockets::read(call, file, buffers),
+        &mut Kind::Pipe(end) => call.kernel.read_pipe(end, buffers.len()),
+        Kind::EventFd(counter) if buffers.len() >= u64::SIZE => {
+            counter.read().map(word).inspect(|_| call.kernel.notify(file, OUT))
+        }
+        Kind::TimerFd(_) if buffers.len() >= u64::SIZE => call.kernel.read_timerfd(file).map(word),
+        Kind::EventFd(_) | Kind::TimerFd(_) | Kind::Epoll(_) => fail(libc::EINVAL),
+    };
+    let bytes = wait.retry(call, result)?;
+    Ok(buffers.scatter(call.memory, 0, &bytes)?)
+}
+
+/// Writes to a file of any kind, at its current position.
+pub(super) fn write_file(call: &mut Call<'_>, file: FileId, buffers: &Buffers) -> SysResult {
+    match call.kernel.descriptors.file(file)?.kind {
+        Kind::Inode(_) => files::write(call, file, buffers),
+        _ => write_payload(call, file, Payload::new(call.memory, buffers)),
+    }
+}
+
+/// Writes to a file that is not an inode. The write may be short: it waits only if nothing fits.
+pub(super) fn write_bytes(call: &mut Call<'_>, file: FileId, bytes: &[u8]) -> SysResult {
+    write_payload(call, file, Payload::Bytes(bytes))
+}
+
+fn write_payload(call: &mut Call<'_>, file: FileId, payload: Payload<'_>) -> SysResult {
+    let wait = Wait::new(call, file)?;
+    match &mut call.kernel.descriptors.file(file)?.kind {
+        Kind::Socket(_) => sockets::write(call, file, payload),
+        &mut Kind::Pipe(end) => write_all(call, wait, payload, |call, rest| {
+            call.kernel.write_pipe(call.here, end, rest)
+        }),
+        Kind::EventFd(counter) if payload.len() == u64::SIZE => {
+            let result = counter.write(u64::decode(&payload.take(u64::SIZE)?));
+            wait.retry(call, result)?;
+            call.kernel.notify(file, IN);
+            Ok(u64::SIZE)
+        }
+        _ => fail(libc::EINVAL),
+    }
+}
+
+/// Calls `write` with the rest of a payload until all is written, or the call cannot wait for room.
+pub(super) fn write_all(
+    call: &mut Call<'_>,
+    wait: Wait,
+    payload: Payload<'_>,
+    mut write: impl FnMut(&mut Call<'_>, Payload<'_>) -> Result<usize, Errno>,
+) -> SysResult {
+    loop {
+        match (write(call, payload.skip(call.progress.done)), payload) {
+            (Ok(count), Payload::Bytes(_)) => return Ok(count),
+            (Ok(count), Payload::Caller { .. }) => call.progress.done += count,
+            (Err(error), _) => return wait.interrupt(call, error),
+        }
+        if call.progress.done >= payload.len() {
+            return Ok(call.progress.done);
+        }
+    }
+}
+
+pub(super) fn close(call: &mut Call<'_>, fd: i32) -> SysResult {
+    // The standard streams belong to the harness.
+    if !STANDARD_STREAMS.contains(&fd) {
+        call.kernel.descriptors.resolve(fd)?;
+        call.kernel.close(fd);
+    }
+    Ok(0)
+}
+
+/// Affects only the caller's own descriptors, not those of other machines or the real process.
+pub(super) fn close_range(call: &mut Call<'_>, first: u32, last: u32, flags: u32) -> SysResult {
+    if first > last || flags & !(libc::CLOSE_RANGE_CLOEXEC | libc::CLOSE_RANGE_UNSHARE) != 0 {
+        return fail(libc::EINVAL);
+    }
+    if flags & libc::CLOSE_RANGE_UNSHARE != 0 {
+        return unsupported("close_range(CLOSE_RANGE_UNSHARE)");
+    }
+    for fd in call.kernel.descriptors.owned_by(call.here, first..=last) {
+        match flags {
+            0 => call.kernel.close(fd),
+            _ => *call.kernel.descriptors.cloexec(fd)? = true,
+        }
+    }
+    Ok(0)
+}
+
+pub(super) fn dup(call: &mut Call<'_>, fd: i32) -> SysResult {
+    fcntl(call, fd, libc::F_DUPFD, 0)
+}
+
+#[cfg(target_arch = "x86_64")]
+pub(super) fn dup2(call: &mut Call<'_>, old: i32, new: i32) -> SysResult {
+    if old == new {
+        return call.kernel.descriptors.resolve(old).map(|_| new as usize);
+    }
+    dup3(call, old, new, 0)
+}
+
+pub(super) fn dup3(call: &mut Call<'_>, old: i32, new: i32, flags: i32) -> SysResult {
+    if old == new || flags & !libc::O_CLOEXEC != 0 {
+        return fail(libc::EINVAL);
+    }
+    if !(0..FD_LIMIT).contains(&new) {
+        return fail(libc::EBADF);
+    }
+    match call.kernel.descriptors.resolve(old) {
+        // The standard streams belong to the harness, and are not redirected.
+        Ok(_) | Err(Stop::Native) if STANDARD_STREAMS.contains(&new) => {}
+        Ok(file) if new >= FIRST_FD => {
+            call.kernel.close(new);
+            call.kernel.descriptors.duplicate(file, call.here, new, flags != 0);
+        }
+        Ok(_) | Err(Stop::Native) => return unsupported(format!("dup2({old}, {new})")),
+        Err(stop) => return Err(stop),
+    }
+    Ok(new as usize)
+}
+
+pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize) -> SysResult {
+    const STATUS_FLAGS: i32 = libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT | libc::O_NOATIME;
+    let descriptors = &mut call.kernel.descriptors;
+    let (id, value) = (descriptors.resolve(fd)?, argument as i32);
+    let file = descriptors.file(id)?;
+    let is_inode = matches!(file.kind, Kind::Inode(_));
+    match (command, &file.kind) {
+        (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) if (0..FD_LIMIT).contains(&value) => {
+            Ok(descriptors.duplicate(id, call.here, value, command != libc::F_DUPFD) as usize)
+        }
+        (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) => fail(libc::EINVAL),
+        (libc::F_GETFD, _) => Ok(usize::from(*descriptors.cloexec(fd)?)),
+        (libc::F_SETFD, _) => {
+            *descriptors.cloexec(fd)? = value & libc::FD_CLOEXEC != 0;
+            Ok(0)
+        }
+        (libc::F_GETFL, _) => Ok(file.flags as usize),
+        (libc::F_SETFL, _) if file.flags & libc::O_PATH != 0 => fail(libc::EBADF),
+        (libc::F_SETFL, _) if !is_inode && value & (libc::O_ASYNC | libc::O_DIRECT) != 0 => {
+            unsupported("fcntl(F_SETFL) with O_ASYNC or O_DIRECT")
+        }
+        (libc::F_SETFL, _) => {
+            file.flags = file.flags & !STATUS_FLAGS | value & STATUS_FLAGS;
+            Ok(0)
+        }
+        (libc::F_GETPIPE_SZ, &Kind::Pipe(end)) => Ok(descriptors.pipes[end.pipe].capacity()),
+        (libc::F_SETPIPE_SZ, &Kind::Pipe(end)) => Ok(call.kernel.resize_pipe(end, value as u32)?),
+        (libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ, _) => fail(libc::EBADF),
+        _ if is_inode => files::fcntl(call, id, command, argument),
+        _ => unsupported(format!("fcntl({command})")),
+    }
+}
+
+pub(super) fn ioctl(call: &mut Call<'_>, fd: i32, request: u32, argument: Addr) -> SysResult {
+    let descriptors = &mut call.kernel.descriptors;
+    let id = descriptors.resolve(fd)?;
+    let file = descriptors.file(id)?;
+    match (request.into(), &file.kind) {
+        _ if file.flags & libc::O_PATH != 0 => return fail(libc::EBADF),
+        (libc::FIOCLEX, _) => *descriptors.cloexec(fd)? = true,
+        (libc::FIONCLEX, _) => *descriptors.cloexec(fd)? = false,
+        (libc::FIONBIO, _) => match call.memory.get::<i32>(argument)? {
+            0 => file.flags &= !libc::O_NONBLOCK,
+            _ => file.flags |= libc::O_NONBLOCK,
+        },
+        (_, Kind::Inode(_)) => return files::ioctl(call, id, request, argument),
+        (libc::FIONREAD, &Kind::Pipe(end)) => {
+            call.memory.put(argument, &(descriptors.pipes[end.pipe].unread() as i32))?;
+        }
+        (libc::FIONREAD, &Kind::Socket(socket)) => {
+            call.memory.put(argument, &(call.kernel.net.unread(socket)? as i32))?;
+        }
+        (libc::FIONREAD | libc::TCGETS | libc::TIOCGWINSZ, Kind::Epoll(_)) => {
+            return fail(libc::EINVAL);
+        }
+        (libc::FIONREAD | libc::TCGETS | libc::TIOCGWINSZ, _) => return fail(libc::ENOTTY),
+        _ => return unsupported(format!("ioctl({request:#x})")),
+    }
+    Ok(0)
+}

@@ -1,0 +1,119 @@
+//! System calls: the table, and the handlers that decode arguments and update the model.
+
+mod files;
+mod futex;
+mod io;
+mod poll;
+mod process;
+mod signals;
+mod sockets;
+mod special;
+mod table;
+mod time;
+
+pub(crate) use table::{dispatch, name};
+
+use crate::errno::{Stop, SysResult};
+use crate::machine::{Id, Machine};
+use crate::memory::{Addr, Memory};
+use crate::scheduler::{Channel, ThreadId};
+use crate::state::Kernel;
+
+/// One attempt at a system call. A call that blocks is attempted again when its thread wakes.
+pub(crate) struct Call<'a> {
+    pub(crate) kernel: &'a mut Kernel,
+    pub(crate) memory: &'a dyn Memory,
+    pub(crate) thread: ThreadId,
+    /// The caller's machine.
+    pub(crate) here: Id,
+    pub(crate) progress: &'a mut Progress,
+}
+
+/// What a call remembers between its attempts.
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// Whether the call has blocked before.
+    pub(crate) restarted: bool,
+    /// The number of bytes or messages transferred so far.
+    pub(crate) done: usize,
+    deadline: Option<u64>,
+    /// What the sync that it waits for covers.
+    sync: Option<crate::fs::Mark>,
+}
+
+impl Call<'_> {
+    pub(crate) fn machine(&mut self) -> &mut Machine {
+        &mut self.kernel.machines[self.here.0]
+    }
+
+    /// Returns the simulation's time at which `nanos` will have passed on the caller's machine.
+    pub(crate) fn after(&self, nanos: u64) -> u64 {
+        self.kernel.machines[self.here.0].after(self.kernel.now, nanos)
+    }
+
+    /// Waits until one of the channels is woken, or until the deadline. The first deadline that a
+    /// call gives stays in force for its later attempts.
+    pub(crate) fn block<T>(&mut self, channels: &[Channel], deadline: Option<u64>) -> SysResult<T> {
+        self.progress.restarted = true;
+        self.progress.deadline = self.progress.deadline.or(deadline);
+        self.kernel.block(self.thread, channels, self.progress.deadline);
+        Err(Stop::Block)
+    }
+
+    /// Returns whether the deadline of an earlier attempt has passed.
+    pub(crate) fn timed_out(&self) -> bool {
+        self.remaining() == Some(0)
+    }
+
+    /// Returns the nanoseconds until the deadline of an earlier attempt.
+    pub(crate) fn remaining(&self) -> Option<u64> {
+        self.progress.deadline.map(|deadline| deadline.saturating_sub(self.kernel.now))
+    }
+}
+
+/// A type that a register can hold. Narrow types ignore the upper bits, as Linux does.
+trait Argument {
+    fn from_register(value: usize) -> Self;
+}
+
+macro_rules! arguments {
+    ($($type:ty)*) => {$(
+        impl Argument for $type {
+            fn from_register(value: usize) -> Self {
+                value as Self
+            }
+        }
+    )*};
+}
+arguments!(i32 u32 i64 u64 usize);
+
+impl Argument for Addr {
+    fn from_register(value: usize) -> Self {
+        Self(value)
+    }
+}
+
+/// A function that takes a [`Call`] and up to six typed arguments.
+trait Handler<Arguments> {
+    fn handle(self, call: &mut Call<'_>, registers: [usize; 6]) -> SysResult;
+}
+
+macro_rules! handler {
+    ($($type:ident $index:literal),*) => {
+        impl<Function, $($type: Argument),*> Handler<($($type,)*)> for Function
+        where
+            Function: FnOnce(&mut Call<'_>, $($type),*) -> SysResult,
+        {
+            fn handle(self, call: &mut Call<'_>, _registers: [usize; 6]) -> SysResult {
+                self(call, $($type::from_register(_registers[$index])),*)
+            }
+        }
+    };
+}
+handler!();
+handler!(A 0);
+handler!(A 0, B 1);
+handler!(A 0, B 1, C 2);
+handler!(A 0, B 1, C 2, D 3);
+handler!(A 0, B 1, C 2, D 3, E 4);
+handler!(A 0, B 1, C 2, D 3, E 4, F 5);

@@ -1,0 +1,160 @@
+//! The control messages of `sendmsg` and `recvmsg`.
+
+use super::{Open, address};
+use crate::descriptor::{FIRST_FD, FileId};
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::memory::{Addr, Plain, plain};
+use crate::net::{Address, Ancillary, options};
+use crate::syscall::Call;
+use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, SOL_SOCKET};
+use std::net::{IpAddr, SocketAddr};
+
+/// The default of `net.core.optmem_max`.
+const MAX_LEN: usize = 128 << 10;
+/// The most files that one message can pass.
+const MAX_RIGHTS: usize = 253;
+
+plain! {
+    /// `struct cmsghdr`.
+    struct Header { len: usize, level: i32, kind: i32 }
+}
+
+/// Reads the control messages of a send.
+pub(super) fn read(call: &Call<'_>, open: Open, buffer: Addr, len: usize) -> SysResult<Ancillary> {
+    let mut ancillary = Ancillary::default();
+    if len > MAX_LEN {
+        return fail(libc::ENOBUFS);
+    }
+    let mut offset = 0;
+    while offset + Header::SIZE <= len {
+        let header: Header = call.memory.get(buffer.offset(offset))?;
+        if !(Header::SIZE..=len - offset).contains(&header.len) {
+            return fail(libc::EINVAL);
+        }
+        let mut data = vec![0; header.len - Header::SIZE];
+        call.memory.read(buffer.offset(offset + Header::SIZE), &mut data)?;
+        decode(call, open, header, &data, &mut ancillary)?;
+        offset += header.len.next_multiple_of(usize::SIZE);
+    }
+    Ok(ancillary)
+}
+
+fn decode(
+    call: &Call<'_>,
+    open: Open,
+    Header { level, kind, .. }: Header,
+    data: &[u8],
+    ancillary: &mut Ancillary,
+) -> SysResult<()> {
+    let byte = || u8::try_from(i32::decode(data)).or(fail::<_, Errno>(libc::EINVAL));
+    match (level, kind, data.len()) {
+        (SOL_SOCKET, libc::SCM_RIGHTS, _) if open.family == libc::AF_UNIX => {
+            for fd in data.chunks_exact(i32::SIZE).map(i32::decode) {
+                match call.kernel.descriptors.resolve(fd) {
+                    Err(Stop::Native) => return unsupported(format!("passing descriptor {fd}")),
+                    file => ancillary.rights.push(file?),
+                }
+            }
+            if ancillary.rights.len() > MAX_RIGHTS {
+                return fail(libc::EINVAL);
+            }
+        }
+        // Linux skips what is meant for another protocol.
+        (SOL_SOCKET, libc::SCM_RIGHTS, _) => {}
+        (IPPROTO_IPV6, ..) if open.family != libc::AF_INET6 => {}
+        (IPPROTO_IP, libc::IP_TOS, 1) => ancillary.tos = Some(data[0]),
+        (IPPROTO_IP, libc::IP_TOS, 4) => ancillary.tos = Some(byte()?),
+        (IPPROTO_IPV6, libc::IPV6_TCLASS, 4) if i32::decode(data) == -1 => {}
+        (IPPROTO_IPV6, libc::IPV6_TCLASS, 4) => ancillary.class = Some(byte()?),
+        (IPPROTO_IP, libc::IP_PKTINFO, 12) => {
+            ancillary.local = Some(<[u8; 4]>::decode(&data[4..8]).into());
+        }
+        (IPPROTO_IPV6, libc::IPV6_PKTINFO, 20..) => {
+            ancillary.local = Some(IpAddr::from(<[u8; 16]>::decode(&data[..16])).to_canonical());
+        }
+        (IPPROTO_UDP, libc::UDP_SEGMENT, 2) => ancillary.segment_size = Some(u16::decode(data)),
+        (IPPROTO_IP, libc::IP_TOS | libc::IP_PKTINFO, _)
+        | (IPPROTO_IPV6, libc::IPV6_TCLASS | libc::IPV6_PKTINFO, _)
+        | (IPPROTO_UDP, ..) => return fail(libc::EINVAL),
+        _ => return unsupported(format!("sendmsg with the control message ({level}, {kind})")),
+    }
+    Ok(())
+}
+
+/// The control messages of a receive.
+#[derive(Default)]
+pub(super) struct Writer {
+    pub(super) bytes: Vec<u8>,
+    /// The length of the caller's buffer.
+    room: usize,
+    pub(super) truncated: bool,
+}
+
+impl Writer {
+    pub(super) fn new(room: usize) -> Self {
+        Self { room, ..Self::default() }
+    }
+
+    fn push(&mut self, level: i32, kind: i32, data: &[u8]) {
+        let (start, full) = (self.bytes.len(), Header::SIZE + data.len());
+        let len = full.min(self.room - start);
+        self.truncated |= len < full;
+        if len >= Header::SIZE {
+            self.bytes.resize(start + Header::SIZE, 0);
+            Header { len, level, kind }.encode(&mut self.bytes[start..]);
+            self.bytes.extend_from_slice(&data[..len - Header::SIZE]);
+            self.bytes.resize((start + len.next_multiple_of(usize::SIZE)).min(self.room), 0);
+        }
+    }
+
+    /// Adds what the socket's options ask for about a datagram.
+    pub(super) fn describe(&mut self, call: &mut Call<'_>, open: Open, ancillary: &Ancillary) {
+        let Some(local) = ancillary.local else { return };
+        let options = &call.kernel.net.common(open.socket).options;
+        // Interface 1 is loopback, and 2 is the machine's only other one.
+        let interface = &(if local.is_loopback() { 1_i32 } else { 2 }).to_ne_bytes()[..];
+        if options.is_set(options::V6_RECEIVE_INFO) {
+            let info = [&address::mapped(local).octets(), interface].concat();
+            self.push(IPPROTO_IPV6, libc::IPV6_PKTINFO, &info);
+        }
+        if let (IpAddr::V4(ip), true) = (local, options.is_set(options::RECEIVE_INFO)) {
+            let info = [interface, &ip.octets(), &ip.octets()].concat();
+            self.push(IPPROTO_IP, libc::IP_PKTINFO, &info);
+        }
+        if let Some(tos) = ancillary.tos.filter(|_| options.is_set(options::RECEIVE_TOS)) {
+            self.push(IPPROTO_IP, libc::IP_TOS, &[tos]);
+        }
+        if let Some(class) = ancillary.class.filter(|_| options.is_set(options::V6_RECEIVE_CLASS)) {
+            self.push(IPPROTO_IPV6, libc::IPV6_TCLASS, &i32::from(class).to_ne_bytes());
+        }
+    }
+
+    /// Adds the `sock_extended_err` for a datagram that was sent to a closed port.
+    pub(super) fn port_unreachable(&mut self, open: Open, destination: SocketAddr) {
+        let origin_type_and_code = match destination {
+            SocketAddr::V4(_) => [libc::SO_EE_ORIGIN_ICMP, 3, 3, 0],
+            SocketAddr::V6(_) => [libc::SO_EE_ORIGIN_ICMP6, 1, 4, 0],
+        };
+        let offender = address::encode(open.family, &Address::Inet((destination.ip(), 0).into()));
+        let errno = &libc::ECONNREFUSED.to_ne_bytes()[..];
+        let error = [errno, &origin_type_and_code, &[0; 8], &offender].concat();
+        match open.family {
+            libc::AF_INET => self.push(IPPROTO_IP, libc::IP_RECVERR, &error),
+            _ => self.push(IPPROTO_IPV6, libc::IPV6_RECVERR, &error),
+        }
+    }
+
+    /// Gives descriptors to as many passed files as fit, and drops the message's references.
+    pub(super) fn install(&mut self, call: &mut Call<'_>, files: &[FileId], cloexec: bool) {
+        let fitting = (self.room - self.bytes.len()).saturating_sub(Header::SIZE) / i32::SIZE;
+        let duplicate = |file: &FileId| {
+            call.kernel.descriptors.duplicate(*file, call.here, FIRST_FD, cloexec).to_ne_bytes()
+        };
+        let fds: Vec<u8> = files.iter().take(fitting).flat_map(duplicate).collect();
+        if !fds.is_empty() {
+            self.push(SOL_SOCKET, libc::SCM_RIGHTS, &fds);
+        }
+        self.truncated |= files.len() > fitting;
+        files.iter().for_each(|file| call.kernel.release(*file));
+    }
+}

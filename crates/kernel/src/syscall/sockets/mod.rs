@@ -1,0 +1,182 @@
+//! The socket calls. This file has those that create, name and connect sockets.
+
+mod address;
+mod control;
+mod options;
+mod transfer;
+
+pub(super) use options::{getsockopt, setsockopt};
+pub(super) use transfer::{read, recvfrom, recvmmsg, recvmsg, sendmmsg, sendmsg, sendto, write};
+
+use super::Call;
+use super::io::{WOULD_BLOCK, Wait, with_file};
+use super::special::FdPair;
+use crate::descriptor::{FileId, Kind};
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::memory::Addr;
+use crate::net::Socket;
+use address::Purpose;
+
+const OPEN_FLAGS: i32 = libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK;
+
+/// An open socket, with the properties that most calls need.
+#[derive(Clone, Copy)]
+struct Open {
+    socket: Socket,
+    family: i32,
+    kind: i32,
+    sending: Wait,
+    receiving: Wait,
+}
+
+impl Open {
+    fn new(call: &mut Call<'_>, file: FileId) -> Result<Self, Errno> {
+        let Kind::Socket(socket) = call.kernel.descriptors.file(file)?.kind else {
+            return fail(libc::ENOTSOCK);
+        };
+        let wait = Wait::new(call, file)?;
+        let common = call.kernel.net.common(socket);
+        Ok(Self {
+            socket,
+            family: common.family,
+            kind: common.kind,
+            sending: Wait { timeout: common.options.send_timeout, ..wait },
+            receiving: Wait { timeout: common.options.receive_timeout, ..wait },
+        })
+    }
+}
+
+/// Runs a handler on a descriptor's socket. No socket call is ever passed to the real kernel.
+fn with_socket(
+    call: &mut Call<'_>,
+    fd: i32,
+    handler: impl FnOnce(&mut Call<'_>, Open) -> SysResult,
+) -> SysResult {
+    let result = with_file(call, fd, |call, file| {
+        let open = Open::new(call, file)?;
+        handler(call, open)
+    });
+    match result {
+        Err(Stop::Native) if fd <= libc::STDERR_FILENO => fail(libc::ENOTSOCK),
+        Err(Stop::Native) => unsupported("a socket from outside the simulation"),
+        result => result,
+    }
+}
+
+/// Checks the arguments of `socket`, and splits the type from its flags.
+fn check_type(family: i32, kind: i32, protocol: i32) -> SysResult<(i32, i32)> {
+    use libc::{AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_RAW, SOCK_SEQPACKET, SOCK_STREAM};
+    let (kind, flags) = (kind & !OPEN_FLAGS, kind & OPEN_FLAGS);
+    match (family, kind, protocol) {
+        _ if !(0..=10).contains(&kind) => fail(libc::EINVAL),
+        (AF_INET | AF_INET6, SOCK_STREAM, 0 | libc::IPPROTO_TCP)
+        | (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP)
+        | (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET, 0 | AF_UNIX) => Ok((kind, flags)),
+        (AF_INET | AF_INET6, SOCK_STREAM, libc::IPPROTO_UDP | libc::IPPROTO_MPTCP)
+        | (AF_INET | AF_INET6, SOCK_DGRAM, libc::IPPROTO_TCP)
+        | (AF_UNIX, _, 2..) => fail(libc::EPROTONOSUPPORT),
+        (AF_INET | AF_INET6, SOCK_RAW, _) | (libc::AF_PACKET, ..) => fail(libc::EPERM),
+        // Sandboxes refuse netlink in this way, and glibc then assumes that both IP versions work.
+        (libc::AF_UNSPEC | libc::AF_NETLINK, ..) => fail(libc::EAFNOSUPPORT),
+        _ => unsupported(format!("socket({family}, {kind}, {protocol})")),
+    }
+}
+
+pub(super) fn socket(call: &mut Call<'_>, family: i32, kind: i32, protocol: i32) -> SysResult {
+    let (kind, flags) = check_type(family, kind, protocol)?;
+    let socket = call.kernel.net.create(call.here, family, kind);
+    Ok(call.kernel.open_socket(call.here, socket, flags) as usize)
+}
+
+pub(super) fn socketpair(
+    call: &mut Call<'_>,
+    family: i32,
+    kind: i32,
+    protocol: i32,
+    fds: Addr,
+) -> SysResult {
+    let (kind, flags) = check_type(family, kind, protocol)?;
+    if family != libc::AF_UNIX {
+        return fail(libc::EOPNOTSUPP);
+    }
+    let ends = [(); 2].map(|()| call.kernel.net.create(call.here, family, kind));
+    call.kernel.net.pair(ends[0], ends[1]);
+    let [first, second] = ends.map(|end| call.kernel.open_socket(call.here, end, flags));
+    call.memory.put(fds, &FdPair { first, second })?;
+    Ok(0)
+}
+
+pub(super) fn bind(call: &mut Call<'_>, fd: i32, address: Addr, len: u32) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        let address = address::read(call, open, address, len, Purpose::Bind)?;
+        call.kernel.bind(open.socket, &address)?;
+        Ok(0)
+    })
+}
+
+pub(super) fn listen(call: &mut Call<'_>, fd: i32, backlog: i32) -> SysResult {
+    with_socket(call, fd, |call, open| Ok(call.kernel.listen(open.socket, backlog).map(|()| 0)?))
+}
+
+pub(super) fn accept(call: &mut Call<'_>, fd: i32, address: Addr, len: Addr) -> SysResult {
+    accept4(call, fd, address, len, 0)
+}
+
+pub(super) fn accept4(
+    call: &mut Call<'_>,
+    fd: i32,
+    address: Addr,
+    len: Addr,
+    flags: i32,
+) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        if flags & !OPEN_FLAGS != 0 {
+            return fail(libc::EINVAL);
+        }
+        let result = call.kernel.accept(open.socket, open.receiving.blocking);
+        let (socket, peer) = open.receiving.retry(call, result)?;
+        if !address.is_null() {
+            address::write(call, open, Some(&peer), address, len)
+                .inspect_err(|_| call.kernel.close_socket(socket))?;
+        }
+        Ok(call.kernel.open_socket(call.here, socket, flags) as usize)
+    })
+}
+
+pub(super) fn connect(call: &mut Call<'_>, fd: i32, address: Addr, len: u32) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        let address = address::read(call, open, address, len, Purpose::Connect)?;
+        let mut result = call.kernel.connect(open.socket, &address);
+        // A handshake over loopback has already finished.
+        if open.sending.blocking && result == fail(libc::EINPROGRESS) {
+            result = call.kernel.connect(open.socket, &address);
+        }
+        match result {
+            Err(Errno(libc::EALREADY)) if call.timed_out() => fail(libc::EINPROGRESS),
+            Err(Errno(libc::EALREADY)) if open.sending.blocking => {
+                open.sending.retry(call, Err(WOULD_BLOCK))
+            }
+            result => open.sending.retry(call, result.map(|()| 0)),
+        }
+    })
+}
+
+pub(super) fn shutdown(call: &mut Call<'_>, fd: i32, how: i32) -> SysResult {
+    with_socket(call, fd, |call, open| Ok(call.kernel.shutdown(open.socket, how).map(|()| 0)?))
+}
+
+pub(super) fn getsockname(call: &mut Call<'_>, fd: i32, address: Addr, len: Addr) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        let local = call.kernel.net.local_address(open.socket);
+        address::write(call, open, Some(&local), address, len)?;
+        Ok(0)
+    })
+}
+
+pub(super) fn getpeername(call: &mut Call<'_>, fd: i32, address: Addr, len: Addr) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        let peer = call.kernel.net.peer_address(open.socket)?;
+        address::write(call, open, Some(&peer), address, len)?;
+        Ok(0)
+    })
+}

@@ -1,0 +1,340 @@
+//! The calls that send and receive. `SIGPIPE` is never raised, as in a Rust program.
+
+use super::address::{self, Purpose};
+use super::control::{self, Writer};
+use super::{Open, with_socket};
+use crate::descriptor::FileId;
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
+use crate::net::{Address, Ancillary, Read, Socket};
+use crate::payload::Payload;
+use crate::syscall::Call;
+use crate::syscall::io::{WOULD_BLOCK, Wait, write_all};
+use libc::{MSG_DONTWAIT, MSG_ERRQUEUE, MSG_NOSIGNAL, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
+use std::mem::offset_of;
+
+plain! {
+    /// `struct msghdr`.
+    struct MessageHeader {
+        name: Addr,
+        name_len: u32,
+        padding: u32,
+        vector: Addr,
+        vector_len: usize,
+        control: Addr,
+        control_len: usize,
+        flags: i32,
+        end_padding: u32,
+    }
+}
+
+impl MessageHeader {
+    fn buffers(&self, call: &Call<'_>) -> Result<Buffers, Errno> {
+        if self.vector_len > libc::UIO_MAXIOV as usize {
+            return fail(libc::EMSGSIZE);
+        }
+        Buffers::vector(call.memory, self.vector, self.vector_len)
+    }
+}
+
+fn with_flags(wait: Wait, flags: i32) -> Wait {
+    Wait { blocking: wait.blocking && flags & MSG_DONTWAIT == 0, ..wait }
+}
+
+/// Keeps an error for the next call, because this one has progress to report.
+fn defer(call: &mut Call<'_>, open: Open, error: Errno) {
+    if matches!(error.0, libc::ECONNRESET | libc::ECONNREFUSED | libc::ETIMEDOUT) {
+        call.kernel.net.common(open.socket).error = Some(error);
+    }
+}
+
+/// Reads the destination of a send. Only datagram sockets use one.
+fn destination(call: &mut Call<'_>, open: Open, to: Addr, len: u32) -> SysResult<Option<Address>> {
+    match (open.socket, open.kind) {
+        _ if to.is_null() || len == 0 => Ok(None),
+        (_, libc::SOCK_DGRAM) => address::read(call, open, to, len, Purpose::Send).map(Some),
+        (Socket::Unix(_), libc::SOCK_STREAM) => match call.kernel.net.peer_address(open.socket) {
+            Ok(_) => fail(libc::EISCONN),
+            Err(_) => fail(libc::EOPNOTSUPP),
+        },
+        _ => Ok(None),
+    }
+}
+
+fn send(
+    call: &mut Call<'_>,
+    open: Open,
+    payload: Payload<'_>,
+    to: Option<Address>,
+    ancillary: &Ancillary,
+    flags: i32,
+) -> SysResult {
+    // For a stream, `MSG_MORE` is only a hint. For UDP, it joins sends into one datagram.
+    let hints = if open.kind == libc::SOCK_STREAM { libc::MSG_MORE } else { libc::MSG_CONFIRM };
+    let unknown = flags & !(MSG_DONTWAIT | MSG_NOSIGNAL | libc::MSG_EOR | hints);
+    if unknown != 0 {
+        return unsupported(format!("sending with the flags {unknown:#x}"));
+    }
+    let wait = with_flags(open.sending, flags);
+    if open.kind != libc::SOCK_STREAM {
+        let result = call.kernel.send(open.socket, payload, to.as_ref(), ancillary);
+        return wait.retry(call, result);
+    }
+    write_all(call, wait, payload, |call, rest| match call.progress.done {
+        0 => call.kernel.send(open.socket, rest, None, ancillary),
+        _ => (call.kernel.send(open.socket, rest, None, &Ancillary::default()))
+            .inspect_err(|error| defer(call, open, *error)),
+    })
+}
+
+pub(in crate::syscall) fn write(call: &mut Call<'_>, file: FileId, data: Payload<'_>) -> SysResult {
+    let open = Open::new(call, file)?;
+    send(call, open, data, None, &Ancillary::default(), 0)
+}
+
+pub(in crate::syscall) fn sendto(
+    call: &mut Call<'_>,
+    fd: i32,
+    buffer: Addr,
+    len: usize,
+    flags: i32,
+    to: Addr,
+    to_len: u32,
+) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        let (buffers, to) = (Buffers::single(buffer, len), destination(call, open, to, to_len)?);
+        send(call, open, Payload::new(call.memory, &buffers), to, &Ancillary::default(), flags)
+    })
+}
+
+fn send_message(call: &mut Call<'_>, open: Open, header: Addr, flags: i32) -> SysResult {
+    let header: MessageHeader = call.memory.get(header)?;
+    let buffers = header.buffers(call)?;
+    let ancillary = control::read(call, open, header.control, header.control_len)?;
+    let to = destination(call, open, header.name, header.name_len)?;
+    send(call, open, Payload::new(call.memory, &buffers), to, &ancillary, flags)
+}
+
+pub(in crate::syscall) fn sendmsg(
+    call: &mut Call<'_>,
+    fd: i32,
+    header: Addr,
+    flags: i32,
+) -> SysResult {
+    with_socket(call, fd, |call, open| send_message(call, open, header, flags))
+}
+
+pub(in crate::syscall) fn sendmmsg(
+    call: &mut Call<'_>,
+    fd: i32,
+    array: Addr,
+    count: u32,
+    flags: i32,
+) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        each_message(call, open, array, count, |call, header| {
+            send_message(call, open, header, flags)
+        })
+    })
+}
+
+/// The result of a receive, besides the bytes.
+#[derive(Default)]
+struct Outcome {
+    /// The call's return value.
+    len: usize,
+    /// The flags for `msg_flags`.
+    flags: i32,
+    from: Option<Address>,
+}
+
+fn receive(
+    call: &mut Call<'_>,
+    open: Open,
+    buffers: &Buffers,
+    control: &mut Writer,
+    flags: i32,
+) -> SysResult<Outcome> {
+    const KNOWN: i32 = MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC | MSG_WAITALL | MSG_NOSIGNAL;
+    let unknown = flags & !(KNOWN | MSG_ERRQUEUE | libc::MSG_CMSG_CLOEXEC);
+    if unknown != 0 {
+        return unsupported(format!("receiving with the flags {unknown:#x}"));
+    }
+    if flags & MSG_ERRQUEUE != 0 && open.family != libc::AF_UNIX {
+        return receive_error(call, open, buffers, control);
+    }
+    let (wait, peek) = (with_flags(open.receiving, flags), flags & MSG_PEEK != 0);
+    let cloexec = flags & libc::MSG_CMSG_CLOEXEC != 0;
+    let read = Read { limit: buffers.len(), peek, blocking: wait.blocking };
+    if open.kind == libc::SOCK_STREAM {
+        return receive_stream(call, open, buffers, control, flags, read);
+    }
+    let result = call.kernel.receive(open.socket, read);
+    let received = wait.retry(call, result)?;
+    control.describe(call, open, &received.ancillary);
+    control.install(call, &received.ancillary.rights, cloexec);
+    let (copied, full) = (buffers.scatter(call.memory, 0, &received.bytes)?, received.bytes.len());
+    let len = if flags & MSG_TRUNC != 0 { full } else { copied };
+    Ok(Outcome { len, flags: if copied < full { MSG_TRUNC } else { 0 }, from: received.from })
+}
+
+fn receive_stream(
+    call: &mut Call<'_>,
+    open: Open,
+    buffers: &Buffers,
+    control: &mut Writer,
+    flags: i32,
+    read: Read,
+) -> SysResult<Outcome> {
+    let wait = with_flags(open.receiving, flags);
+    let is_tcp = matches!(open.socket, Socket::Tcp(_));
+    let wants_all = flags & MSG_WAITALL != 0 && wait.blocking;
+    loop {
+        let done = call.progress.done;
+        let received =
+            match call.kernel.receive(open.socket, Read { limit: read.limit - done, ..read }) {
+                Ok(received) => received,
+                Err(error) => {
+                    if done > 0 {
+                        defer(call, open, error);
+                    }
+                    return wait
+                        .interrupt(call, error)
+                        .map(|len| Outcome { len, ..Outcome::default() });
+                }
+            };
+        let (count, rights) = (received.bytes.len(), &received.ancillary.rights);
+        control.install(call, rights, flags & libc::MSG_CMSG_CLOEXEC != 0);
+        // For TCP, `MSG_TRUNC` discards the bytes.
+        if !is_tcp || flags & MSG_TRUNC == 0 {
+            buffers.scatter(call.memory, done, &received.bytes)?;
+        }
+        let outcome = Outcome { len: done + count, flags: 0, from: received.from };
+        if !wants_all || count == 0 || outcome.len == read.limit || !rights.is_empty() {
+            return Ok(outcome);
+        }
+        if read.peek {
+            let ended = call.kernel.readiness(wait.file) & libc::EPOLLRDHUP as u32 != 0;
+            let gives_up = ended || !is_tcp || call.timed_out();
+            return if gives_up { Ok(outcome) } else { wait.retry(call, Err(WOULD_BLOCK)) };
+        }
+        call.progress.done = outcome.len;
+    }
+}
+
+/// Receives from the error queue, which never waits.
+fn receive_error(
+    call: &mut Call<'_>,
+    open: Open,
+    buffers: &Buffers,
+    control: &mut Writer,
+) -> SysResult<Outcome> {
+    let Socket::Udp(id) = open.socket else { return fail(libc::EAGAIN) };
+    let (destination, bytes) = call.kernel.take_refused(id).ok_or(WOULD_BLOCK)?;
+    control.port_unreachable(open, destination);
+    let len = buffers.scatter(call.memory, 0, &bytes)?;
+    let flags = MSG_ERRQUEUE | if len < bytes.len() { MSG_TRUNC } else { 0 };
+    Ok(Outcome { len, flags, from: Some(Address::Inet(destination)) })
+}
+
+pub(in crate::syscall) fn read(call: &mut Call<'_>, file: FileId, buffers: &Buffers) -> SysResult {
+    if buffers.len() == 0 {
+        return Ok(0);
+    }
+    let open = Open::new(call, file)?;
+    Ok(receive(call, open, buffers, &mut Writer::default(), 0)?.len)
+}
+
+pub(in crate::syscall) fn recvfrom(
+    call: &mut Call<'_>,
+    fd: i32,
+    buffer: Addr,
+    len: usize,
+    flags: i32,
+    from: Addr,
+    from_len: Addr,
+) -> SysResult {
+    with_socket(call, fd, |call, open| {
+        let buffers = Buffers::single(buffer, len);
+        let outcome = receive(call, open, &buffers, &mut Writer::default(), flags)?;
+        if !from.is_null() {
+            address::write(call, open, outcome.from.as_ref(), from, from_len)?;
+        }
+        Ok(outcome.len)
+    })
+}
+
+fn receive_message(call: &mut Call<'_>, open: Open, at: Addr, flags: i32) -> SysResult {
+    let header: MessageHeader = call.memory.get(at)?;
+    let buffers = header.buffers(call)?;
+    let mut control = Writer::new(if header.control.is_null() { 0 } else { header.control_len });
+    let outcome = receive(call, open, &buffers, &mut control, flags)?;
+    if !header.name.is_null() {
+        let len = at.offset(offset_of!(libc::msghdr, msg_namelen));
+        address::write(call, open, outcome.from.as_ref(), header.name, len)?;
+    }
+    if !control.bytes.is_empty() {
+        call.memory.write(header.control, &control.bytes)?;
+    }
+    let truncated = if control.truncated { libc::MSG_CTRUNC } else { 0 };
+    let flags = outcome.flags | truncated | flags & libc::MSG_CMSG_CLOEXEC;
+    call.memory.put(at.offset(offset_of!(libc::msghdr, msg_controllen)), &control.bytes.len())?;
+    call.memory.put(at.offset(offset_of!(libc::msghdr, msg_flags)), &flags)?;
+    Ok(outcome.len)
+}
+
+pub(in crate::syscall) fn recvmsg(
+    call: &mut Call<'_>,
+    fd: i32,
+    header: Addr,
+    flags: i32,
+) -> SysResult {
+    with_socket(call, fd, |call, open| receive_message(call, open, header, flags))
+}
+
+pub(in crate::syscall) fn recvmmsg(
+    call: &mut Call<'_>,
+    fd: i32,
+    array: Addr,
+    count: u32,
+    flags: i32,
+    timeout: Addr,
+) -> SysResult {
+    if call.memory.get_optional::<Timespec>(timeout)?.is_some() {
+        return unsupported("recvmmsg with a timeout");
+    }
+    with_socket(call, fd, |call, open| {
+        each_message(call, open, array, count, |call, header| {
+            let has_one = flags & libc::MSG_WAITFORONE != 0 && call.progress.done > 0;
+            let flags = flags & !libc::MSG_WAITFORONE | if has_one { MSG_DONTWAIT } else { 0 };
+            receive_message(call, open, header, flags).inspect_err(|stop| match stop {
+                Stop::Error(error) if call.progress.done > 0 => defer(call, open, *error),
+                _ => {}
+            })
+        })
+    })
+}
+
+/// Transfers the messages in an array of `struct mmsghdr`, and returns their number.
+fn each_message(
+    call: &mut Call<'_>,
+    open: Open,
+    array: Addr,
+    count: u32,
+    mut transfer: impl FnMut(&mut Call<'_>, Addr) -> SysResult,
+) -> SysResult {
+    // The call's progress counts messages, so it cannot also count the bytes of a stream.
+    if open.kind == libc::SOCK_STREAM {
+        return unsupported("sendmmsg or recvmmsg on a stream socket");
+    }
+    while call.progress.done < count.min(libc::UIO_MAXIOV as u32) as usize {
+        let header = array.offset(call.progress.done * size_of::<libc::mmsghdr>());
+        match transfer(call, header) {
+            Ok(len) => call.memory.put(header.offset(MessageHeader::SIZE), &(len as u32))?,
+            Err(Stop::Error(_)) if call.progress.done > 0 => break,
+            Err(stop) => return Err(stop),
+        }
+        call.progress.done += 1;
+    }
+    Ok(call.progress.done)
+}

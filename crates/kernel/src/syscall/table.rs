@@ -1,0 +1,313 @@
+//! The table of system calls. A call that is not listed here ends the simulation.
+
+use super::*;
+use crate::errno::{fail, unsupported};
+
+/// The numbers of the calls. `libc` lacks a few of them on arm64 and RISC-V.
+mod numbers {
+    #[cfg(not(target_arch = "x86_64"))]
+    pub(super) use self::missing::{SYS_fchmodat2, SYS_renameat, SYS_sync_file_range};
+    pub(super) use libc::*;
+
+    #[cfg(not(target_arch = "x86_64"))]
+    #[expect(non_upper_case_globals, reason = "they are named as in libc")]
+    mod missing {
+        pub(crate) const SYS_renameat: i64 = 38;
+        pub(crate) const SYS_sync_file_range: i64 = 84;
+        pub(crate) const SYS_fchmodat2: i64 = 452;
+    }
+}
+
+/// Defines [`dispatch`] and [`name`]. `legacy` marks a call that only x86-64 has.
+macro_rules! table {
+    ($($(#[$legacy:ident])? $number:ident => $handler:expr,)*) => {
+        /// Makes one attempt at a system call.
+        pub(crate) fn dispatch(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -> SysResult {
+            match number {
+                $($(#[cfg(target_arch = "x86_64")] #[cfg_attr(any(), $legacy)])?
+                numbers::$number => $handler.handle(call, registers),)*
+                _ => unsupported(""),
+            }
+        }
+
+        /// Returns the name of a system call.
+        pub(crate) fn name(number: i64) -> String {
+            let constant = match number {
+                $($(#[cfg(target_arch = "x86_64")] #[cfg_attr(any(), $legacy)])?
+                numbers::$number => stringify!($number),)*
+                _ => return format!("system call {number}"),
+            };
+            constant["SYS_".len()..].to_owned()
+        }
+    };
+}
+
+/// Passes a call to the real kernel.
+fn native(_: &mut Call<'_>) -> SysResult {
+    Err(Stop::Native)
+}
+
+/// Accepts a call that has no effect on anything that is modelled.
+fn ignore(_: &mut Call<'_>) -> SysResult {
+    Ok(0)
+}
+
+/// Fails as an older kernel would. Only for calls whose users are known to fall back.
+fn absent(_: &mut Call<'_>) -> SysResult {
+    fail(libc::ENOSYS)
+}
+
+/// Ends the simulation. Such a call is listed only so that the report can name it.
+fn refuse(_: &mut Call<'_>) -> SysResult {
+    unsupported("")
+}
+
+table! {
+    // Descriptors.
+    SYS_read => io::read,
+    SYS_readv => io::readv,
+    SYS_write => io::write,
+    SYS_writev => io::writev,
+    SYS_close => io::close,
+    SYS_close_range => io::close_range,
+    SYS_dup => io::dup,
+    #[legacy] SYS_dup2 => io::dup2,
+    SYS_dup3 => io::dup3,
+    SYS_fcntl => io::fcntl,
+    SYS_ioctl => io::ioctl,
+
+    // Sockets.
+    SYS_socket => sockets::socket,
+    SYS_socketpair => sockets::socketpair,
+    SYS_bind => sockets::bind,
+    SYS_listen => sockets::listen,
+    SYS_accept => sockets::accept,
+    SYS_accept4 => sockets::accept4,
+    SYS_connect => sockets::connect,
+    SYS_shutdown => sockets::shutdown,
+    SYS_getsockname => sockets::getsockname,
+    SYS_getpeername => sockets::getpeername,
+    SYS_getsockopt => sockets::getsockopt,
+    SYS_setsockopt => sockets::setsockopt,
+    SYS_sendto => sockets::sendto,
+    SYS_sendmsg => sockets::sendmsg,
+    SYS_sendmmsg => sockets::sendmmsg,
+    SYS_recvfrom => sockets::recvfrom,
+    SYS_recvmsg => sockets::recvmsg,
+    SYS_recvmmsg => sockets::recvmmsg,
+
+    // Readiness, pipes and other special files.
+    #[legacy] SYS_epoll_create => poll::epoll_create,
+    SYS_epoll_create1 => poll::epoll_create1,
+    SYS_epoll_ctl => poll::epoll_ctl,
+    #[legacy] SYS_epoll_wait => poll::epoll_pwait,
+    SYS_epoll_pwait => poll::epoll_pwait,
+    SYS_epoll_pwait2 => poll::epoll_pwait2,
+    #[legacy] SYS_poll => poll::poll,
+    SYS_ppoll => poll::ppoll,
+    #[legacy] SYS_select => poll::select,
+    SYS_pselect6 => poll::pselect6,
+    #[legacy] SYS_pipe => special::pipe,
+    SYS_pipe2 => special::pipe2,
+    #[legacy] SYS_eventfd => special::eventfd,
+    SYS_eventfd2 => special::eventfd2,
+    SYS_timerfd_create => special::timerfd_create,
+    SYS_timerfd_settime => special::timerfd_settime,
+    SYS_timerfd_gettime => special::timerfd_gettime,
+
+    // Files and directories.
+    SYS_openat => files::openat,
+    SYS_memfd_create => files::memfd_create,
+    SYS_chdir => files::chdir,
+    SYS_fchdir => files::fchdir,
+    SYS_getcwd => files::getcwd,
+    SYS_umask => files::umask,
+    SYS_mkdirat => files::mkdirat,
+    SYS_mknodat => files::mknodat,
+    SYS_symlinkat => files::symlinkat,
+    SYS_linkat => files::linkat,
+    SYS_unlinkat => files::unlinkat,
+    SYS_renameat2 => files::renameat2,
+    SYS_renameat => files::renameat,
+    SYS_readlinkat => files::readlinkat,
+    SYS_getdents64 => files::getdents64,
+    SYS_fstat => files::fstat,
+    SYS_newfstatat => files::fstatat,
+    SYS_statx => files::statx,
+    SYS_statfs => files::statfs,
+    SYS_fstatfs => files::fstatfs,
+    SYS_faccessat => files::faccessat,
+    SYS_faccessat2 => files::faccessat2,
+    SYS_fchmod => files::fchmod,
+    SYS_fchmodat => files::fchmodat,
+    SYS_fchmodat2 => files::fchmodat2,
+    SYS_fchown => files::fchown,
+    SYS_fchownat => files::fchownat,
+    SYS_utimensat => files::utimensat,
+    SYS_pread64 => files::pread,
+    SYS_pwrite64 => files::pwrite,
+    SYS_preadv => files::preadv,
+    SYS_pwritev => files::pwritev,
+    SYS_preadv2 => files::preadv2,
+    SYS_pwritev2 => files::pwritev2,
+    SYS_lseek => files::lseek,
+    SYS_truncate => files::truncate,
+    SYS_ftruncate => files::ftruncate,
+    SYS_fallocate => files::fallocate,
+    SYS_readahead => files::readahead,
+    SYS_copy_file_range => files::copy_file_range,
+    SYS_splice => files::splice,
+    SYS_fsync => files::fsync,
+    SYS_fdatasync => files::fsync,
+    SYS_sync => files::sync,
+    SYS_syncfs => files::syncfs,
+    SYS_flock => files::flock,
+    SYS_sendfile => files::sendfile,
+    SYS_fadvise64 => files::fadvise,
+    SYS_sync_file_range => files::sync_file_range,
+    SYS_getxattr => files::xattr,
+    SYS_lgetxattr => files::lxattr,
+    SYS_fgetxattr => files::fxattr,
+    SYS_setxattr => files::xattr,
+    SYS_lsetxattr => files::lxattr,
+    SYS_fsetxattr => files::fxattr,
+    SYS_listxattr => files::xattr,
+    SYS_llistxattr => files::lxattr,
+    SYS_flistxattr => files::fxattr,
+    SYS_removexattr => files::xattr,
+    SYS_lremovexattr => files::lxattr,
+    SYS_fremovexattr => files::fxattr,
+    #[legacy] SYS_open => files::legacy::open,
+    #[legacy] SYS_creat => files::legacy::creat,
+    #[legacy] SYS_stat => files::legacy::stat,
+    #[legacy] SYS_lstat => files::legacy::lstat,
+    #[legacy] SYS_access => files::legacy::access,
+    #[legacy] SYS_mkdir => files::legacy::mkdir,
+    #[legacy] SYS_mknod => files::legacy::mknod,
+    #[legacy] SYS_rmdir => files::legacy::rmdir,
+    #[legacy] SYS_unlink => files::legacy::unlink,
+    #[legacy] SYS_rename => files::legacy::rename,
+    #[legacy] SYS_link => files::legacy::link,
+    #[legacy] SYS_symlink => files::legacy::symlink,
+    #[legacy] SYS_readlink => files::legacy::readlink,
+    #[legacy] SYS_chmod => files::legacy::chmod,
+    #[legacy] SYS_chown => files::legacy::chown,
+    #[legacy] SYS_lchown => files::legacy::lchown,
+    #[legacy] SYS_utime => files::legacy::utime,
+    #[legacy] SYS_utimes => files::legacy::utimes,
+    #[legacy] SYS_futimesat => files::legacy::futimesat,
+    SYS_openat2 => absent,
+    #[legacy] SYS_getdents => refuse,
+    #[legacy] SYS_inotify_init => refuse,
+    SYS_inotify_init1 => refuse,
+    SYS_fanotify_init => refuse,
+    SYS_name_to_handle_at => refuse,
+    SYS_chroot => refuse,
+    SYS_mount => refuse,
+
+    // Memory.
+    SYS_mmap => files::mmap,
+    SYS_munmap => files::munmap,
+    SYS_mremap => files::mremap,
+    SYS_mprotect => files::mprotect,
+    SYS_madvise => files::madvise,
+    SYS_msync => files::msync,
+    SYS_mincore => files::mincore,
+    SYS_brk => native,
+    SYS_mlock => ignore,
+    SYS_mlock2 => ignore,
+    SYS_munlock => ignore,
+    SYS_mlockall => ignore,
+    SYS_munlockall => ignore,
+    SYS_mbind => absent,
+    SYS_get_mempolicy => absent,
+    SYS_set_mempolicy => absent,
+    SYS_userfaultfd => refuse,
+
+    // Time.
+    SYS_clock_gettime => time::clock_gettime,
+    SYS_clock_getres => time::clock_getres,
+    SYS_gettimeofday => time::gettimeofday,
+    #[legacy] SYS_time => time::time,
+    SYS_nanosleep => time::nanosleep,
+    SYS_clock_nanosleep => time::clock_nanosleep,
+    SYS_clock_settime => refuse,
+    SYS_settimeofday => refuse,
+    SYS_adjtimex => refuse,
+    SYS_clock_adjtime => refuse,
+
+    // Threads and processes.
+    SYS_futex => futex::futex,
+    SYS_sched_yield => process::sched_yield,
+    SYS_exit_group => process::exit,
+    SYS_getrandom => process::getrandom,
+    SYS_getpid => process::getpid,
+    SYS_getpgid => process::getpid,
+    SYS_getsid => process::getpid,
+    SYS_gettid => process::gettid,
+    SYS_getppid => process::getppid,
+    SYS_getuid => process::getuid,
+    SYS_geteuid => process::getuid,
+    SYS_getgid => process::getuid,
+    SYS_getegid => process::getuid,
+    SYS_getresuid => process::getresuid,
+    SYS_getresgid => process::getresuid,
+    SYS_getgroups => ignore,
+    SYS_uname => process::uname,
+    SYS_sysinfo => process::sysinfo,
+    SYS_prlimit64 => process::prlimit,
+    SYS_getrusage => process::getrusage,
+    SYS_times => process::times,
+    SYS_prctl => process::prctl,
+    SYS_getcpu => process::getcpu,
+    SYS_sched_getaffinity => process::sched_getaffinity,
+    SYS_sched_setaffinity => ignore,
+    SYS_sched_getparam => process::sched_getparam,
+    SYS_sched_setparam => ignore,
+    SYS_sched_getscheduler => ignore,
+    SYS_sched_setscheduler => ignore,
+    SYS_sched_get_priority_min => native,
+    SYS_sched_get_priority_max => native,
+    SYS_getpriority => process::getpriority,
+    SYS_setpriority => ignore,
+    SYS_ioprio_set => ignore,
+    SYS_membarrier => ignore,
+    SYS_rseq => absent,
+    SYS_clone => refuse,
+    SYS_clone3 => refuse,
+    #[legacy] SYS_fork => refuse,
+    #[legacy] SYS_vfork => refuse,
+    SYS_execve => refuse,
+    SYS_exit => refuse,
+    SYS_wait4 => refuse,
+    SYS_waitid => refuse,
+    SYS_pidfd_open => refuse,
+    SYS_setsid => refuse,
+    SYS_setuid => refuse,
+    SYS_setgid => refuse,
+    SYS_unshare => refuse,
+    SYS_ptrace => refuse,
+    SYS_seccomp => refuse,
+    SYS_bpf => refuse,
+    SYS_perf_event_open => refuse,
+    SYS_io_uring_setup => refuse,
+    SYS_io_setup => refuse,
+    SYS_semget => refuse,
+    SYS_shmget => refuse,
+    SYS_msgget => refuse,
+    SYS_mq_open => refuse,
+
+    // Signals.
+    SYS_rt_sigaction => signals::sigaction,
+    SYS_rt_sigprocmask => signals::sigprocmask,
+    SYS_kill => signals::kill,
+    SYS_tgkill => signals::tgkill,
+    SYS_sigaltstack => native,
+    SYS_rt_sigsuspend => refuse,
+    SYS_rt_sigtimedwait => refuse,
+    SYS_rt_sigpending => refuse,
+    SYS_signalfd4 => refuse,
+    #[legacy] SYS_alarm => refuse,
+    SYS_setitimer => refuse,
+    SYS_timer_create => refuse,
+}

@@ -1,0 +1,145 @@
+//! Clocks and sleeps, and the virtual time that calls take.
+
+use super::Call;
+use crate::descriptor::FIRST_FD;
+use crate::errno::{SysResult, fail};
+use crate::machine::Id;
+use crate::memory::{Addr, Timespec, Timeval};
+use crate::scheduler::ThreadId;
+use crate::state::Kernel;
+
+/// The number of wall-clock reads at one instant that take no time.
+const FREE_WALL_READS: u32 = 1000;
+
+fn is_wall(clock: i32) -> bool {
+    matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI)
+}
+
+impl Kernel {
+    /// Charges a thread for a call, and returns whether it may be preempted there.
+    ///
+    /// What a logger does is free, so that the log level cannot change a run. So is what `malloc`
+    /// does, which holds a lock that the kernel needs too.
+    pub(crate) fn begin_call(
+        &mut self,
+        thread: ThreadId,
+        number: i64,
+        registers: [usize; 6],
+    ) -> bool {
+        let first = registers[0] as i32;
+        let reads_wall = match number {
+            _ if self.scheduler.threads[thread].shielded => return false,
+            libc::SYS_write | libc::SYS_writev | libc::SYS_ioctl if first < FIRST_FD => {
+                return false;
+            }
+            libc::SYS_brk
+            | libc::SYS_mmap
+            | libc::SYS_munmap
+            | libc::SYS_mremap
+            | libc::SYS_mprotect
+            | libc::SYS_madvise
+            | libc::SYS_getrandom
+            | libc::SYS_getpid
+            | libc::SYS_gettid
+            | libc::SYS_sigaltstack => return false,
+            libc::SYS_clock_gettime => is_wall(first),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_time => true,
+            number => number == libc::SYS_gettimeofday,
+        };
+        if reads_wall {
+            // Only a thread that spins on the clock gets beyond the free reads.
+            let (at, reads) = &mut self.scheduler.threads[thread].wall_reads;
+            *reads = if *at == self.now { reads.saturating_add(1) } else { 0 };
+            if *reads <= FREE_WALL_READS {
+                *at = self.now;
+                return false;
+            }
+        }
+        let idle = reads_wall || matches!(number, libc::SYS_clock_gettime | libc::SYS_sched_yield);
+        self.charge(thread, idle);
+        if reads_wall {
+            self.scheduler.threads[thread].wall_reads.0 = self.now;
+        }
+        true
+    }
+
+    /// Reads a machine's time-stamp counter, which runs at 1 GHz.
+    #[cfg(target_arch = "x86_64")]
+    pub(crate) fn read_tsc(&mut self, machine: Id) -> u64 {
+        self.now += 10;
+        self.uses.clock |= machine != Id::TEST;
+        self.machines[machine.0].monotonic(self.now)
+    }
+}
+
+fn read(call: &mut Call<'_>, clock: i32) -> SysResult<u64> {
+    let (now, counts) = (call.kernel.now, call.here != Id::TEST);
+    match clock {
+        _ if is_wall(clock) => {
+            call.kernel.uses.wall |= counts;
+            Ok(call.machine().clock.wall(now))
+        }
+        libc::CLOCK_MONOTONIC
+        | libc::CLOCK_MONOTONIC_COARSE
+        | libc::CLOCK_MONOTONIC_RAW
+        | libc::CLOCK_BOOTTIME => {
+            call.kernel.uses.clock |= counts;
+            Ok(call.machine().monotonic(now))
+        }
+        // Negative ids are the CPU clocks of particular threads. Computing takes no virtual time, so
+        // there is nothing better to report than the time that has passed.
+        libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID | ..0 => Ok(now),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+pub(super) fn clock_gettime(call: &mut Call<'_>, clock: i32, time: Addr) -> SysResult {
+    let reading = read(call, clock)?;
+    call.memory.put(time, &Timespec::from_nanos(reading))?;
+    Ok(0)
+}
+
+pub(super) fn clock_getres(call: &mut Call<'_>, clock: i32, resolution: Addr) -> SysResult {
+    read(call, clock)?;
+    call.memory.put_optional(resolution, &Timespec::from_nanos(1))?;
+    Ok(0)
+}
+
+pub(super) fn gettimeofday(call: &mut Call<'_>, time: Addr, zone: Addr) -> SysResult {
+    let reading = read(call, libc::CLOCK_REALTIME)?;
+    call.memory.put_optional(time, &Timeval::from_nanos(reading))?;
+    call.memory.put_optional(zone, &[0; 8])?;
+    Ok(0)
+}
+
+#[cfg(target_arch = "x86_64")]
+pub(super) fn time(call: &mut Call<'_>, result: Addr) -> SysResult {
+    let seconds = Timespec::from_nanos(read(call, libc::CLOCK_REALTIME)?).seconds;
+    call.memory.put_optional(result, &seconds)?;
+    Ok(seconds as usize)
+}
+
+pub(super) fn nanosleep(call: &mut Call<'_>, time: Addr) -> SysResult {
+    clock_nanosleep(call, libc::CLOCK_MONOTONIC, 0, time)
+}
+
+pub(super) fn clock_nanosleep(
+    call: &mut Call<'_>,
+    clock: i32,
+    flags: i32,
+    time: Addr,
+) -> SysResult {
+    if call.progress.restarted {
+        return Ok(0);
+    }
+    if !is_wall(clock) && !matches!(clock, libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME) {
+        return fail(libc::EINVAL);
+    }
+    let (now, time) = (call.kernel.now, call.memory.get::<Timespec>(time)?.to_nanos()?);
+    let deadline = match flags & libc::TIMER_ABSTIME {
+        0 => call.after(time),
+        _ => call.machine().when(now, is_wall(clock), time),
+    };
+    call.block(&[], Some(deadline))
+}

@@ -1,0 +1,50 @@
+//! Runs a test body on both kernels. A body gets an empty directory, and returns what it saw.
+
+use kernel::{Config, Halt, control};
+use std::fmt::Debug;
+use std::net::Ipv4Addr;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
+
+/// Runs a body on the real kernel.
+pub fn on_linux<T>(body: impl FnOnce(&Path) -> T) -> T {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    body(directory.path())
+}
+
+/// Runs a body on a machine of a new simulation.
+pub fn simulated<T: Send + 'static>(
+    body: impl FnOnce(&Path) -> T + Send + 'static,
+) -> Result<T, Halt> {
+    let config = Config { deadline: Some(Duration::from_secs(120)), ..Config::default() };
+    let result = kernel::simulate(config, || {
+        let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
+        let directory = control::disk(machine);
+        let (sender, receiver) = mpsc::channel();
+        kernel::start(machine, move || {
+            drop(sender.send(catch_unwind(AssertUnwindSafe(|| body(&directory)))));
+        });
+        receiver.recv().expect("the body's thread reports")
+    })?;
+    Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
+}
+
+/// Asserts that a body returns the same on both kernels, and returns that.
+#[track_caller]
+pub fn compare<T: PartialEq + Debug + Send + 'static>(body: fn(&Path) -> T) -> T {
+    let linux = on_linux(body);
+    match simulated(body) {
+        Ok(simulated) => assert_eq!(simulated, linux, "left: simulated, right: Linux"),
+        Err(halt) => panic!("{halt}"),
+    }
+    linux
+}
+
+/// Asserts that the kernels still differ, for a known `reason`.
+#[track_caller]
+pub fn known_gap<T: PartialEq + Debug + Send + 'static>(reason: &str, body: fn(&Path) -> T) {
+    let linux = on_linux(body);
+    assert_ne!(simulated(body).ok(), Some(linux), "this gap has been closed: {reason}");
+}

@@ -1,0 +1,174 @@
+//! Threads, locks, clocks and signals.
+
+use crate::harness::{compare, known_gap};
+use std::io::Error;
+use std::ptr::null_mut;
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering::SeqCst};
+use std::sync::{Condvar, Mutex, mpsc};
+use std::thread::{scope, sleep};
+use std::time::Duration;
+
+const TICK: Duration = Duration::from_millis(5);
+
+fn errno(result: impl Into<i64>) -> Option<i32> {
+    (result.into() < 0).then(|| Error::last_os_error().raw_os_error()).flatten()
+}
+
+fn monotonic() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+#[test]
+fn pthread_locks_exclude_and_condition_variables_wake() {
+    let (count, timed_out) = compare(|_| {
+        static mut LOCK: libc::pthread_mutex_t = libc::PTHREAD_MUTEX_INITIALIZER;
+        static mut CHANGED: libc::pthread_cond_t = libc::PTHREAD_COND_INITIALIZER;
+        let count = AtomicU32::new(0);
+        // SAFETY: the statics are initialised, and the lock is held for every wait and unlock.
+        let add = || unsafe {
+            libc::pthread_mutex_lock(&raw mut LOCK);
+            let before = count.load(SeqCst);
+            sleep(TICK);
+            count.store(before + 1, SeqCst);
+            libc::pthread_cond_broadcast(&raw mut CHANGED);
+            libc::pthread_mutex_unlock(&raw mut LOCK);
+        };
+        // SAFETY: as above.
+        scope(|scope| unsafe {
+            (0..3).for_each(|_| drop(scope.spawn(add)));
+            libc::pthread_mutex_lock(&raw mut LOCK);
+            while count.load(SeqCst) < 3 {
+                libc::pthread_cond_wait(&raw mut CHANGED, &raw mut LOCK);
+            }
+            let past = libc::timespec { tv_sec: libc::time(null_mut()), tv_nsec: 0 };
+            let result = libc::pthread_cond_timedwait(&raw mut CHANGED, &raw mut LOCK, &past);
+            libc::pthread_mutex_unlock(&raw mut LOCK);
+            (count.load(SeqCst), result)
+        })
+    });
+    assert_eq!((count, timed_out), (3, libc::ETIMEDOUT));
+}
+
+#[test]
+fn futex_reports_errors() {
+    compare(|_| {
+        let word = AtomicU32::new(1);
+        let futex = |operation: i32, value: u32, tv_nsec: i64| {
+            let time = libc::timespec { tv_sec: 0, tv_nsec };
+            // SAFETY: both pointers are to locals.
+            let result = unsafe { libc::syscall(libc::SYS_futex, &word, operation, value, &time) };
+            (result, errno(result))
+        };
+        let (wait, wake) = (libc::FUTEX_WAIT, libc::FUTEX_WAKE);
+        [futex(wait, 0, 1), futex(wait, 1, 1000), futex(wait, 1, -1), futex(wake, 1, 0)]
+    });
+}
+
+#[test]
+fn timed_waits_take_their_time() {
+    let waited = compare(|_| {
+        let took = |wait: &dyn Fn()| {
+            let start = monotonic();
+            wait();
+            monotonic() - start >= TICK
+        };
+        let (lock, changed, (_sender, receiver)) =
+            (Mutex::new(()), Condvar::new(), mpsc::channel::<()>());
+        [
+            took(&|| sleep(TICK)),
+            took(&|| drop(changed.wait_timeout_while(lock.lock().unwrap(), TICK, |()| true))),
+            took(&|| _ = receiver.recv_timeout(TICK)),
+            took(&|| _ = rustix::thread::nanosleep(&TICK.try_into().unwrap())),
+        ]
+    });
+    assert_eq!(waited, [true; 4]);
+}
+
+#[test]
+fn spinning_on_a_clock_or_a_yield_lets_others_run() {
+    compare(|_| {
+        // SAFETY: `time` accepts null.
+        let spins: [fn(); 3] =
+            [std::thread::yield_now, || _ = monotonic(), || _ = unsafe { libc::time(null_mut()) }];
+        for spin in spins {
+            let done = AtomicBool::new(false);
+            scope(|scope| {
+                scope.spawn(|| (sleep(TICK), done.store(true, SeqCst)));
+                while !done.load(SeqCst) {
+                    spin();
+                }
+            });
+        }
+    });
+}
+
+#[test]
+fn clock_calls_report_errors() {
+    // SAFETY: every pointer is null or to a local.
+    compare(|_| unsafe {
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 2_000_000_000 };
+        [
+            errno(libc::nanosleep(&time, null_mut())),
+            Some(libc::clock_nanosleep(libc::CLOCK_MONOTONIC, 0, &time, null_mut())),
+            errno(libc::clock_gettime(99, &mut time)),
+            errno(libc::syscall(libc::SYS_clock_gettime, libc::CLOCK_MONOTONIC, 0_usize)),
+            errno(libc::clock_getres(libc::CLOCK_REALTIME, null_mut())),
+        ]
+    });
+}
+
+#[test]
+fn destructors_of_thread_locals_can_wake_other_threads() {
+    compare(|_| {
+        thread_local!(static KEPT: std::cell::Cell<Option<mpsc::Sender<()>>> = Default::default());
+        let (sender, receiver) = mpsc::channel();
+        scope(|scope| {
+            scope.spawn(|| KEPT.set(Some(sender)));
+            receiver.recv().is_err()
+        })
+    });
+}
+
+#[test]
+fn threads_have_distinct_ids_in_one_process() {
+    compare(|_| {
+        let ids = || (rustix::process::getpid(), rustix::thread::gettid());
+        let other = scope(|scope| scope.spawn(ids).join().unwrap());
+        let same_as_libc = ids().0.as_raw_nonzero().get() as u32 == std::process::id();
+        (ids().0 == other.0, ids().1 == other.1, same_as_libc)
+    });
+}
+
+#[test]
+fn a_raised_signal_waits_until_it_is_unblocked() {
+    let seen = compare(|_| {
+        static HANDLED: AtomicI32 = AtomicI32::new(0);
+        extern "C" fn handle(signal: i32) {
+            HANDLED.store(signal, SeqCst);
+        }
+        // SAFETY: the handler only stores to an atomic, and the set is local.
+        unsafe {
+            libc::signal(libc::SIGUSR1, handle as *const () as usize);
+            let mut set = std::mem::zeroed();
+            libc::sigaddset(&mut set, libc::SIGUSR1);
+            libc::pthread_sigmask(libc::SIG_BLOCK, &set, null_mut());
+            libc::raise(libc::SIGUSR1);
+            let blocked = HANDLED.swap(0, SeqCst);
+            libc::pthread_sigmask(libc::SIG_UNBLOCK, &set, null_mut());
+            (blocked, HANDLED.swap(0, SeqCst))
+        }
+    });
+    assert_eq!(seen, (0, libc::SIGUSR1));
+}
+
+#[test]
+fn child_processes_are_a_gap() {
+    known_gap("a machine has one process", |_| std::process::Command::new("true").status().is_ok());
+}
+
+#[test]
+fn interval_timers_are_a_gap() {
+    // SAFETY: `alarm(0)` only cancels a timer.
+    known_gap("no signal is ever sent asynchronously", |_| unsafe { libc::alarm(0) });
+}

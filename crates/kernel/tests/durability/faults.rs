@@ -1,0 +1,76 @@
+//! Full, failing and slow disks.
+
+use super::*;
+use std::os::unix::fs::OpenOptionsExt as _;
+
+#[test]
+fn a_full_disk_refuses_writes_but_lets_space_be_freed() {
+    simulate(1, |server| {
+        fs::write(server.disk.join("log"), "text").unwrap();
+        control::fill(server.id, true);
+        assert!(!control::was_refused(server.id));
+        let seen = server.run(|root| {
+            let mut log = File::options().append(true).open(root.join("log"))?;
+            let reserved = rustix::fs::fallocate(&log, rustix::fs::FallocateFlags::empty(), 0, 99);
+            log.set_len(2)?;
+            fs::write("/tmp/elsewhere", "text")?;
+            let free = rustix::fs::statvfs(root)?.f_bavail;
+            Ok((errno(log.write(b"x")), errno(reserved.map_err(Into::into)), free))
+        });
+        assert_eq!(seen, (Some(libc::ENOSPC), Some(libc::ENOSPC), 0));
+        assert!(control::was_refused(server.id));
+        fs::write(server.disk.join("by-the-test"), "text").unwrap();
+        control::fill(server.id, false);
+        server.run(|root| fs::write(root.join("new"), "text"));
+        assert_eq!(server.tree(), "by-the-test=text log=te new=text");
+    });
+}
+
+#[test]
+fn a_failed_sync_is_reported_once_to_each_open_file_and_loses_its_data() {
+    simulate(1, |server| {
+        control::fail_sync(server.id);
+        let seen = server.run(|root| {
+            let mut first = File::create(root.join("log"))?;
+            let second = File::open(root.join("log"))?;
+            first.write_all(b"text")?;
+            let open = [&first, &first, &second, &second].map(|file| errno(file.sync_all()));
+            Ok((open, errno(sync(root.join("log")))))
+        });
+        assert_eq!(seen, ([Some(libc::EIO), None, Some(libc::EIO), None], None));
+        assert!(control::was_refused(server.id));
+        assert!(control::has_failed(server.id) && !control::has_failed(server.id));
+        assert_eq!(server.tree(), "log=text");
+        assert_eq!((server.lose_power(), server.tree()), (1, "log=".into()));
+    });
+}
+
+#[test]
+fn a_synchronous_write_and_a_sync_of_a_directory_can_fail() {
+    simulate(1, |server| {
+        control::fail_sync(server.id);
+        let written = server.run(|root| {
+            let mut options = File::options();
+            options.create(true).append(true).custom_flags(libc::O_SYNC);
+            Ok(errno(options.open(root.join("log"))?.write(b"text")))
+        });
+        control::fail_sync(server.id);
+        let synced = server.run(|root| Ok(errno(sync(root))));
+        assert_eq!([written, synced], [Some(libc::EIO); 2]);
+        server.lose_power();
+        assert_eq!(server.tree(), "");
+    });
+}
+
+#[test]
+fn a_slow_sync_takes_longer() {
+    simulate(1, |server| {
+        for delay in [0, 50_000_000] {
+            control::slow_sync(server.id, delay);
+            let start = kernel::now();
+            server.run(|root| sync(root));
+            let millis = (kernel::now() - start) / 1_000_000;
+            assert_eq!(millis, SYNC.as_millis() as u64 + delay / 1_000_000);
+        }
+    });
+}

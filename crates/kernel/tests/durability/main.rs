@@ -1,0 +1,109 @@
+//! What crashes, power losses and disk faults do to the files of a machine.
+
+#![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
+#![expect(unsafe_code, reason = "the tests make system calls directly")]
+
+mod contents;
+mod faults;
+mod names;
+mod observations;
+
+use kernel::{Config, Id, Loss, control};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+use std::time::Duration;
+
+/// How long a sync takes.
+const SYNC: Duration = Duration::from_millis(2);
+
+struct Server {
+    id: Id,
+    disk: PathBuf,
+}
+
+impl Server {
+    fn new(number: u8, name: &str) -> Self {
+        let id = control::machine(Ipv4Addr::new(10, 1, 0, number), name);
+        Self { id, disk: control::disk(id) }
+    }
+
+    /// Starts a program on the machine, and returns a receiver for its result.
+    fn start<T: Send + 'static>(
+        &self,
+        program: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    ) -> mpsc::Receiver<io::Result<T>> {
+        let ((sender, receiver), disk) = (mpsc::channel(), self.disk.clone());
+        kernel::start(self.id, move || drop(sender.send(program(&disk))));
+        receiver
+    }
+
+    /// Runs a program on the machine.
+    #[track_caller]
+    fn run<T: Send + 'static>(
+        &self,
+        program: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    ) -> T {
+        self.start(program).recv().expect("the program ends").expect("the program succeeds")
+    }
+
+    /// Loses everything that has not been synced, and returns the number of lost writes.
+    fn lose_power(&self) -> usize {
+        control::lose_power(self.id, Loss::Everything)
+    }
+
+    fn read(&self, name: &str) -> Option<String> {
+        fs::read_to_string(self.disk.join(name)).ok()
+    }
+
+    /// Describes the files on the disk, as in `data/ data/log=text`.
+    fn tree(&self) -> String {
+        let (mut lines, mut directories) = (Vec::new(), vec![self.disk.clone()]);
+        while let Some(directory) = directories.pop() {
+            for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
+                let name = path.strip_prefix(&self.disk).unwrap().display().to_string();
+                lines.push(
+                    self.read(&name).map_or(format!("{name}/"), |text| format!("{name}={text}")),
+                );
+                directories.extend(path.is_dir().then_some(path));
+            }
+        }
+        lines.sort();
+        lines.join(" ")
+    }
+}
+
+/// Runs a test with one server, in a simulation.
+#[track_caller]
+fn simulate<T: Send + 'static>(seed: u64, test: impl FnOnce(&Server) -> T + Send + 'static) -> T {
+    let deadline = Some(Duration::from_secs(120));
+    let config = Config { seed, sync: SYNC, deadline, ..Config::default() };
+    let result = kernel::simulate(config, || test(&Server::new(1, "server")));
+    result.unwrap_or_else(|halt| panic!("{halt}"))
+}
+
+/// Returns the [`Server::tree`] that is durable after a program has run.
+#[track_caller]
+fn durable(program: fn(&Path) -> io::Result<()>) -> String {
+    simulate(1, move |server| {
+        server.run(program);
+        server.lose_power();
+        server.tree()
+    })
+}
+
+fn write_synced(path: impl AsRef<Path>, text: &str) -> io::Result<()> {
+    let mut file = File::create(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}
+
+fn sync(path: impl AsRef<Path>) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+fn errno<T>(result: io::Result<T>) -> Option<i32> {
+    result.err().and_then(|error| error.raw_os_error())
+}

@@ -1,0 +1,179 @@
+//! What only a simulation has: virtual time, chosen schedules, and halts.
+
+#![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
+#![expect(unsafe_code, reason = "the tests make system calls directly")]
+#![expect(clippy::disallowed_methods, reason = "the clocks and threads are simulated")]
+
+use kernel::{Config, Halt, Id, Preemption, Schedule, control};
+use std::net::Ipv4Addr;
+use std::sync::{Mutex, mpsc};
+use std::thread::{scope, sleep};
+use std::time::{Duration, Instant};
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+fn seeded(seed: u64) -> Config {
+    Config { seed, ..Config::default() }
+}
+
+fn server() -> Id {
+    control::machine(Ipv4Addr::new(10, 1, 0, 0), "server")
+}
+
+fn run_on<T: Send + 'static>(machine: Id, body: impl FnOnce() -> T + Send + 'static) -> T {
+    let (sender, receiver) = mpsc::channel();
+    kernel::start(machine, move || drop(sender.send(body())));
+    receiver.recv().unwrap()
+}
+
+fn halted(body: fn()) -> Halt {
+    let config = Config { deadline: Some(Duration::from_secs(2)), ..Config::default() };
+    kernel::simulate(config, || run_on(server(), body)).expect_err("the simulation halts")
+}
+
+#[test]
+fn time_is_virtual() {
+    let took = kernel::simulate(seeded(0), || {
+        let start = Instant::now();
+        sleep(HOUR);
+        start.elapsed().as_secs()
+    });
+    assert_eq!(took, Ok(3600));
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn raw_calls_the_vdso_and_rdtsc_depend_only_on_the_seed() {
+    let observe = |seed| {
+        kernel::simulate(seeded(seed), || {
+            let mut random = [0_u8; 16];
+            rustix::rand::getrandom(&mut random, rustix::rand::GetRandomFlags::empty()).unwrap();
+            let time = rustix::time::clock_gettime(rustix::time::ClockId::Realtime);
+            // SAFETY: `rdtsc` has no preconditions.
+            let ticks = unsafe { std::arch::x86_64::_rdtsc() };
+            (random, time, ticks, rustix::thread::gettid())
+        })
+    };
+    // The first run also initialises rustix's statics.
+    observe(0).unwrap();
+    assert_eq!(observe(1), observe(1));
+    assert_ne!(observe(1), observe(2));
+}
+
+/// Returns the result of two threads that each add 20 to a counter, without holding its lock.
+fn racy_count(seed: u64, schedule: Schedule) -> (u32, Vec<Preemption>) {
+    let count = || {
+        let count = Mutex::new(0);
+        let add = || {
+            for _ in 0..20 {
+                let read = *count.lock().unwrap();
+                let _ = Instant::now();
+                *count.lock().unwrap() = read + 1;
+            }
+        };
+        scope(|scope| drop([scope.spawn(add), scope.spawn(add)]));
+        count.into_inner().unwrap()
+    };
+    let result = kernel::simulate(seeded(seed), || {
+        let machine = server();
+        control::set_schedule(machine, schedule);
+        let count = run_on(machine, count);
+        (count, control::preemptions().into_iter().map(|(_, preemption)| preemption).collect())
+    });
+    result.unwrap()
+}
+
+#[test]
+fn preemption_finds_a_race_and_its_list_repeats_it() {
+    let mut found = 0;
+    for seed in 0..20 {
+        assert_eq!(racy_count(seed, Schedule::default()), (40, Vec::new()));
+        let (count, preemptions) = racy_count(seed, Schedule { one_in: 4, ..Schedule::default() });
+        let listed = Schedule { one_in: 0, preemptions: preemptions.clone() };
+        assert_eq!(racy_count(seed, listed), (count, preemptions));
+        found += u32::from(count < 40);
+    }
+    assert!(found >= 10, "{found} of 20 seeds lose an update");
+}
+
+#[test]
+fn every_incarnation_can_exit() {
+    let exits = kernel::simulate(seeded(0), || {
+        let machine = server();
+        // SAFETY: the simulation replaces all three. std's own `exit` would block this test
+        // program's real exit, so this makes the calls that it makes.
+        let ends: [fn(); 3] = unsafe { [|| libc::exit(3), || _ = libc::pause(), || libc::abort()] };
+        ends.map(|end| {
+            kernel::start(machine, end);
+            kernel::exited().unwrap().1
+        })
+    });
+    assert_eq!(exits, Ok([Some(3), None, Some(134)]));
+}
+
+#[test]
+fn a_lock_that_a_crash_left_held_is_noticed() {
+    static LOCK: Mutex<()> = Mutex::new(());
+    let stuck = kernel::simulate(seeded(0), || {
+        let machine = server();
+        [(); 2].map(|()| {
+            control::crash(machine);
+            kernel::start(machine, || drop((LOCK.lock(), sleep(HOUR))));
+            sleep(Duration::from_secs(1));
+            kernel::is_stuck_on_static()
+        })
+    });
+    assert_eq!(stuck, Ok([false, true]));
+}
+
+#[test]
+fn an_unmodelled_call_is_named_with_its_caller() {
+    #[inline(never)]
+    fn set_up_ring() {
+        // SAFETY: the simulation never makes this call.
+        std::hint::black_box(unsafe { libc::syscall(libc::SYS_io_uring_setup, 0, 0) });
+    }
+    let halt = halted(set_up_ring);
+    assert_eq!(halt.summary, "not simulated: io_uring_setup");
+    assert!(halt.stacks.contains("set_up_ring"), "{halt}");
+}
+
+#[test]
+fn a_deadlock_and_a_spin_are_told_apart() {
+    #[inline(never)]
+    fn lock_twice() {
+        let lock = Mutex::new(());
+        drop((lock.lock(), lock.lock()));
+    }
+    #[inline(never)]
+    fn spin_forever() {
+        loop {
+            std::hint::spin_loop();
+        }
+    }
+    let config = Config::default();
+    let halt = kernel::simulate(config, || run_on(server(), lock_twice)).unwrap_err();
+    assert!(halt.summary.starts_with("deadlock"), "{halt}");
+    assert!(halt.stacks.contains("server, thread 0, waits in futex, without a timeout"), "{halt}");
+    assert!(halt.stacks.contains("lock_twice"), "{halt}");
+    let halt = halted(spin_forever);
+    assert!(halt.summary.contains("spins") && halt.stacks.contains("spin_forever"), "{halt}");
+}
+
+#[test]
+fn files_work_without_traps() {
+    let config = Config { interpose_only: true, ..Config::default() };
+    let listed = kernel::simulate(config, || {
+        let machine = server();
+        let disk = control::disk(machine);
+        run_on(machine, move || {
+            std::fs::create_dir_all(disk.join("a/b"))?;
+            std::fs::write(disk.join("a/b/../file"), "text")?;
+            std::fs::copy(disk.join("a/file"), disk.join("copy"))?;
+            std::fs::remove_dir_all(disk.join("a"))?;
+            let paths = std::fs::read_dir(&disk)?.map(|entry| entry?.path().canonicalize());
+            paths.collect::<std::io::Result<Vec<_>>>()
+        })
+    });
+    assert_eq!(listed.unwrap().unwrap(), [std::path::Path::new("/tribunal/server/copy")]);
+}

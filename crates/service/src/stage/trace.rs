@@ -1,0 +1,99 @@
+//! The trace of a run, and its digest.
+//!
+//! Every run builds the whole trace, even if nobody asks for it. Otherwise a recorded run would
+//! allocate differently, and a program that hashes addresses would behave differently in it.
+
+use super::state::State;
+use kernel::{Activity, Record, control};
+use node::NodeId;
+use std::hash::Hash;
+use std::path::Path;
+use world::{Happening, Origin, TraceEvent};
+
+/// A trace event without its payload.
+struct Noted {
+    at: u64,
+    what: Happening,
+    node: NodeId,
+    origin: Option<Origin>,
+    peer: Option<NodeId>,
+}
+
+impl State {
+    /// Adds an event to the digest and, when recording, to the trace.
+    pub(super) fn note(
+        &mut self,
+        what: Happening,
+        node: NodeId,
+        origin: Option<Origin>,
+        about: &impl Hash,
+        text: impl FnOnce() -> String,
+    ) {
+        self.catch_up();
+        self.add(Noted { at: kernel::now(), what, node, origin, peer: None }, about, text);
+    }
+
+    /// Moves the kernel's pending records into the trace.
+    pub(super) fn catch_up(&mut self) {
+        for Record { at, machine, activity, peer, text, payload, number } in control::records() {
+            let column = |id| self.column(id);
+            let (node, peer) = (column(machine), peer.and_then(column));
+            let what = match activity {
+                Activity::Write => Happening::Persist,
+                Activity::Sync => Happening::Force,
+                Activity::Name | Activity::Preempt => Happening::Mark,
+                Activity::Send => Happening::Send,
+                Activity::Receive => Happening::Receive,
+            };
+            // A client's calls and results are traced separately, and the test's body has no column.
+            let is_shown = |node: &NodeId| match activity {
+                Activity::Preempt => true,
+                Activity::Send | Activity::Receive if peer.is_none() => false,
+                _ => node.index() < self.machines.len(),
+            };
+            let Some(node) = node.filter(is_shown) else {
+                (activity, &text, payload).hash(&mut self.trace.digest);
+                continue;
+            };
+            self.sent += u64::from(what == Happening::Send);
+            self.records.push((self.trace.events.as_ref().map_or(0, Vec::len), number));
+            let noted = Noted { at, what, node, origin: None, peer };
+            self.add(noted, &(&text, payload), || text.clone());
+        }
+    }
+
+    /// Takes the events, each with the line of `package` that caused it. Call this after the run.
+    pub(super) fn take_events(&mut self, package: &Path) -> Vec<TraceEvent> {
+        let mut events = self.trace.events.take().unwrap_or_default();
+        let lines = kernel::source_lines(package);
+        for (index, number) in &self.records {
+            if let Some(line) = lines.get(number) {
+                events[*index].text += &format!(" · {line}");
+            }
+        }
+        events
+    }
+
+    fn add(&mut self, noted: Noted, about: &impl Hash, text: impl FnOnce() -> String) {
+        let Noted { at, what, node, origin, peer } = noted;
+        self.steps += 1;
+        self.trace.hash(at, what, node, about);
+        let digest = self.trace.digest.value();
+        let incarnation = self.machines.get(node.index()).map_or(0, |m| m.incarnation);
+        if let Some(events) = &mut self.trace.events {
+            let (nth, source, text) = (0, None, text());
+            events.push(TraceEvent {
+                at,
+                node,
+                incarnation,
+                origin,
+                what,
+                peer,
+                nth,
+                text,
+                digest,
+                source,
+            });
+        }
+    }
+}
