@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# Runs ../shared/like-linux: small services, correct and broken, that use published crates.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+trials=${TRIBUNAL_SHARED:-../shared}/like-linux
+if [ ! -d "$trials" ]; then
+  echo "like-linux: ignored, because $trials is missing"
+  exit 0
+fi
+
+copy=$(mktemp -d)
+trap 'rm -rf "$copy"' EXIT
+cp -r --no-preserve=mode "$trials/." Cargo.lock "$copy"
+sed -i "s|/path/to/crates/tribunal|$PWD/crates/tribunal|" "$copy/Cargo.toml"
+export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$PWD/target}/packages
+cd "$copy"
+
+# The package's README sets these aside.
+aside=(
+  # Closures share statics, and a spin without system calls cannot be preempted.
+  finds_state_only_in_a_static finds_machines_that_share_a_static holds_tracing_init
+  holds_rayon_after_a_crash holds_static_lock holds_spin_on_an_atomic
+  # These need an option, or get a warning.
+  holds_caught_panic holds_block_in_place finds_append_outside_the_folder
+  # These need a fault at one particular call.
+  finds_remove_before_rename finds_truncate_before_write finds_half_a_record_on_a_full_disk
+  finds_o_sync_error_unhandled
+  # These wait for a race on the real kernel.
+  finds_trust_in_thread_order::real finds_check_then_act::real finds_trust_in_task_order::real
+)
+cargo test -- --include-ignored "${aside[@]/#/--skip=}"
