@@ -2,7 +2,7 @@
 
 use super::Net;
 use super::options::DEFAULT_BUFFER;
-use super::socket::{Address, Common, Read, Received, Shutdown, Socket};
+use super::socket::{Common, Read, Received, Shutdown, Socket};
 use crate::descriptor::FileId;
 use crate::errno::{Errno, fail};
 use crate::fs::Ino;
@@ -59,8 +59,7 @@ pub(super) struct Unix {
 
 struct Message {
     sender: usize,
-    /// The sender's name when it sent this.
-    from: UnixName,
+
     bytes: Vec<u8>,
     /// The number of bytes that have been read from a stream's message.
     consumed: usize,
@@ -267,7 +266,7 @@ impl Kernel {
         if kind == libc::SOCK_SEQPACKET {
             socket.common.take_error()?;
         }
-        if to.is_none() && socket.peer.is_none() {
+        if !socket.is_datagram() && socket.peer.is_none() {
             return fail(libc::ENOTCONN);
         }
         if is_stream && socket.common.shutdown.write {
@@ -286,14 +285,19 @@ impl Kernel {
         if socket.in_flight >= capacity {
             return fail(libc::EAGAIN);
         }
-        let receiver = self.unix_receiver(id, to)?;
+        // Linux has allocated the message by now, so refusing it frees space in the send buffer.
+        let receiver = self.unix_receiver(id, to).inspect_err(|error| {
+            if !is_stream && error.0 != libc::EAGAIN {
+                self.notify_unix(id, WRITABLE);
+            }
+        })?;
         let bytes = payload.take(if is_stream { MAX_CHUNK.min(capacity / 2) } else { capacity })?;
         let (len, socket) = (bytes.len(), &mut self.net.unix[id]);
         socket.in_flight += len + OVERHEAD;
-        let (machine, from) = (socket.common.machine, socket.name.clone());
+        let machine = socket.common.machine;
         self.record_transfer(machine, Activity::Send, None, "", &bytes);
         rights.iter().for_each(|file| self.descriptors.retain(*file));
-        let message = Message { sender: id, from, bytes, consumed: 0, rights: rights.to_vec() };
+        let message = Message { sender: id, bytes, consumed: 0, rights: rights.to_vec() };
         self.net.unix[receiver].queue.push_back(message);
         self.notify_unix(receiver, READABLE);
         Ok(len)
@@ -327,15 +331,15 @@ impl Kernel {
         if !is_stream || socket.queue.is_empty() {
             socket.common.take_error()?;
         }
-        let Some(first) = socket.queue.front() else {
+        let Some(&Message { sender, .. }) = socket.queue.front() else {
             let ended = socket.common.shutdown.read && (read.blocking || !socket.is_datagram());
             return if ended { Ok(Received::default()) } else { fail(libc::EAGAIN) };
         };
-        let from =
-            (first.from != UnixName::Unnamed).then(|| Address::Unix(first.from.clone(), None));
+        let sender = Socket::Unix(sender);
+        let from = self.net.is_bound(sender).then(|| self.net.local_address(sender));
         let mut received = Received { from, ..Received::default() };
         let (limit, mut finished) = (if is_stream { read.limit } else { usize::MAX }, 0);
-        for message in &mut socket.queue {
+        for message in &mut self.net.unix[id].queue {
             let unread = &message.bytes[message.consumed..];
             let count = unread.len().min(limit - received.bytes.len());
             received.bytes.extend_from_slice(&unread[..count]);

@@ -3,10 +3,8 @@
 use super::output::{Content, Flow, Segment};
 use super::{Phase, State, Tcp};
 use crate::machine::Id;
-use crate::net::socket::Shutdown;
 use crate::readiness::{ANY, READABLE, WRITABLE};
 use crate::state::Kernel;
-use std::collections::VecDeque;
 
 impl Kernel {
     pub(in crate::net) fn on_segment(&mut self, from: Id, here: Id, segment: Segment) {
@@ -179,13 +177,22 @@ impl Kernel {
         self.notify(file, ANY);
     }
 
+    /// Closes a socket, and leaves behind one that the program cannot see. That one holds the port
+    /// and acknowledges a repeated FIN.
     fn enter_time_wait(&mut self, id: usize) {
-        self.stop_timers(id);
-        let socket = &mut self.net.tcp[id];
-        (socket.state, socket.common.shutdown) = (State::TimeWait, Shutdown::BOTH);
-        socket.sender.buffer = VecDeque::new();
-        let file = socket.common.file;
-        self.restart_timer(id);
-        self.notify(file, ANY);
+        self.end_connection(id, None);
+        let (remnant_id, socket) = (self.net.tcp.len(), &self.net.tcp[id]);
+        let Some(flow) = socket.flow else { return };
+        let (here, mut remnant) = (socket.common.machine, Tcp::new(socket.common.child()));
+        remnant.common.options = socket.common.options.clone();
+        (remnant.state, remnant.flow) = (State::TimeWait, Some(flow));
+        remnant.sender.acknowledged = socket.sender.acknowledged;
+        remnant.sender.window_end = u64::MAX;
+        remnant.receiver.next = socket.receiver.next;
+        remnant.binding.address = flow.local;
+        self.net.tcp_ports.hold(here, remnant_id, &mut remnant.binding, flow.local.port());
+        self.net.tcp.push(remnant);
+        self.net.connections.sockets.insert((here, flow.local, flow.remote), remnant_id);
+        self.restart_timer(remnant_id);
     }
 }

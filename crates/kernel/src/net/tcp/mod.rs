@@ -134,9 +134,8 @@ impl Tcp {
         self.state == State::Listen
     }
 
-    /// Returns whether the program sees the socket as having no connection.
     fn is_closed(&self) -> bool {
-        matches!(self.state, State::Closed | State::TimeWait)
+        self.state == State::Closed
     }
 
     pub(super) fn peer(&self) -> Option<SocketAddr> {
@@ -349,16 +348,15 @@ impl Kernel {
         if let Some(flow) = socket.flow.filter(|_| !matches!(old, State::Closed | State::Listen)) {
             self.net.connections.sockets.remove(&(machine, flow.local, flow.remote));
         }
-        if socket.binding.requested.port() == 0 || socket.common.file.is_none() {
+        let ephemeral = socket.binding.requested.port() == 0;
+        if ephemeral && old != State::Closed || socket.common.file.is_none() {
             self.net.tcp_ports.release(machine, id, &mut socket.binding);
         }
         socket.sender.buffer = VecDeque::new();
         socket.common.shutdown = Shutdown::BOTH;
-        if old != State::TimeWait {
-            socket.common.error = error.map(Errno).or(socket.common.error);
-            let file = socket.common.file;
-            self.notify(file, ANY);
-        }
+        socket.common.error = error.map(Errno).or(socket.common.error);
+        let file = socket.common.file;
+        self.notify(file, ANY);
     }
 
     pub(super) fn tcp_send(&mut self, id: usize, payload: Payload<'_>) -> Result<usize, Errno> {
@@ -446,7 +444,6 @@ impl Kernel {
         socket.common.shutdown = Shutdown::BOTH;
         socket.receiver.buffer = VecDeque::new();
         match socket.state {
-            State::TimeWait => {}
             State::Closed | State::Listen | State::SynSent => self.tcp_disconnect(id),
             _ if aborts => self.tcp_disconnect(id),
             State::FinWait2 => self.restart_timer(id),

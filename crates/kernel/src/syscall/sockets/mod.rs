@@ -147,12 +147,15 @@ pub(super) fn connect(call: &mut Call<'_>, fd: i32, address: Addr, len: u32) -> 
     with_socket(call, fd, |call, open| {
         let address = address::read(call, open, address, len, Purpose::Connect)?;
         let mut result = call.kernel.connect(open.socket, &address);
-        // A handshake over loopback has already finished.
         if open.sending.blocking && result == fail(libc::EINPROGRESS) {
+            // This call has started the handshake. Over loopback, that has already finished.
+            call.progress.done = 1;
             result = call.kernel.connect(open.socket, &address);
         }
         match result {
-            Err(Errno(libc::EALREADY)) if call.timed_out() => fail(libc::EINPROGRESS),
+            Err(Errno(libc::EALREADY)) if call.timed_out() => {
+                fail(if call.progress.done > 0 { libc::EINPROGRESS } else { libc::EALREADY })
+            }
             Err(Errno(libc::EALREADY)) if open.sending.blocking => {
                 open.sending.retry(call, Err(WOULD_BLOCK))
             }

@@ -167,7 +167,15 @@ fn set(call: &mut Call<'_>, open: Open, level: i32, name: i32, value: Value) -> 
             let linger = &mut call.kernel.net.common(open.socket).options.linger;
             *linger = if on == 0 { (false, linger.1) } else { (true, seconds) };
         }
-        (SOL_SOCKET, libc::SO_TYPE | libc::SO_DOMAIN | libc::SO_PROTOCOL | libc::SO_ERROR, _) => {
+        (
+            SOL_SOCKET,
+            libc::SO_TYPE
+            | libc::SO_DOMAIN
+            | libc::SO_PROTOCOL
+            | libc::SO_ERROR
+            | libc::SO_ACCEPTCONN,
+            _,
+        ) => {
             return fail(libc::ENOPROTOOPT);
         }
         (IPPROTO_IP, libc::IP_ADD_MEMBERSHIP | libc::IP_DROP_MEMBERSHIP, Socket::Udp(id)) => {

@@ -188,19 +188,17 @@ fn receive_stream(
 ) -> SysResult<Outcome> {
     let wait = with_flags(open.receiving, flags);
     let is_tcp = matches!(open.socket, Socket::Tcp(_));
-    let wants_all = flags & MSG_WAITALL != 0 && wait.blocking;
+    let mut from = None;
     loop {
         let done = call.progress.done;
         let received =
             match call.kernel.receive(open.socket, Read { limit: read.limit - done, ..read }) {
                 Ok(received) => received,
                 Err(error) => {
-                    if done > 0 {
+                    if done > 0 && is_tcp {
                         defer(call, open, error);
                     }
-                    return wait
-                        .interrupt(call, error)
-                        .map(|len| Outcome { len, ..Outcome::default() });
+                    return wait.interrupt(call, error).map(|len| Outcome { len, flags: 0, from });
                 }
             };
         let (count, rights) = (received.bytes.len(), &received.ancillary.rights);
@@ -209,16 +207,17 @@ fn receive_stream(
         if !is_tcp || flags & MSG_TRUNC == 0 {
             buffers.scatter(call.memory, done, &received.bytes)?;
         }
-        let outcome = Outcome { len: done + count, flags: 0, from: received.from };
-        if !wants_all || count == 0 || outcome.len == read.limit || !rights.is_empty() {
+        let outcome = Outcome { len: done + count, flags: 0, from: from.or(received.from) };
+        if flags & MSG_WAITALL == 0 || count == 0 || outcome.len == read.limit || !rights.is_empty()
+        {
             return Ok(outcome);
         }
         if read.peek {
             let ended = call.kernel.readiness(wait.file) & libc::EPOLLRDHUP as u32 != 0;
-            let gives_up = ended || !is_tcp || call.timed_out();
+            let gives_up = ended || !is_tcp || !wait.blocking || call.timed_out();
             return if gives_up { Ok(outcome) } else { wait.retry(call, Err(WOULD_BLOCK)) };
         }
-        call.progress.done = outcome.len;
+        (call.progress.done, from) = (outcome.len, outcome.from);
     }
 }
 
