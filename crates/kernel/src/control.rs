@@ -82,6 +82,11 @@ pub fn fail_sync(machine: Id) {
     with_disk(machine, |disk| disk.fail_next_sync = true);
 }
 
+/// Undoes [`fail_sync`], if no sync has failed yet.
+pub fn repair_disk(machine: Id) {
+    with_disk(machine, |disk| disk.fail_next_sync = false);
+}
+
 /// Returns whether a sync has failed since the last call.
 pub fn has_failed(machine: Id) -> bool {
     with_disk(machine, |disk| std::mem::take(&mut disk.sync_failed))

@@ -9,6 +9,7 @@ use crate::state::Kernel;
 use crate::syscall;
 use libc::{c_int, c_void, siginfo_t};
 use std::collections::BTreeMap;
+use std::ffi::CStr;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,6 +38,8 @@ pub(super) fn prepare() {
     // SAFETY: only `ask` sends this signal. See `on_request`.
     INSTALL.call_once(|| unsafe {
         raw::install(libc::SIGRTMAX(), on_request, libc::SA_NODEFER);
+        // The unwinder's first use makes a system call, which must not fall into only some runs.
+        capture();
     });
     let mut logged = lock(&LOGGED);
     logged.clear();
@@ -179,10 +182,28 @@ impl Frame {
     }
 }
 
+/// Returns the start of the program or library that contains an address, and its nearest symbol.
+pub(super) fn object_at(address: usize) -> Option<(usize, Option<&'static CStr>)> {
+    // SAFETY: all zeros is a valid `Dl_info`, and `dladdr` only compares the address. A name stays
+    // valid while its library is loaded, and none is unloaded while a simulation is examined.
+    unsafe {
+        let mut info: libc::Dl_info = std::mem::zeroed();
+        (libc::dladdr(std::ptr::without_provenance(address), &raw mut info) != 0).then(|| {
+            let name = (!info.dli_sname.is_null()).then(|| CStr::from_ptr(info.dli_sname));
+            (info.dli_fbase.addr(), name)
+        })
+    }
+}
+
 /// Returns the frames at a return address, including inlined ones.
 fn resolve(address: usize) -> Vec<Frame> {
     let mut frames = Vec::new();
-    if address != 0 {
+    let Some((object, name)) = object_at(address) else { return frames };
+    if object_at(resolve as *const () as usize).is_some_and(|(program, _)| program != object) {
+        // Reading a system library's debug information can take seconds.
+        let function = name.map(|name| name.to_string_lossy().into_owned());
+        frames.extend(function.map(|function| Frame { function, source: None }));
+    } else {
         backtrace::resolve(std::ptr::without_provenance_mut(address), |symbol| {
             let source = symbol.filename().map(Path::to_owned).zip(symbol.lineno());
             frames

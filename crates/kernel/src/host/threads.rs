@@ -350,18 +350,13 @@ pub fn uninterrupted<T>(action: impl FnOnce() -> T) -> T {
 pub fn is_stuck_on_static() -> bool {
     /// The value of a contended lock, in std and in glibc.
     const CONTENDED: u32 = 2;
-    let is_static = |address: usize| {
-        let mut info = std::mem::MaybeUninit::uninit();
-        // SAFETY: `dladdr` only compares the address, and writes to `info`.
-        unsafe { libc::dladdr(std::ptr::without_provenance(address), info.as_mut_ptr()) != 0 }
-    };
     with_kernel(|kernel| {
         let scheduler = &kernel.scheduler;
         let waits_for_lock = |&(channel, id): &(Channel, ThreadId)| {
             let thread = &scheduler.threads[id];
             kernel.machines[thread.machine.0].incarnation > 0
                 && thread.futex_value == CONTENDED
-                && matches!(channel, Channel::Futex(word) if is_static(word.0))
+                && matches!(channel, Channel::Futex(word) if super::stacks::object_at(word.0).is_some())
         };
         scheduler.woke_killed || scheduler.waiters.iter().any(waits_for_lock)
     })

@@ -269,6 +269,7 @@ impl Cluster for State {
 
     fn end_faults(&mut self) -> OriginId {
         self.healed = true;
+        self.machines.iter().for_each(|machine| control::repair_disk(machine.id));
         let text = || "all faults end".to_owned();
         self.note(Happening::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
         self.stir();
