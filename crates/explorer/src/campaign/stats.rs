@@ -233,6 +233,10 @@ impl Stats {
     /// Returns the reasons why these cases prove nothing, if any.
     fn vacuous(&self, shape: &Shape, budget: &Budget) -> Vec<String> {
         let mut reasons = Vec::new();
+        if self.cases > 0 && self.unknown == self.cases && self.operations.0 == 0 {
+            // No case got as far as an operation, and `reason` says why.
+            return reasons;
+        }
         if self.cases > 0 && self.operations.1 == 0 {
             let cases = if self.cases == 1 { "one case" } else { &format!("{} cases", self.cases) };
             // `rev` breaks ties in favor of the first reason.

@@ -37,10 +37,18 @@ impl Sources {
     }
 
     /// Returns whether the source could give a scenario this name: as a literal, as the start or
-    /// the end of a format string, or as the function of a service's test.
+    /// the end of a format string, or as the name of a service's test.
     pub fn name(&self, scenario: &str) -> bool {
         let last = scenario.rsplit("::").next().unwrap_or(scenario);
         let whole = [format!("\"{last}\""), format!("\"{scenario}\""), format!("fn {last}(")];
+        // A macro can define a test from its name.
+        let is_word = |(at, _): (usize, &str)| {
+            let (before, after) = (self.0[..at].trim_end(), &self.0[at + last.len()..]);
+            before.ends_with(['(', '{', '[', ',']) && after.starts_with([',', ')', ':', ' '])
+        };
+        if last != scenario && self.0.match_indices(last).any(is_word) {
+            return true;
+        }
         let splits = scenario.match_indices(['_', '-', ':']).map(|(at, _)| at);
         let formatted = splits.flat_map(|at| {
             [format!("\"{}{{", &scenario[..=at]), format!("}}{}\"", &scenario[at..])]
@@ -79,9 +87,17 @@ pub fn describe(path: &Path, scenario: &str) -> String {
 #[test]
 fn names_are_found_in_literals_format_strings_and_tests() {
     let sources = Sources(
-        r#""cas_paxos" "bank_{mode}" "{}_slow" "raft" fn no_loss( violated("cas""#.to_owned(),
+        r#""cas_paxos" "bank_{mode}" "{}_slow" "raft" fn no_loss( sound!(by_macro, violated("cas""#
+            .to_owned(),
     );
-    for name in ["cas_paxos", "bank_careless", "queue_slow", "raft_progress", "trial::no_loss"] {
+    for name in [
+        "cas_paxos",
+        "bank_careless",
+        "queue_slow",
+        "raft_progress",
+        "trial::no_loss",
+        "trial::by_macro",
+    ] {
         assert!(sources.name(name), "{name}");
     }
     for name in ["caspaxos", "paxos", "cas", "bank", "trial::loss"] {
