@@ -71,6 +71,24 @@ fn a_sync_takes_time_and_covers_what_came_before_it() {
 }
 
 #[test]
+fn a_sync_finishes_although_its_descriptor_is_closed() {
+    let tree = durable(|root| {
+        let mut log = open_log(root, 0)?;
+        log.write_all(b"text")?;
+        let fd = log.as_raw_fd();
+        std::thread::scope(|scope| {
+            // SAFETY: the call takes no pointers.
+            let sync = scope.spawn(move || unsafe { libc::fsync(fd) });
+            sleep(SYNC / 2);
+            drop(log);
+            assert_eq!(sync.join().unwrap(), 0);
+        });
+        Ok(())
+    });
+    assert_eq!(tree, "log=text");
+}
+
+#[test]
 fn what_the_test_writes_is_durable() {
     simulate(1, |server| {
         fs::create_dir(server.disk.join("data")).unwrap();

@@ -184,11 +184,11 @@ fn nothing_is_lost_after_a_sync_of_the_whole_disk() {
             server.run(move |root| {
                 shuffle(root, Dice::new(seed));
                 fs::write(root.join("last"), seed.to_string())?;
-                Ok(if seed % 2 == 0 {
-                    rustix::fs::syncfs(File::open(root)?)?
-                } else {
-                    rustix::fs::sync()
-                })
+                match seed % 2 {
+                    0 => rustix::fs::syncfs(File::open(root)?)?,
+                    _ => rustix::fs::sync(),
+                }
+                Ok(())
             });
             let before = server.tree();
             assert_eq!((server.lose_power(), server.tree()), (0, before), "seed {seed}");

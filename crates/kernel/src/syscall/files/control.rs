@@ -6,6 +6,7 @@ use crate::errno::{SysResult, fail, unsupported};
 use crate::fs::{Body, Lock, Owner};
 use crate::memory::{Addr, plain};
 use crate::scheduler::Channel;
+use crate::syscall::io::with_file;
 use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_SETLK, F_SETLKW};
 
 plain! {
@@ -98,7 +99,10 @@ pub(crate) fn flock(call: &mut Call<'_>, fd: i32, operation: i32) -> SysResult {
     if ![libc::LOCK_SH, libc::LOCK_EX, libc::LOCK_UN].contains(&operation) {
         return fail(libc::EINVAL);
     }
-    let file = call.kernel.descriptors.resolve(fd)?;
+    with_file(call, fd, |call, file| lock_whole_file(call, file, operation, wait))
+}
+
+fn lock_whole_file(call: &mut Call<'_>, file: FileId, operation: i32, wait: bool) -> SysResult {
     if call.handle(file).is_err() {
         return unsupported("flock on a socket or a pipe");
     }

@@ -1,14 +1,14 @@
 //! Reading, writing, seeking and resizing.
 
 use super::sync::{change_file, wait_for_write};
-use super::{Call, Opened, unsigned};
+use super::{Call, Opened, unsigned, with_opened};
 use crate::descriptor::FileId;
-use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::errno::{Stop, SysResult, fail};
 use crate::fs::{Body, Device, Write};
 use crate::host;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
-use crate::syscall::io::write_bytes;
+use crate::syscall::io::{read_file, with_file, write_file};
 
 /// The size of the largest file, as on ext4.
 const MAX_SIZE: u64 = (1 << 44) - 4096;
@@ -29,8 +29,10 @@ pub(crate) fn pread(call: &mut Call<'_>, fd: i32, base: Addr, len: usize, at: i6
 }
 
 pub(crate) fn pwrite(call: &mut Call<'_>, fd: i32, base: Addr, len: usize, at: i64) -> SysResult {
-    let (at, opened) = (unsigned(at)?, call.opened_fd(fd, libc::ESPIPE)?);
-    write_at(call, opened, &Buffers::single(base, len), Some(at))
+    let at = unsigned(at)?;
+    with_opened(call, fd, libc::ESPIPE, |call, opened| {
+        write_at(call, opened, &Buffers::single(base, len), Some(at))
+    })
 }
 
 pub(crate) fn preadv(
@@ -64,8 +66,14 @@ pub(crate) fn preadv2(
     _high: usize,
     flags: i32,
 ) -> SysResult {
-    let (opened, at) = vectored(call, fd, at, flags)?;
-    read_at(call, opened, &Buffers::vector(call.memory, array, count)?, at)
+    let at = (at != -1).then(|| unsigned(at)).transpose()?;
+    with_file(call, fd, |call, file| {
+        let buffers = Buffers::vector(call.memory, array, count)?;
+        match with_flags(call, file, at, flags)? {
+            Some(opened) => read_at(call, opened, &buffers, at),
+            None => read_file(call, file, &buffers),
+        }
+    })
 }
 
 pub(crate) fn pwritev2(
@@ -77,15 +85,28 @@ pub(crate) fn pwritev2(
     _high: usize,
     flags: i32,
 ) -> SysResult {
-    let (opened, at) = vectored(call, fd, at, flags)?;
-    write_at(call, opened, &Buffers::vector(call.memory, array, count)?, at)
+    let at = (at != -1).then(|| unsigned(at)).transpose()?;
+    with_file(call, fd, |call, file| {
+        let buffers = Buffers::vector(call.memory, array, count)?;
+        match with_flags(call, file, at, flags)? {
+            Some(opened) => write_at(call, opened, &buffers, at),
+            None => write_file(call, file, &buffers),
+        }
+    })
 }
 
-/// Decodes the offset of `preadv2` or `pwritev2`, and folds its flags into those of the file.
-fn vectored(call: &mut Call<'_>, fd: i32, at: i64, flags: i32) -> SysResult<(Opened, Option<u64>)> {
-    let at = if at == -1 { None } else { Some(unsigned(at)?) };
-    // Callers that probe for these calls fall back to `readv` and `writev` on `EOPNOTSUPP`.
-    let mut opened = call.opened_fd(fd, at.map_or(libc::EOPNOTSUPP, |_| libc::ESPIPE))?;
+/// Folds the flags of `preadv2` or `pwritev2` into those of the file. Returns `None` if the call is
+/// the same as `readv` or `writev`.
+fn with_flags(
+    call: &mut Call<'_>,
+    file: FileId,
+    at: Option<u64>,
+    flags: i32,
+) -> SysResult<Option<Opened>> {
+    if at.is_none() && flags == 0 {
+        return Ok(None);
+    }
+    let mut opened = call.opened(file, at.map_or(libc::EOPNOTSUPP, |_| libc::ESPIPE))?;
     let meanings = [
         (libc::RWF_APPEND, libc::O_APPEND),
         (libc::RWF_DSYNC | libc::RWF_SYNC, libc::O_SYNC),
@@ -97,7 +118,7 @@ fn vectored(call: &mut Call<'_>, fd: i32, at: i64, flags: i32) -> SysResult<(Ope
         opened.flags |= meaning;
         unknown &= !flag;
     }
-    if unknown == 0 { Ok((opened, at)) } else { fail(libc::EOPNOTSUPP) }
+    if unknown == 0 { Ok(Some(opened)) } else { fail(libc::EOPNOTSUPP) }
 }
 
 /// Reads at an offset, or with `None` at the file's position.
@@ -154,7 +175,12 @@ fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u
 }
 
 /// Writes bytes to a regular file. As on Linux, `O_APPEND` overrides an offset.
-fn store(call: &mut Call<'_>, opened: Opened, bytes: Vec<u8>, at: Option<u64>) -> SysResult {
+pub(super) fn store(
+    call: &mut Call<'_>,
+    opened: Opened,
+    bytes: Vec<u8>,
+    at: Option<u64>,
+) -> SysResult {
     let end_of_file = call.kernel.fs[opened.inode].file()?.len();
     let offset = if opened.has(libc::O_APPEND) { end_of_file } else { at.unwrap_or(opened.offset) };
     let count = bytes.len();
@@ -202,7 +228,11 @@ pub(crate) fn truncate(call: &mut Call<'_>, path: Addr, len: i64) -> SysResult {
 
 /// A truncation needs no space, so it works on a full disk.
 pub(crate) fn ftruncate(call: &mut Call<'_>, fd: i32, len: i64) -> SysResult {
-    let (len, opened) = (unsigned(len)?, call.opened_fd(fd, libc::EINVAL)?);
+    let len = unsigned(len)?;
+    with_opened(call, fd, libc::EINVAL, |call, opened| resize(call, opened, len))
+}
+
+fn resize(call: &mut Call<'_>, opened: Opened, len: u64) -> SysResult {
     if !opened.is_writable() || call.kernel.fs[opened.inode].file().is_err() {
         return fail(libc::EINVAL);
     }
@@ -213,8 +243,11 @@ pub(crate) fn ftruncate(call: &mut Call<'_>, fd: i32, len: i64) -> SysResult {
 }
 
 pub(crate) fn fallocate(call: &mut Call<'_>, fd: i32, mode: i32, at: i64, len: i64) -> SysResult {
+    with_opened(call, fd, libc::ESPIPE, |call, opened| allocate(call, opened, mode, at, len))
+}
+
+fn allocate(call: &mut Call<'_>, opened: Opened, mode: i32, at: i64, len: i64) -> SysResult {
     use libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE};
-    let opened = call.opened_fd(fd, libc::ESPIPE)?;
     let (start, len, inode) = (unsigned(at)?, unsigned(len)?, opened.inode);
     let keep_size = mode & FALLOC_FL_KEEP_SIZE != 0;
     let (reserves, zeroes) = match mode & !FALLOC_FL_KEEP_SIZE {
@@ -265,116 +298,4 @@ pub(crate) fn readahead(call: &mut Call<'_>, fd: i32) -> SysResult {
         Body::File(_) => Ok(0),
         _ => fail(libc::EINVAL),
     }
-}
-
-/// One end of a copy between files.
-struct End {
-    opened: Opened,
-    /// Where the caller keeps the offset. If it is null, the file's position is used.
-    pointer: Addr,
-}
-
-impl End {
-    /// Fails with `EINVAL` for anything but an inode. Callers then fall back to `read` and `write`.
-    fn new(call: &mut Call<'_>, fd: i32, pointer: Addr) -> SysResult<Self> {
-        match call.opened_fd(fd, libc::EINVAL) {
-            Err(Stop::Native) => fail(libc::EINVAL),
-            opened => Ok(Self { opened: opened?, pointer }),
-        }
-    }
-
-    fn offset(&self, call: &Call<'_>) -> SysResult<u64> {
-        call.memory.get_optional(self.pointer)?.map_or(Ok(self.opened.offset), unsigned)
-    }
-
-    fn seek(&self, call: &mut Call<'_>, offset: u64) -> SysResult<()> {
-        match self.pointer.is_null() {
-            true => call.handle(self.opened.id)?.offset = offset,
-            false => call.memory.put(self.pointer, &offset)?,
-        }
-        Ok(())
-    }
-}
-
-pub(crate) fn copy_file_range(
-    call: &mut Call<'_>,
-    from: i32,
-    from_offset: Addr,
-    to: i32,
-    to_offset: Addr,
-    len: usize,
-    flags: u32,
-) -> SysResult {
-    let (from, to) = (End::new(call, from, from_offset)?, End::new(call, to, to_offset)?);
-    if flags != 0 {
-        return fail(libc::EINVAL);
-    }
-    for end in [&from, &to] {
-        call.kernel.fs[end.opened.inode].file()?;
-    }
-    if !from.opened.is_readable() || !to.opened.is_writable() || to.opened.has(libc::O_APPEND) {
-        return fail(libc::EBADF);
-    }
-    copy(call, &from, &to, len, false)
-}
-
-pub(crate) fn sendfile(call: &mut Call<'_>, to: i32, from: i32, at: Addr, len: usize) -> SysResult {
-    let from = End::new(call, from, at)?;
-    if !from.opened.is_readable() {
-        return fail(libc::EBADF);
-    }
-    if let Ok(stream) = call.kernel.descriptors.resolve(to)
-        && call.handle(stream).is_err()
-    {
-        return send(call, &from, stream, len);
-    }
-    let to = End::new(call, to, Addr::default())?;
-    if !to.opened.is_writable() {
-        return fail(libc::EBADF);
-    }
-    let regular = [&from, &to].iter().all(|end| call.kernel.fs[end.opened.inode].file().is_ok());
-    if !regular || to.opened.has(libc::O_APPEND) {
-        return fail(libc::EINVAL);
-    }
-    copy(call, &from, &to, len, true)
-}
-
-/// Copies from a regular file to a socket or a pipe. The copy may be short.
-fn send(call: &mut Call<'_>, from: &End, to: FileId, len: usize) -> SysResult {
-    const CHUNK: usize = 1 << 16;
-    let offset = from.offset(call)?;
-    let Ok(file) = call.kernel.fs[from.opened.inode].file() else { return fail(libc::EINVAL) };
-    let bytes = file.read(offset, len.min(CHUNK) as u64)?;
-    let count = if bytes.is_empty() { 0 } else { write_bytes(call, to, &bytes)? };
-    from.seek(call, offset + count as u64)?;
-    Ok(count)
-}
-
-/// Copies between regular files. `is_sendfile` tells how overlapping ranges are refused.
-fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool) -> SysResult {
-    const MAX_LEN: usize = 0x7fff_f000;
-    change_file(call, to.opened, |call| {
-        let (source, target) = (from.offset(call)?, to.offset(call)?);
-        let file = call.kernel.fs[from.opened.inode].file()?;
-        let bytes = file.read(source, len.min(MAX_LEN) as u64)?;
-        let count = bytes.len() as u64;
-        if from.opened.inode == to.opened.inode && source.abs_diff(target) < count {
-            return if is_sendfile {
-                unsupported("sendfile onto its own input")
-            } else {
-                fail(libc::EINVAL)
-            };
-        }
-        if count > 0 {
-            store(call, to.opened, bytes, Some(target))?;
-            from.seek(call, source + count)?;
-            to.seek(call, target + count)?;
-        }
-        Ok(count as usize)
-    })
-}
-
-/// Fails as for files that do not support splicing. Callers then fall back to `read` and `write`.
-pub(crate) fn splice(_: &mut Call<'_>) -> SysResult {
-    fail(libc::EINVAL)
 }

@@ -3,6 +3,7 @@
 //! Checks come in the same order as in Linux, so a call with two mistakes gives the same error.
 
 mod control;
+mod copy;
 mod data;
 #[cfg(target_arch = "x86_64")]
 pub(super) mod legacy;
@@ -13,6 +14,7 @@ mod status;
 mod sync;
 
 pub(super) use control::*;
+pub(super) use copy::*;
 pub(super) use data::*;
 pub(super) use maps::*;
 pub(super) use names::*;
@@ -112,6 +114,19 @@ impl Call<'_> {
     fn names_descriptor(&self, path: Addr, flags: i32) -> SysResult<bool> {
         Ok(flags & libc::AT_EMPTY_PATH != 0 && self.memory.get::<u8>(path)? == 0)
     }
+}
+
+/// Runs a handler that may block. The inode stays open for it, even if the descriptor is closed.
+fn with_opened(
+    call: &mut Call<'_>,
+    fd: i32,
+    otherwise: i32,
+    handler: impl FnOnce(&mut Call<'_>, Opened) -> SysResult,
+) -> SysResult {
+    super::io::with_file(call, fd, |call, file| {
+        let opened = call.opened(file, otherwise)?;
+        handler(call, opened)
+    })
 }
 
 /// Fails with `EINVAL` if `flags` has a bit that Linux does not know for the call.

@@ -1,6 +1,6 @@
 //! Syncs, and the time that disks take.
 
-use super::{Call, Opened, check_flags, unsigned};
+use super::{Call, Opened, check_flags, unsigned, with_opened};
 use crate::errno::{SysResult, fail};
 use crate::fs::{Body, Ino, SyncTarget};
 
@@ -8,12 +8,10 @@ use crate::fs::{Body, Ino, SyncTarget};
 const WRITE_TIME: u64 = 20_000;
 
 pub(crate) fn fsync(call: &mut Call<'_>, fd: i32) -> SysResult {
-    let opened = call.opened_fd(fd, libc::EINVAL)?;
-    if !matches!(call.kernel.fs[opened.inode].body, Body::File(_) | Body::Directory(_)) {
-        return fail(libc::EINVAL);
-    }
-    sync_opened(call, opened)?;
-    Ok(0)
+    with_opened(call, fd, libc::EINVAL, |call, opened| match call.kernel.fs[opened.inode].body {
+        Body::File(_) | Body::Directory(_) => sync_opened(call, opened).map(|()| 0),
+        _ => fail(libc::EINVAL),
+    })
 }
 
 pub(crate) fn syncfs(call: &mut Call<'_>, fd: i32) -> SysResult {

@@ -399,6 +399,20 @@ fn known_gaps() {
         let fd = c!(memfd_create(c"name".as_ptr(), MFD_ALLOW_SEALING)).unwrap() as i32;
         (c!(fcntl(fd, F_ADD_SEALS, F_SEAL_GROW)), c!(close(fd)))
     });
+    known_gap("an existing map of a host file does not show later writes", |_| {
+        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("mapped-host-file");
+        if kernel::here().is_none() {
+            fs::write(&path, "a").unwrap();
+        }
+        let file = File::open(&path).unwrap();
+        // SAFETY: the map is new, and its first byte is within the file when it is read.
+        unsafe {
+            let map = mmap(null_mut(), 1, PROT_READ, MAP_SHARED, file.as_raw_fd(), 0).cast::<u8>();
+            let before = map.read_volatile();
+            File::options().write(true).open(&path).unwrap().write_all(&[before + 1]).unwrap();
+            map.read_volatile() - before
+        }
+    });
     known_gap("most of /proc is missing", |_| Path::new("/proc/self/maps").exists());
     known_gap("splice refuses, so that callers fall back to read and write", |root| {
         let ((_reader, writer), file) =
