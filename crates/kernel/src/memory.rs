@@ -122,7 +122,13 @@ impl Buffers {
             room -= len;
             Ok(IoVec { base, len })
         });
+        let parts = parts.filter(|part| !matches!(part, Ok(IoVec { len: 0, .. })));
         parts.collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Returns whether this is a vector without any room, which Linux does not pass to the file.
+    pub(crate) fn is_empty_vector(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(crate) fn len(&self) -> usize {

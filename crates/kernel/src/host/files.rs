@@ -93,7 +93,7 @@ pub(crate) struct MemoryFile(File);
 
 impl MemoryFile {
     pub(crate) fn new() -> io::Result<Self> {
-        // SAFETY: the name is a string with a terminating zero, and the call takes no other pointer.
+        // SAFETY: the name has a terminating zero, and the call takes no other pointer.
         let fd = unsafe { libc::memfd_create(c"tribunal".as_ptr(), libc::MFD_CLOEXEC) };
         if fd < 0 {
             return Err(io::Error::last_os_error());

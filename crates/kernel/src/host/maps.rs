@@ -22,8 +22,8 @@ impl AddressSpace for LocalMemory {
             None => (flags | libc::MAP_ANONYMOUS, -1, 0),
         };
         let address = without_provenance_mut(address.0);
-        // SAFETY: only `MAP_FIXED` affects existing memory. The range and the flags are those of the
-        // `mmap` call that `self` was made for, so its caller has given up what is there.
+        // SAFETY: only `MAP_FIXED` affects existing memory. The range and the flags are those of
+        // the `mmap` call that `self` was made for, so its caller has given up what is there.
         mapped(unsafe { libc::mmap(address, len, protection, flags, fd, offset) })
     }
 

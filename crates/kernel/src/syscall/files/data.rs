@@ -126,6 +126,9 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
     if !opened.is_readable() {
         return fail(libc::EBADF);
     }
+    if buffers.is_empty_vector() {
+        return Ok(0);
+    }
     let (offset, len) = (at.unwrap_or(opened.offset), buffers.len());
     unsigned(offset.saturating_add(len as u64) as i64)?;
     if let Body::Device(device) = call.kernel.fs[opened.inode].body {

@@ -183,6 +183,7 @@ fn syncs_and_advice_check_their_arguments() {
             see!(seen, c!(fsync(fd)), c!(fdatasync(fd)), c!(ftruncate(fd, 9)));
             see!(seen, c!(sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE)), c!(isatty(fd)));
             see!(seen, c!(pread(fd, null_mut(), 0, 0)), c!(lseek(fd, 0, SEEK_SET)));
+            see!(seen, c!(preadv(fd, &iovec { iov_base: null_mut(), iov_len: 0 }, 1, 0)));
         }
         let fd = file.as_raw_fd();
         see!(seen, c!(sync_file_range(fd, -1, 0, 0)), c!(sync_file_range(fd, 0, 0, 8)));

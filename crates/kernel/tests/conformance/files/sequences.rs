@@ -1,4 +1,6 @@
-//! Seeded random sequences of file calls. `CONFORMANCE_SEQUENCES` sets how many are run.
+//! Seeded random sequences of file calls.
+//!
+//! `CONFORMANCE_SEQUENCES` sets how many are run, and `CONFORMANCE_FIRST_SEED` where they start.
 
 use super::compare_transcripts;
 use super::operations::{At, Bytes, MAP_LEN, Operation, Runner, SLOTS};
@@ -172,15 +174,19 @@ impl Generator {
     }
 }
 
+fn setting(name: &str, default: u64) -> u64 {
+    let parse = |value: std::ffi::OsString| value.to_string_lossy().parse().expect("a number");
+    std::env::var_os(name).map_or(default, parse)
+}
+
 #[test]
 fn random_sequences() {
-    let count = std::env::var_os("CONFORMANCE_SEQUENCES").map_or(SEQUENCES, |count| {
-        count.to_string_lossy().parse().expect("CONFORMANCE_SEQUENCES is a number")
-    });
-    for first in (0..count).step_by(SEQUENCES_PER_SIMULATION as usize) {
+    let start = setting("CONFORMANCE_FIRST_SEED", 0);
+    let end = start + setting("CONFORMANCE_SEQUENCES", SEQUENCES);
+    for first in (start..end).step_by(SEQUENCES_PER_SIMULATION as usize) {
         compare_transcripts(move |root| {
             let mut transcript = Vec::new();
-            for seed in first..count.min(first + SEQUENCES_PER_SIMULATION) {
+            for seed in first..end.min(first + SEQUENCES_PER_SIMULATION) {
                 transcript.push(format!("# seed {seed}"));
                 let mut runner = Runner::new(root.join(seed.to_string()));
                 let operations = Generator(Dice::new(node::mix(0, seed))).sequence();
