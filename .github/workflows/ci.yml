@@ -119,6 +119,25 @@ jobs:
       - name: Build and test them
         run: ci/packages.sh
 
+  kernel:
+    name: the kernel against others' tests
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read # to check the sources out
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Install the toolchain
+        run: |
+          rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
+          rustup default "$TOOLCHAIN"
+      - name: Run tokio's tests in a trial
+        run: ci/tokio.sh
+      - name: Run the shared trials
+        run: ci/like-linux.sh
+
   crates:
     name: published crates on trial
     runs-on: ubuntu-24.04
