@@ -21,8 +21,8 @@ const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
 #[derive(Clone, Copy)]
 pub(super) struct Binding {
     pub(super) address: SocketAddr,
-    /// Whether the socket is listed in [`Ports`].
-    pub(super) holds_port: bool,
+    /// Its place among the holders of its port, if it is listed in [`Ports`].
+    ticket: Option<u64>,
     /// The address that was passed to `bind`. What it specifies outlasts a connection.
     pub(super) requested: SocketAddr,
 }
@@ -33,7 +33,16 @@ impl Binding {
             libc::AF_INET => Ipv4Addr::UNSPECIFIED.into(),
             _ => Ipv6Addr::UNSPECIFIED.into(),
         };
-        Self { address: (any, 0).into(), holds_port: false, requested: (any, 0).into() }
+        Self::to((any, 0).into())
+    }
+
+    /// Returns the binding that `bind` asks for, before it has taken its port.
+    pub(super) fn to(address: SocketAddr) -> Self {
+        Self { address, ticket: None, requested: address }
+    }
+
+    pub(super) fn holds_port(&self) -> bool {
+        self.ticket.is_some()
     }
 
     /// Returns whether packets to `ip` are for this socket.
@@ -72,40 +81,36 @@ pub(super) fn is_group(ip: IpAddr) -> bool {
 /// The sockets that are bound to each port of each machine, in the order in which they were bound.
 #[derive(Default)]
 pub(super) struct Ports {
-    holders: BTreeMap<(Id, u16), Vec<usize>>,
+    holders: BTreeMap<(Id, u16, u64), usize>,
+    tickets: u64,
     /// The last ephemeral port of each machine.
     last: BTreeMap<Id, u16>,
 }
 
 impl Ports {
-    pub(super) fn holders(&self, machine: Id, port: u16) -> &[usize] {
-        self.holders.get(&(machine, port)).map_or(&[], Vec::as_slice)
+    pub(super) fn holders(&self, machine: Id, port: u16) -> impl Iterator<Item = usize> {
+        self.holders.range((machine, port, 0)..=(machine, port, u64::MAX)).map(|(_, id)| *id)
     }
 
     /// Returns the next ephemeral port of which every holder is willing to share it.
     pub(super) fn ephemeral(&mut self, machine: Id, shares: impl Fn(usize) -> bool) -> Option<u16> {
         let last = self.last.get(&machine).copied().unwrap_or(*EPHEMERAL.end());
         let mut ports = (last + 1..=*EPHEMERAL.end()).chain(*EPHEMERAL.start()..=last);
-        let port = ports.find(|port| self.holders(machine, *port).iter().all(|id| shares(*id)))?;
+        let port = ports.find(|port| self.holders(machine, *port).all(&shares))?;
         self.last.insert(machine, port);
         Some(port)
     }
 
     pub(super) fn hold(&mut self, machine: Id, socket: usize, binding: &mut Binding, port: u16) {
         binding.address.set_port(port);
-        binding.holds_port = true;
-        self.holders.entry((machine, port)).or_default().push(socket);
+        self.tickets += 1;
+        binding.ticket = Some(self.tickets);
+        self.holders.insert((machine, port, self.tickets), socket);
     }
 
-    pub(super) fn release(&mut self, machine: Id, socket: usize, binding: &mut Binding) {
-        let key = (machine, binding.address.port());
-        if std::mem::take(&mut binding.holds_port)
-            && let Some(holders) = self.holders.get_mut(&key)
-        {
-            holders.retain(|holder| *holder != socket);
-            if holders.is_empty() {
-                self.holders.remove(&key);
-            }
+    pub(super) fn release(&mut self, machine: Id, binding: &mut Binding) {
+        if let Some(ticket) = binding.ticket.take() {
+            self.holders.remove(&(machine, binding.address.port(), ticket));
         }
     }
 }

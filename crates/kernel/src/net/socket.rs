@@ -185,8 +185,8 @@ impl Net {
     /// Returns whether a socket holds a port or a name.
     pub(crate) fn is_bound(&self, socket: Socket) -> bool {
         match socket {
-            Socket::Tcp(id) => self.tcp[id].binding.holds_port,
-            Socket::Udp(id) => self.udp[id].binding.holds_port,
+            Socket::Tcp(id) => self.tcp[id].binding.holds_port(),
+            Socket::Udp(id) => self.udp[id].binding.holds_port(),
             Socket::Unix(id) => self.unix[id].name != UnixName::Unnamed,
         }
     }

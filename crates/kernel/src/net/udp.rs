@@ -102,12 +102,12 @@ impl Kernel {
     pub(super) fn udp_bind(&mut self, id: usize, address: SocketAddr) -> Result<(), Errno> {
         let Udp { common, binding, .. } = &self.net.udp[id];
         self.check_local(common, address.ip())?;
-        if binding.holds_port {
+        if binding.holds_port() {
             return fail(libc::EINVAL);
         }
-        let mut binding = Binding { address, holds_port: false, requested: address };
-        let conflicts = |other: &usize| {
-            let other = &self.net.udp[*other];
+        let mut binding = Binding::to(address);
+        let conflicts = |other: usize| {
+            let other = &self.net.udp[other];
             let both =
                 |option| common.options.is_set(option) && other.common.options.is_set(option);
             let shared = both(REUSE_ADDRESS) || both(REUSE_PORT);
@@ -116,7 +116,7 @@ impl Kernel {
         let (machine, ports) = (common.machine, &mut self.net.udp_ports);
         let port = match address.port() {
             0 => ports.ephemeral(machine, |_| false),
-            port => Some(port).filter(|_| !ports.holders(machine, port).iter().any(conflicts)),
+            port => Some(port).filter(|_| !ports.holders(machine, port).any(conflicts)),
         };
         ports.hold(machine, id, &mut binding, port.ok_or(Errno(libc::EADDRINUSE))?);
         self.net.udp[id].binding = binding;
@@ -126,7 +126,7 @@ impl Kernel {
     /// Gives a socket an ephemeral port, unless it has a port.
     fn udp_autobind(&mut self, id: usize) -> Result<(), Errno> {
         let Udp { common, binding, .. } = &mut self.net.udp[id];
-        if !binding.holds_port {
+        if !binding.holds_port() {
             let port = self.net.udp_ports.ephemeral(common.machine, |_| false);
             self.net.udp_ports.hold(common.machine, id, binding, port.ok_or(Errno(libc::EAGAIN))?);
         }
@@ -157,7 +157,7 @@ impl Kernel {
     pub(super) fn udp_disconnect(&mut self, id: usize) {
         let Udp { common, binding, peer, .. } = &mut self.net.udp[id];
         if binding.requested.port() == 0 {
-            self.net.udp_ports.release(common.machine, id, binding);
+            self.net.udp_ports.release(common.machine, binding);
         }
         (binding.address, *peer) = (binding.requested, None);
     }
@@ -257,7 +257,7 @@ impl Kernel {
             let (specific, ipv4) = socket.binding.specificity(&socket.common);
             socket.accepts(local, remote).then_some((specific, socket.peer.is_some(), ipv4))
         };
-        let holders = self.net.udp_ports.holders(here, local.port());
+        let holders: Vec<_> = self.net.udp_ports.holders(here, local.port()).collect();
         let best = holders.iter().filter_map(rank).max()?;
         let group: Vec<_> = holders.iter().copied().filter(|id| rank(id) == Some(best)).collect();
         let newest = *group.last()?;
@@ -274,7 +274,7 @@ impl Kernel {
             };
         }
         // Once one socket has joined a group, the others on its port get the datagrams too.
-        let holders = self.net.udp_ports.holders(here, datagram.to.port()).to_vec();
+        let holders: Vec<_> = self.net.udp_ports.holders(here, datagram.to.port()).collect();
         if is_broadcast(ip) || holders.iter().any(|id| self.net.udp[*id].groups.contains(&ip)) {
             for id in holders {
                 if self.net.udp[id].accepts(datagram.to, datagram.from) {
@@ -369,7 +369,7 @@ impl Kernel {
 
     pub(super) fn udp_close(&mut self, id: usize) {
         let socket = &mut self.net.udp[id];
-        self.net.udp_ports.release(socket.common.machine, id, &mut socket.binding);
+        self.net.udp_ports.release(socket.common.machine, &mut socket.binding);
         (socket.queue, socket.refused) = Default::default();
     }
 }

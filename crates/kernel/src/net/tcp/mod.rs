@@ -197,8 +197,8 @@ impl Kernel {
     fn tcp_conflicts(&self, id: usize, binding: &Binding) -> bool {
         let common = &self.net.tcp[id].common;
         let holders = self.net.tcp_ports.holders(common.machine, binding.address.port());
-        holders.iter().filter(|other| **other != id).any(|other| {
-            let other = &self.net.tcp[*other];
+        holders.filter(|other| *other != id).any(|other| {
+            let other = &self.net.tcp[other];
             let both =
                 |option| common.options.is_set(option) && other.common.options.is_set(option);
             let shared = both(REUSE_ADDRESS) && !other.is_listening() || both(REUSE_PORT);
@@ -221,10 +221,10 @@ impl Kernel {
     pub(super) fn tcp_bind(&mut self, id: usize, address: SocketAddr) -> Result<(), Errno> {
         let socket = &self.net.tcp[id];
         self.check_local(&socket.common, address.ip())?;
-        if socket.state != State::Closed || socket.binding.holds_port {
+        if socket.state != State::Closed || socket.binding.holds_port() {
             return fail(libc::EINVAL);
         }
-        self.tcp_take_port(id, Binding { address, holds_port: false, requested: address })
+        self.tcp_take_port(id, Binding::to(address))
     }
 
     pub(super) fn tcp_listen(&mut self, id: usize, backlog: usize) -> Result<(), Errno> {
@@ -237,7 +237,7 @@ impl Kernel {
             return Ok(());
         }
         let mut binding = socket.binding;
-        if !binding.holds_port {
+        if !binding.holds_port() {
             binding.address.set_port(0);
             self.tcp_take_port(id, binding)?;
         } else if self.tcp_conflicts(id, &binding) {
@@ -288,7 +288,7 @@ impl Kernel {
         let (machine, mut binding) = (common.machine, *binding);
         let route = self.route(common, binding.address.ip(), to)?;
         binding.address.set_ip(route.source);
-        if !binding.holds_port {
+        if !binding.holds_port() {
             let expiring = |holder: usize| self.net.tcp[holder].state == State::TimeWait;
             let port = self.net.tcp_ports.ephemeral(machine, expiring);
             let port = port.ok_or(Errno(libc::EADDRNOTAVAIL))?;
@@ -350,7 +350,7 @@ impl Kernel {
         }
         let ephemeral = socket.binding.requested.port() == 0;
         if ephemeral && old != State::Closed || socket.common.file.is_none() {
-            self.net.tcp_ports.release(machine, id, &mut socket.binding);
+            self.net.tcp_ports.release(machine, &mut socket.binding);
         }
         socket.sender.buffer = VecDeque::new();
         socket.common.shutdown = Shutdown::BOTH;
