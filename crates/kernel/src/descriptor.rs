@@ -19,8 +19,8 @@ use std::ops::RangeInclusive;
 /// The lowest simulated descriptor. Lower ones, such as standard output, are the real process's.
 pub(crate) const FIRST_FD: i32 = 100;
 
-/// The lowest number that a program cannot ask for, as with `dup2`.
-pub(crate) const FD_LIMIT: i32 = 1 << 16;
+/// `RLIMIT_NOFILE`: the lowest number that a program cannot ask for, as with `dup2`.
+pub(crate) const FD_LIMIT: i32 = 1 << 20;
 
 /// The index of an open file. It is never reused within a simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -125,6 +125,11 @@ impl Descriptors {
         self.slots[index] = Slot::Open { file, owner, cloexec };
         self.retain(file);
         FIRST_FD + index as i32
+    }
+
+    /// Returns a number that is above every descriptor so far.
+    pub(crate) fn end(&self) -> usize {
+        FIRST_FD as usize + self.slots.len()
     }
 
     /// Keeps a file open until a matching [`Kernel::release`].

@@ -221,7 +221,9 @@ fn select_sets(
     timeout: Option<u64>,
 ) -> SysResult {
     const CONDITIONS: [Events; 3] = [IN | HUP | ERR, OUT | ERR, PRI];
-    let count = usize::try_from(count.min(FD_LIMIT)).or(fail::<_, Errno>(libc::EINVAL))?;
+    let count = usize::try_from(count).or(fail::<_, Errno>(libc::EINVAL))?;
+    // Linux stops at the end of its table, so programs get away with a count beyond their sets.
+    let count = count.min(call.kernel.descriptors.end().next_multiple_of(64));
     let (mut channels, mut ready, mut results) = (Vec::new(), 0, Vec::new());
     for (set, condition) in sets.into_iter().zip(CONDITIONS).filter(|(set, _)| !set.is_null()) {
         for first in (0..count).step_by(64) {

@@ -1,6 +1,7 @@
 //! Calls about the process and its machine. Every machine has two cores and 8 GiB of memory.
 
 use super::Call;
+use crate::descriptor::FD_LIMIT;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::machine::{Id, Purpose};
 use crate::memory::{Addr, Buffers, SECOND, Timeval, plain};
@@ -111,7 +112,7 @@ pub(super) fn prlimit(
     old: Addr,
 ) -> SysResult {
     let (soft, hard) = match resource {
-        libc::RLIMIT_NOFILE => (1 << 20, 1 << 20),
+        libc::RLIMIT_NOFILE => (FD_LIMIT as u64, FD_LIMIT as u64),
         libc::RLIMIT_STACK => (8 << 20, libc::RLIM_INFINITY),
         libc::RLIMIT_CORE => (0, libc::RLIM_INFINITY),
         ..=libc::RLIMIT_RTTIME => (libc::RLIM_INFINITY, libc::RLIM_INFINITY),
