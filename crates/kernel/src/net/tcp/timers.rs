@@ -106,7 +106,7 @@ impl Kernel {
             State::TimeWait | State::FinWait2 => return self.end_connection(id, None),
             State::SynSent => backoff >= socket.common.options.get(SYN_RETRIES) as u32,
             State::SynReceived => backoff >= SYN_ACK_RETRIES,
-            // A peer that answers probes may keep its window closed, unless the socket is an orphan.
+            // A peer that answers probes may keep its window closed while the socket is open.
             _ if window_is_closed && socket.common.file.is_some() => probes >= DATA_RETRIES,
             _ => backoff >= DATA_RETRIES,
         };

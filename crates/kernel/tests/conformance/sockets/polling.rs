@@ -26,7 +26,8 @@ fn a_pipe_can_be_resized() {
     compare(|log, _| {
         let [reader, writer] = pipe(O_NONBLOCK);
         see!(log: writer.fcntl(F_GETPIPE_SZ, 0), writer.fcntl(F_SETPIPE_SZ, 5000));
-        see!(log: writer.write(&[1; 9000]), writer.fcntl(F_SETPIPE_SZ, 1), reader.read(4000).is_ok());
+        see!(log: writer.write(&[1; 9000]), writer.fcntl(F_SETPIPE_SZ, 1));
+        see!(log: reader.read(4000).is_ok());
         see!(log: writer.write(b"x"), reader.read(96).is_ok(), writer.write(&[2; 4096]));
     });
 }

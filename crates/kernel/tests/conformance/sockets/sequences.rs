@@ -294,7 +294,7 @@ fn random_sequences_give_the_same_results() {
         let batch = seeds.clone();
         let logs = simulated(move |_| batch.map(|seed| run(seed, 0)).collect::<Vec<_>>());
         for (seed, model) in seeds.zip(logs.unwrap_or_else(|halt| panic!("{halt}"))) {
-            // A busy Linux can defer a packet or an acknowledgement, so it gets more time on retries.
+            // A busy Linux can defer a packet, so a sequence that differs is run again there.
             let mut linux = Log::new();
             if [0, 0, 2].into_iter().all(|millis| {
                 linux = run(seed, millis);

@@ -147,7 +147,8 @@ fn binds_conflict_unless_both_sockets_share() {
                 a.bind(&Name::inet("127.0.44.5", 0)).unwrap();
                 let listens = (case >= 9).then(|| a.listen(1));
                 let binds = b.bind(&a.name());
-                see!(log: (kind, case, listens, binds, binds.and_then(|_| a.listen(1).and(b.listen(1)))));
+                let both_listen = binds.and_then(|_| a.listen(1).and(b.listen(1)));
+                see!(log: (kind, case, listens, binds, both_listen));
             }
         }
     });
