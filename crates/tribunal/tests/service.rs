@@ -65,7 +65,7 @@ const REPROS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros");
 /// A test finds what it must anew each time. What its trial has to find is still to come then.
 fn forget(test: &Test) {
     if std::env::var_os("TRIBUNAL_ROLE").is_none() {
-        let folder = repro::folder(Path::new(REPROS), test.name, None);
+        let folder = repro::folder(Path::new(test.repros), test.name, None);
         let _gone = std::fs::remove_dir_all(folder);
     }
 }

@@ -1,8 +1,6 @@
-//! `tribunal doctor`: looks for what breaks the trial of an async service, and says what to do.
+//! `tribunal doctor`: finds code that a service's trial cannot simulate, and says what to do.
 //!
-//! A service runs on trial as it is, over a simulated kernel that it reaches through the C library.
-//! What goes past that stands in its sources (`sources`) or in packages that it is built from
-//! (`packages`).
+//! It checks the package's own `sources` and the `packages` that it depends on.
 
 mod packages;
 mod sources;
@@ -21,15 +19,15 @@ pub(crate) struct Arguments {
     folder: PathBuf,
 }
 
-/// Something that was found.
+/// A use of something that a trial does not simulate faithfully.
 struct Finding {
-    /// A trial fails of it; anything else is good to know.
+    /// Whether a trial fails if it reaches this code. Otherwise the finding is a note.
     breaks: bool,
-    /// Where: a file and its line, or a package.
+    /// A file and line, or a package.
     place: String,
-    /// What is there.
+    /// What was found.
     what: String,
-    /// What to do.
+    /// What happens in a trial, and what to do.
     advice: &'static str,
 }
 

@@ -44,16 +44,16 @@ fn what_init_writes_is_the_example_and_healthy() {
 fn the_doctor_names_what_breaks_a_trial() {
     let made = scratch_dir("ill").join("own-service");
     init(&made).exits(0);
-    let source = "//! Ill.\nuse tokio::net::UnixListener;\n// block_in_place is only named\n\
-        pub fn last(log: &std::fs::Metadata) -> bool {\n    log.modified().is_ok()\n}\n";
+    let source = "//! Ill.\nuse std::process::Command;\n// block_in_place is only named\n\
+        use tokio::net::UnixListener;\nstatic LAST: Mutex<u8> = Mutex::new(0);\n";
     fs::write(made.join("src/ill.rs"), source).expect("a source");
     let ill = doctor(&made).exits(1);
     for what in
-        ["ill.rs:2: UnixListener", "use tokio::net::TcpListener", "problems that break a trial: 1"]
+        ["ill.rs:2: process::Command", "verdict is unknown", "problems that break a trial: 1"]
     {
         assert!(ill.out.contains(what), "expected {what:?} in {}", ill.out);
     }
-    assert!(ill.out.contains("note    ") && ill.out.contains("ill.rs:5: modified()"));
+    assert!(ill.out.contains("note    ") && ill.out.contains("ill.rs:5: static"));
     assert!(!ill.out.contains("block_in_place"), "{}", ill.out);
 }
 

@@ -17,7 +17,9 @@ macro_rules! reports {
         #[test]
         fn $name() {
             let test = $crate::named(concat!(module_path!(), "::", stringify!($name)));
-            let test = tribunal::service::Test { $($field: $value,)* ..test };
+            // In a shared folder, each trial would warn about the cases of tests from macros.
+            let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros-", stringify!($name));
+            let test = tribunal::service::Test { repros, $($field: $value,)* ..test };
             let options = &mut tribunal::service::Options::default();
             $(options.$option = $set;)*
             let text = $crate::green::report(&test, options, $body);

@@ -7,24 +7,43 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use worker::build::cargo;
 
-/// A package, whether a trial fails of it, and what to do.
+/// A package, whether it breaks a trial, and the advice.
 type Known = (&'static str, bool, &'static str);
 
-const RING: &str = "it uses io_uring, which is not simulated: use tokio's files and sockets";
-const RUSTIX: &str =
-    "it makes system calls through rustix: build with RUSTFLAGS=\"--cfg rustix_use_libc\"";
-const MAP: &str = "writes through a memory map reach the disk at the file's next sync";
+const RING: &str =
+    "io_uring is not simulated, so the verdict is unknown: use tokio's files and sockets";
+const WATCH: &str = "inotify is not simulated: watching a file makes the verdict unknown";
+const INTERFACES: &str = "listing network interfaces makes the verdict unknown";
+const RDRAND: &str = "RDRAND is not simulated, so runs that use it differ: use getrandom";
+const POOL: &str = "its global pool does not survive a simulated crash: build a ThreadPool";
 const SIMULATOR: &str = "trials run the real tokio: depend on it directly, without cfg(madsim)";
 
-const KNOWN: [Known; 8] = [
+const KNOWN: [Known; 9] = [
     ("io-uring", true, RING),
     ("glommio", true, RING),
     ("monoio", true, RING),
     ("compio", true, RING),
-    ("polling", true, RUSTIX),
-    ("memmap2", false, MAP),
-    ("memmap", false, MAP),
+    ("inotify", false, WATCH),
+    ("if-addrs", false, INTERFACES),
+    ("rdrand", false, RDRAND),
+    ("rayon-core", false, POOL),
     ("madsim-tokio", false, SIMULATOR),
+];
+
+/// The packages that break a trial on a host that cannot trap raw system calls.
+const RAW_CALLS: [Known; 2] = [
+    (
+        "rustix",
+        true,
+        "raw system calls are simulated only on x86-64 Linux 5.11 or later: build with \
+         RUSTFLAGS=\"--cfg rustix_use_libc\"",
+    ),
+    (
+        "libsqlite3-sys",
+        true,
+        "its pthread locks are simulated only on x86-64 Linux 5.11 or later: use one connection \
+         on one machine",
+    ),
 ];
 
 const VERSION: &str = "use the same version: run `cargo run -p cli -- doctor` in its clone";
@@ -36,11 +55,14 @@ pub(super) fn look(manifest: &Path) -> Result<Vec<Finding>, Failure> {
         let shown = manifest.display();
         return Err(Failure::bad_input(format!("{shown}: no package: expected [package]")));
     };
+    let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+    let traps = has_syscall_dispatch(std::env::consts::ARCH, &release);
+    let known = || KNOWN.into_iter().chain(RAW_CALLS.into_iter().filter(|_| !traps));
     let mut findings = Vec::new();
     for (id, parent) in dependencies(&metadata, &root.id) {
         let (name, version) = (metadata[id].name.as_str(), metadata[id].version.to_string());
         let place = || format!("{name} {version}");
-        if let Some((_, breaks, advice)) = KNOWN.into_iter().find(|(known, ..)| *known == name) {
+        if let Some((_, breaks, advice)) = known().find(|(known, ..)| *known == name) {
             let what = format!("needed by {}", metadata[parent].name);
             findings.push(Finding { breaks, place: place(), what, advice });
         }
@@ -50,6 +72,16 @@ pub(super) fn look(manifest: &Path) -> Result<Vec<Finding>, Failure> {
         }
     }
     Ok(findings)
+}
+
+/// Returns whether a host has Syscall User Dispatch, from its architecture and kernel release.
+///
+/// The `kernel` crate asks the host itself, and a trial's report shows its answer. This program
+/// cannot link that crate, which would replace its C library's functions.
+fn has_syscall_dispatch(architecture: &str, release: &str) -> bool {
+    let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map(|it| it.parse().ok());
+    let version: Option<(u32, u32)> = numbers.next().flatten().zip(numbers.next().flatten());
+    architecture == "x86_64" && version.is_none_or(|version| version >= (5, 11))
 }
 
 /// Maps each run-time dependency of `root` to a package that needs it, without Tribunal's own.
@@ -84,4 +116,17 @@ fn metadata(manifest: &Path) -> Result<Metadata, Failure> {
         }
         _ => Failure::file(format!("cannot run cargo: {error}")),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn raw_calls_need_a_recent_kernel_on_x86_64() {
+        assert!(has_syscall_dispatch("x86_64", "6.1.0-18-amd64\n"));
+        assert!(has_syscall_dispatch("x86_64", "5.11.0"));
+        assert!(!has_syscall_dispatch("x86_64", "5.4.0-150-generic"));
+        assert!(!has_syscall_dispatch("aarch64", "6.8.0"));
+    }
 }

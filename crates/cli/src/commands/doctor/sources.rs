@@ -5,26 +5,42 @@ use crate::exit::Failure;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// A name, whether a trial fails of it, and what to do.
+/// A name, whether it breaks a trial, and the advice.
 type Name = (&'static str, bool, &'static str);
 
-const PROCESS: &str = "other programs are not simulated: leave this out of the trial";
-const UNIX: &str = "Unix sockets with a path are not simulated: use tokio::net::TcpListener";
-const ONE: &str = "this panics on a trial's single-threaded runtime: use spawn_blocking";
-const TIMES: &str = "file times come from the real machine, and differ from run to run";
+const PROCESS: &str =
+    "child processes are not simulated, so the verdict is unknown: leave this out of the trial";
+const SIGNAL: &str = "this call is not simulated, so the verdict is unknown: use tokio's timers \
+                      and signals";
+const INTERFACES: &str =
+    "this call is not simulated, so the verdict is unknown: pass the address to the service";
+const RDRAND: &str = "this instruction is not simulated, so runs differ: use getrandom";
+const RUNTIME: &str = "this needs `flavor = \"multi_thread\"` in `#[tribunal::test]`";
+const STATIC: &str = "all machines of a case share this, and it survives a crash: keep state in \
+                      values that the node creates";
 
-const NAMES: [Name; 8] = [
+const NAMES: [Name; 15] = [
     ("tokio::process", true, PROCESS),
     ("process::Command", true, PROCESS),
-    ("UnixListener", true, UNIX),
-    ("UnixDatagram", true, UNIX),
-    ("UnixStream::connect", true, UNIX),
-    ("block_in_place", true, ONE),
-    ("modified()", false, TIMES),
-    ("accessed()", false, TIMES),
+    ("libc::fork", true, PROCESS),
+    ("libc::alarm", true, SIGNAL),
+    ("setitimer", true, SIGNAL),
+    ("timer_create", true, SIGNAL),
+    ("signalfd", true, SIGNAL),
+    ("getifaddrs", true, INTERFACES),
+    ("_rdrand32_step", true, RDRAND),
+    ("_rdrand64_step", true, RDRAND),
+    ("_rdseed32_step", true, RDRAND),
+    ("_rdseed64_step", true, RDRAND),
+    ("block_in_place", false, RUNTIME),
+    ("static mut", false, STATIC),
+    ("lazy_static!", false, STATIC),
 ];
 
-/// Looks through the sources of a package, its tests included.
+/// Parts of the types through which a `static` can change.
+const MUTABLE: [&str; 4] = ["Atomic", "Mutex", "RwLock", "Once"];
+
+/// Checks the sources of a package, including its tests.
 pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
     let mut findings = Vec::new();
     for part in ["src", "tests"] {
@@ -47,12 +63,13 @@ pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
     Ok(findings)
 }
 
-/// What stands in one file: every place of each name.
+/// Returns the findings in one file.
 fn read(path: &str, text: &str) -> Vec<Finding> {
     let lines = (1..).zip(text.lines().map(code));
     let named = lines.flat_map(|(at, line)| {
         let there = NAMES.into_iter().filter(move |(name, ..)| has(line, name));
-        there.map(move |(name, breaks, advice)| {
+        let shared = is_mutable_static(line).then_some(("static", false, STATIC));
+        there.chain(shared).map(move |(name, breaks, advice)| {
             let place = format!("{path}:{at}");
             Finding { breaks, place, what: name.to_owned(), advice }
         })
@@ -60,12 +77,17 @@ fn read(path: &str, text: &str) -> Vec<Finding> {
     named.collect()
 }
 
-/// A line without its comment.
+fn is_mutable_static(line: &str) -> bool {
+    let mut words = line.split_whitespace().skip_while(|word| word.starts_with("pub"));
+    words.next() == Some("static") && MUTABLE.iter().any(|name| line.contains(name))
+}
+
+/// Strips a line's comment.
 fn code(line: &str) -> &str {
     line.split_once("//").map_or(line, |(code, _)| code)
 }
 
-/// Whether a name stands in a line, and not as a part of a longer one.
+/// Returns whether a line has a name, and not as part of a longer one.
 fn has(line: &str, name: &str) -> bool {
     let word = |c: char| c.is_alphanumeric() || c == '_';
     line.match_indices(name)
@@ -84,16 +106,16 @@ mod tests {
     }
 
     #[test]
-    fn names_are_found_wherever_they_stand() {
+    fn every_use_of_a_name_is_found() {
         let text = "use tokio::fs;\n// tokio::process is no good\nuse tokio::process::Command;\n\
-            let last = file.metadata()?.modified()?;\nblock_in_place(|| block_in_place_of(1));\n\
+            pub static N: AtomicU8 = new();\nblock_in_place(|| block_in_place_of(1));\n\
             block_in_place(f);\n";
         let expected = [
             (true, "a.rs:3 tokio::process"),
             (true, "a.rs:3 process::Command"),
-            (false, "a.rs:4 modified()"),
-            (true, "a.rs:5 block_in_place"),
-            (true, "a.rs:6 block_in_place"),
+            (false, "a.rs:4 static"),
+            (false, "a.rs:5 block_in_place"),
+            (false, "a.rs:6 block_in_place"),
         ];
         assert_eq!(found(text), expected.map(|(breaks, what)| (breaks, what.to_owned())));
     }
@@ -101,7 +123,8 @@ mod tests {
     #[test]
     fn an_ordinary_service_has_nothing() {
         let text = "use std::collections::HashMap;\naxum::serve(listener, app).await?;\n\
-            tokio::select! {}\nlet set = tokio::task::JoinSet::new();\n";
+            tokio::select! {}\nlet set = tokio::task::JoinSet::new();\n\
+            let name: &'static Mutex<u8>;\nUnixListener::bind(path)?;\n";
         assert_eq!(found(text), []);
     }
 }
