@@ -2,7 +2,7 @@
 //! a new process, which a fork server makes from the same program.
 
 use crate::roles::{BEFORE, CASE, open, role};
-use crate::scenario::ServiceCase;
+use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::{Judgement, Trial};
 use crate::{KINDS, NAME, stage};
 use checkers::Verdict;
@@ -23,6 +23,10 @@ pub use crate::scenario::Service;
 
 /// How long a case's process may take after its deadline, to collect stacks or source lines.
 const REPORT_TIME: Duration = Duration::from_secs(60);
+/// A case gets the deadline once for each such span of virtual time in which faults are injected.
+const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
+/// The most that a case gets, as a multiple of the deadline.
+const MAX_DEADLINES: u32 = 10;
 /// The number of consecutive cases that may reach their deadline before the rest are not run.
 const MAX_TIMEOUTS: u32 = 3;
 
@@ -101,7 +105,7 @@ where
             stage::capture_logs();
         }
         let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
-            Ok(case) => stage::run(body, &case, recording, Some(deadline)),
+            Ok(case) => stage::run(body, &case, recording, Some(prolong(deadline, &case))),
             Err(error) => unknown(format!("the case cannot be read: {}", error.message())),
         };
         host.borrow_mut().send(&Answer { outcome, record })
@@ -113,6 +117,12 @@ where
         }
         host.borrow_mut().send(&Answer { outcome: died(status), record: Record::default() })?;
     }
+}
+
+/// Returns a case's limit in real time. A service's timers make a stretched case take longer.
+fn prolong(deadline: Duration, case: &ServiceCase) -> Duration {
+    let spans = case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs();
+    deadline.saturating_mul(spans.clamp(1, MAX_DEADLINES.into()) as u32)
 }
 
 /// Returns the outcome of a case whose process has died. Only a fault is the program's doing.
@@ -139,8 +149,8 @@ where
     Fut: Future<Output: Judgement>,
 {
     let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
-    let saved: explorer::Repro<ServiceCase> = toml::from_str(&text)
-        .map_err(|error| format!("{}: {}", path.display(), error.message()))?;
+    let saved = explorer::repro::parse(&AnyService, path, &text);
+    let saved = saved.map_err(|error| error.to_string())?;
     Ok(stage::run(body, &saved.case, false, None).0.verdict)
 }
 
@@ -183,7 +193,8 @@ impl Processes {
         let idle = if muted { None } else { lock(&self.idle).pop() };
         let worker = idle.map_or_else(|| self.start(self.limits.loud && !muted), Ok);
         let mut worker = worker.map_err(|why| format!("no process for a case: {why}"))?;
-        let answer = worker.ask(request, request.deadline.saturating_add(REPORT_TIME));
+        let longest = request.deadline.saturating_mul(MAX_DEADLINES);
+        let answer = worker.ask(request, longest.saturating_add(REPORT_TIME));
         let Answer { outcome, record } = answer.map_err(|silence| match silence {
             Silence::Deadline(time) => format!("the case's process did not answer within {time:?}"),
             Silence::Ended(how) => format!("the process that forks cases died ({how})"),

@@ -16,6 +16,10 @@ pub(crate) use std::process::exit;
 
 pub(crate) fn capture_logs() {}
 
+pub(crate) fn gaps() -> Vec<&'static str> {
+    Vec::new()
+}
+
 pub(crate) fn disable_aslr(_: &mut Command) {}
 
 pub(crate) fn fork_each(_: impl Fn() -> bool) -> std::io::Result<ExitStatus> {

@@ -1,11 +1,22 @@
 //! The parts of a trial's report that only services have.
 
-use crate::options;
+use crate::{NOT_EXERCISED, options, stage};
 use explorer::{Exhibit, Report};
 use world::{FaultKind, Happening};
 
 /// Starts the name under which a campaign counts the cases in which a `buggify` site fired.
 pub(crate) const BUGGIFY: &str = "$buggify ";
+
+/// Starts the name under which it counts the cases in which a node changed a path outside its disk.
+pub(crate) const STRAY_WRITE: &str = "$stray write ";
+/// The name under which it counts the cases in which a node wrote to a disk.
+pub(crate) const DISK_WRITE: &str = "$disk write";
+
+/// The maximum number of paths in a warning.
+const MAX_PATHS: usize = 5;
+/// The kinds of faults that can lose or refuse a write.
+const DISK_FAULTS: [FaultKind; 4] =
+    [FaultKind::PowerLoss, FaultKind::Reboot, FaultKind::FailedSync, FaultKind::FullDisk];
 
 /// The kinds of faults that must hit a call, each with the number of cases from which a miss in all
 /// of them is no longer chance.
@@ -22,6 +33,15 @@ const MUST_HIT: [(FaultKind, u64); 7] = [
 /// Returns the reasons why a campaign without a violation proves nothing.
 pub fn vacuous(report: &Report) -> Vec<String> {
     let mut reasons = Vec::new();
+    if let Some(warning) = stray_writes(report)
+        && !report.marks.contains_key(DISK_WRITE)
+        && DISK_FAULTS.iter().any(|kind| report.faults.contains_key(kind.name()))
+    {
+        reasons.push(format!(
+            "vacuous: disk faults hit nothing, because nodes wrote only {warning}; keep the \
+             service's data in that folder, or leave disk faults out of `faults`"
+        ));
+    }
     for (kind, enough) in MUST_HIT {
         let tally = report.faults.get(kind.name()).copied().unwrap_or_default();
         if tally.drawn >= enough && tally.effective == 0 {
@@ -51,12 +71,35 @@ pub fn coverage(report: &Report) -> Vec<String> {
     for (label, cases) in &report.marks {
         match label.strip_prefix(BUGGIFY) {
             Some(site) => sites.push(format!("{site:?} {cases}")),
+            None if label == DISK_WRITE || label.starts_with(STRAY_WRITE) => {}
             None => marks.push(format!("{label:?} {cases}")),
         }
     }
     let lists = [("marks    reached", marks), ("buggify  fired", sites)];
     let lists = lists.into_iter().filter(|(_, list)| !list.is_empty());
     lists.map(|(title, list)| format!("  {title} (cases): {}", list.join(", "))).collect()
+}
+
+/// Describes the paths outside their disks that nodes have changed. Returns `None` without any.
+pub(crate) fn stray_warning<'a>(paths: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut paths = paths.map(|path| format!("{path:?}"));
+    let shown: Vec<String> = paths.by_ref().take(MAX_PATHS).collect();
+    let more = if paths.next().is_some() { ", …" } else { "" };
+    (!shown.is_empty()).then(|| {
+        format!("outside `machine.folder()`, where no fault strikes: {}{more}", shown.join(", "))
+    })
+}
+
+fn stray_writes(report: &Report) -> Option<String> {
+    stray_warning(report.marks.keys().filter_map(|label| label.strip_prefix(STRAY_WRITE)))
+}
+
+/// Returns the lines that say what a campaign has not tested, on any host or on this one.
+pub fn limits(report: &Report) -> Vec<String> {
+    let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
+    let always = NOT_EXERCISED.map(|what| format!("  not exercised   {what}"));
+    let here = stage::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
+    stray.into_iter().chain(always).chain(here).collect()
 }
 
 /// Returns a note on a violation that the harness's shared statics could have caused.

@@ -34,13 +34,13 @@
 //! }
 //! ```
 //!
-//! A failed assertion is a finding too. So is a node that panics or exits, a test body that exceeds
-//! its virtual time, and a run that exceeds its real time.
+//! A failed assertion is a finding too. So is a node that panics or exits, and a test body that is
+//! stuck. A run that reaches a limit of the harness, such as its real time, is unknown.
 //!
-//! tokio, axum, hyper, reqwest and embedded databases run unchanged. In a trial, Tribunal replaces
-//! the C library's functions for time, randomness, sockets, files and threads, and answers them
-//! from the case's seed. `docs/services.md` in Tribunal's repository lists the faults and what is
-//! not simulated.
+//! tokio, axum, hyper, reqwest and embedded databases run unchanged. In a trial, a simulated kernel
+//! answers the system calls for time, randomness, sockets, files and threads from the case's seed.
+//! `docs/services.md` in Tribunal's repository lists the options, the faults and what is not
+//! simulated.
 //!
 //! Each case runs in a process of its own. A failing one is shrunk (faults, operations, nodes),
 //! saved below `tests/repros`, and run before all others from then on. `tribunal replay`, `view`
@@ -67,7 +67,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The settings that `#[tribunal::test]` collects.
+/// The settings that `#[tribunal::test]` collects, besides its [`Options`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Test {
     /// The test's path, starting with the crate's name.
@@ -315,7 +315,7 @@ fn judged(test: &Test, explored: &Explored) -> Told {
     lines.extend(explored.exhibit.as_ref().and_then(report::note));
     lines.push(tried(explored));
     lines.extend(report::coverage(report));
-    lines.extend(NOT_EXERCISED.map(|what| format!("  not exercised   {what}")));
+    lines.extend(report::limits(report));
     let text = lines.join("\n");
     Told { passes, text }
 }

@@ -18,8 +18,12 @@ mod trial;
 mod duplicates;
 #[path = "service/green.rs"]
 mod green;
+#[path = "service/limits.rs"]
+mod limits;
 #[path = "service/probes.rs"]
 mod probes;
+#[path = "service/schedules.rs"]
+mod schedules;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -27,6 +31,7 @@ use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -245,11 +250,11 @@ fn a_node_that_ends_is_a_finding() {
     wrong("service::a_node_that_ends_is_a_finding", life, found);
 }
 
-/// A run that never waits is ended from outside, with its process, and not made small.
+/// The limit in real time is the harness's, so reaching it is no violation.
 #[test]
-fn a_run_without_an_end_is_a_finding() {
-    let name = "service::a_run_without_an_end_is_a_finding";
-    let text = failure(&Test { seeds: 2, deadline_s: 1, ..named(name) }, async |trial: Trial| {
+fn a_run_without_an_end_is_unknown() {
+    let name = "service::a_run_without_an_end_is_unknown";
+    let text = failure(&Test { seeds: 1, deadline_s: 1, ..named(name) }, async |trial: Trial| {
         trial.node("spins").serve(count);
         let spin = async |_: Client, _: Ask| -> Result<u32, Failure> {
             loop {
@@ -259,7 +264,7 @@ fn a_run_without_an_end_is_a_finding() {
         trial.clients(1, asks, spin).await;
         Verdict::Holds
     });
-    assert!(text.contains("VIOLATED   livelock: the run did not end within 1s"), "{text}");
+    assert!(text.contains("UNKNOWN") && text.contains("real time"), "{text}");
 }
 
 /// A body that waits for what never comes is ended by the clock of the run.
@@ -275,16 +280,20 @@ fn a_body_without_an_end_is_a_finding() {
     assert!(text.contains("VIOLATED   no end"), "{text}");
 }
 
-/// What comes from outside of the run is noticed, for two runs of a case differ.
+/// `RDRAND` bypasses the simulation, so two runs of a case differ.
 #[test]
+#[cfg(target_arch = "x86_64")]
+#[expect(unsafe_code, reason = "an instruction that only some processors have")]
 fn nondeterminism_is_named() {
     let test = named("service::nondeterminism_is_named");
     let text = failure(&test, async |trial: Trial| {
         trial.node("counter").serve(count);
-        // The real kernel's number of this process.
         let ask = async |_: Client, _: Ask| {
-            let real = std::fs::read_link("/proc/self")?;
-            Ok::<_, Failure>(real.display().to_string().parse::<u32>()?)
+            assert!(is_x86_feature_detected!("rdrand"));
+            let mut random = 0;
+            // SAFETY: the processor has the instruction, as asserted above.
+            unsafe { std::arch::x86_64::_rdrand32_step(&mut random) };
+            Ok::<_, Failure>(random)
         };
         trial.clients(1, asks, ask).await;
         Verdict::Holds
@@ -419,26 +428,23 @@ fn clocks_differ() {
     assert!(text.contains("VIOLATED   slow"), "{text}");
 }
 
+/// The trial's process shares the test's standard error, which therefore ends when both have.
 #[test]
 fn a_killed_trial_leaves_nothing_behind() {
     let room = Path::new(env!("CARGO_TARGET_TMPDIR")).join("killed");
     let _gone = std::fs::remove_dir_all(&room);
     std::fs::create_dir_all(&room).expect("a folder");
-    let becomes = |empty: bool| {
-        (0..600).any(|_| {
-            std::thread::sleep(Duration::from_millis(50));
-            room.read_dir().expect("the folder").next().is_none() == empty
-        })
-    };
     let mut test = std::process::Command::new(std::env::current_exe().expect("this test"));
     test.args(["trial::what_is_acknowledged_is_there", "--exact"]);
     test.env("TMPDIR", &room).env("TRIBUNAL_SEEDS", "1000000");
-    let mut test = test.stdout(std::process::Stdio::null()).spawn().expect("it starts");
-    let began = becomes(false);
-    std::thread::sleep(Duration::from_secs(1));
+    let mut test = test.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut stderr = test.stderr.take().expect("a pipe");
+    std::thread::sleep(Duration::from_secs(2));
     test.kill().and_then(|()| test.wait()).expect("it ends");
-    assert!(began, "the trial made no folder");
-    assert!(becomes(true), "files are left in {}", room.display());
+    let (ended, end) = std::sync::mpsc::channel();
+    std::thread::spawn(move || ended.send(std::io::copy(&mut stderr, &mut std::io::sink())));
+    assert!(end.recv_timeout(Duration::from_secs(60)).is_ok(), "the trial is still running");
+    assert!(room.read_dir().expect("the folder").next().is_none(), "files are left");
 }
 
 /// A power loss can leave half a line at the end of the template's log.

@@ -13,7 +13,7 @@ use checkers::Verdict;
 use explorer::scenario::ConfigShrinker;
 use explorer::{Expected, Run, Scenario, Shape};
 use node::{Cx, Node, NodeId, RequestId};
-use proptest::strategy::Strategy;
+use proptest::strategy::{Just, Strategy};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use world::{Case, FaultKind, Faults};
@@ -138,6 +138,29 @@ impl Scenario for Service {
         self.groups.iter().all(fits)
             && case.nodes.iter().all(|node| self.group(&node.name).is_some())
             && case.calls.iter().all(|call| (self.workload.show)(&call.op).is_ok())
+    }
+
+    fn check(&self, _: &Run<Served>) -> Verdict {
+        Verdict::Unknown("a service runs on its own engine alone".into())
+    }
+}
+
+/// Accepts the saved cases of any service, to read one without running its test's body first.
+pub(crate) struct AnyService;
+
+impl Scenario for AnyService {
+    type Node = Served;
+
+    fn name(&self) -> String {
+        crate::NAME.to_owned()
+    }
+
+    fn op(&self) -> impl Strategy<Value = Data> {
+        Just(Data::Bool(false))
+    }
+
+    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
+        Just(Vec::new())
     }
 
     fn check(&self, _: &Run<Served>) -> Verdict {

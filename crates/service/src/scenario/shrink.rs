@@ -48,7 +48,7 @@ impl Choice for Preemption {
     fn of(event: &TraceEvent, nodes: usize) -> Option<Placed<Self>> {
         let client = event.node.0.checked_sub(nodes as u16);
         let node = if client.is_some() { 0 } else { event.node.index() };
-        Some((node, Self::parse(&event.text, client, event.incarnation.max(1))?))
+        Some((node, Self::parse(&event.text, client, event.nth)?))
     }
 }
 

@@ -5,6 +5,8 @@
 //! - `adversary`: injects the faults, and ends them at the heal
 //! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
+//! - `schedule`: preemptions
+//! - `limits`: shared statics, and writes outside the disks
 //! - `panics`: the panic hook
 //! - `probes`: `mark` and `buggify`
 //! - `logs`: the service's own `tracing` events
@@ -15,14 +17,16 @@ mod adversary;
 mod attempts;
 mod brief;
 mod clients;
+mod limits;
 mod logs;
 mod panics;
 mod probes;
 mod run;
+mod schedule;
 mod state;
 mod trace;
 
-pub(crate) use kernel::{disable_aslr, exit, fork_each};
+pub(crate) use kernel::{disable_aslr, exit, fork_each, gaps};
 pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
 pub(crate) use state::Stage;

@@ -77,9 +77,11 @@ pub(super) fn install() {
             let _owned = &guard;
             // A hook that exits would keep std's lock on the hook, so run it only if the node is
             // meant to go on.
-            if observe(info) {
-                inner(info);
-            }
+            kernel::uninterrupted(|| {
+                if observe(info) {
+                    inner(info);
+                }
+            });
         });
         HOOK.store(address(&hook), Ordering::Relaxed);
     }
@@ -132,12 +134,12 @@ pub(super) async fn supervise<T>(future: impl Future<Output = T>) -> Option<T> {
         let seen = panics().seen.iter().rev().find(|seen| seen.message == message).cloned();
         let panic = Panic { uncaught: true, message, ..seen.unwrap_or_default() };
         let refused = kernel::here().filter(|machine| control::was_refused(*machine));
-        match (Stage::current(), refused) {
+        kernel::uninterrupted(|| match (Stage::current(), refused) {
             (Some(stage), Some(machine)) if !panic.is_internal() => {
                 stage.exit_soon(machine, panic.text());
             }
             _ => fail(panic),
-        }
+        });
         Poll::Ready(None)
     })
     .await

@@ -17,7 +17,9 @@ pub(super) fn install() {
 /// Runs `action` with the calling thread's machine, if the thread is part of a run.
 fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
     match (kernel::here(), Stage::current()) {
-        (Some(machine), Some(stage)) => action(&mut stage.state(), machine),
+        (Some(machine), Some(stage)) => {
+            kernel::uninterrupted(|| action(&mut stage.state(), machine))
+        }
         _ => T::default(),
     }
 }

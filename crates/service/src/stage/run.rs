@@ -88,6 +88,7 @@ where
         let nodes = state.machines.iter().map(|machine| machine.id);
         let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
         record.events = logs::merge(brief(events), &machines);
+        state.warn_of_stray_writes(&mut record.events);
     }
     (outcome, record)
 }
@@ -95,7 +96,10 @@ where
 /// Returns the outcome of a run whose body has ended with `verdict`.
 fn conclude(state: &mut State, verdict: Verdict, recording: bool) -> Outcome {
     state.catch_up();
-    let mut verdict = state.wrong.take().unwrap_or(verdict);
+    state.mark_stray_writes();
+    state.preemptions = control::preemptions();
+    let verdict = state.wrong.take().unwrap_or(verdict);
+    let mut verdict = state.discount_statics(verdict);
     // Resolving symbols takes longer than most cases, so the shrinker's runs do without.
     if recording
         && let Verdict::Violated(anomaly) = &mut verdict

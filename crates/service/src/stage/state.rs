@@ -83,6 +83,10 @@ pub(super) struct State {
     pub(super) sent: u64,
     /// The index in the trace of each event that is a kernel record, and the record's number.
     pub(super) records: Vec<(usize, u64)>,
+    /// The index in the trace of each preemption.
+    pub(super) preempted: Vec<usize>,
+    /// The kernel's list of those preemptions, once the run has ended.
+    pub(super) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
     waiting: Vec<Waker>,
 }
 
@@ -140,6 +144,8 @@ impl Stage {
             steps: 0,
             sent: 0,
             records: Vec::new(),
+            preempted: Vec::new(),
+            preemptions: Vec::new(),
             waiting: Vec::new(),
         };
         for node in 0..state.names.len() {
@@ -149,6 +155,7 @@ impl Stage {
             let address = ip(state.client(client).index());
             state.clients.push(control::machine(address, &format!("client-{client}")));
         }
+        state.set_schedules();
         state.plan_all();
         Self(Arc::new(Mutex::new(state)))
     }
@@ -217,7 +224,7 @@ impl Stage {
             false => Builder::new_current_thread(),
         };
         if let Some(why) = block_on(runtime.worker_threads(2), async { life().await }) {
-            self.ended(id, &why);
+            kernel::uninterrupted(|| self.ended(id, &why));
         }
     }
 
@@ -351,7 +358,8 @@ impl State {
 
     /// Wakes every task that waits for the state to change.
     pub(super) fn stir(&mut self) {
-        self.waiting.drain(..).for_each(Waker::wake);
+        // A thread that is preempted here could be killed before it has woken them all.
+        kernel::uninterrupted(|| self.waiting.drain(..).for_each(Waker::wake));
     }
 
     /// Records a violation that the engine has found, unless there already is one.

@@ -4,6 +4,7 @@
 //! allocate differently, and a program that hashes addresses would behave differently in it.
 
 use super::state::State;
+use crate::report::DISK_WRITE;
 use kernel::{Activity, Record, control};
 use node::NodeId;
 use std::hash::Hash;
@@ -20,7 +21,7 @@ struct Noted {
 }
 
 impl State {
-    /// Adds an event to the digest and, when recording, to the trace.
+    /// Adds an event to the digest and to the trace.
     pub(super) fn note(
         &mut self,
         what: Happening,
@@ -56,7 +57,15 @@ impl State {
                 continue;
             };
             self.sent += u64::from(what == Happening::Send);
-            self.records.push((self.trace.events.as_ref().map_or(0, Vec::len), number));
+            let index = self.trace.events.as_ref().map_or(0, Vec::len);
+            self.records.push((index, number));
+            match activity {
+                Activity::Preempt => self.preempted.push(index),
+                Activity::Write if !self.marks.contains_key(DISK_WRITE) => {
+                    self.marks.insert(DISK_WRITE.to_owned(), 1);
+                }
+                _ => {}
+            }
             let noted = Noted { at, what, node, origin: None, peer };
             self.add(noted, &(&text, payload), || text.clone());
         }
@@ -65,6 +74,7 @@ impl State {
     /// Takes the events, each with the line of `package` that caused it. Call this after the run.
     pub(super) fn take_events(&mut self, package: &Path) -> Vec<TraceEvent> {
         let mut events = self.trace.events.take().unwrap_or_default();
+        self.describe_preemptions(&mut events);
         let lines = kernel::source_lines(package);
         for (index, number) in &self.records {
             if let Some(line) = lines.get(number) {

@@ -1,0 +1,59 @@
+//! Notices when a run has met a limit of the harness: shared statics, or files outside the disks.
+
+use super::state::State;
+use crate::report::{STRAY_WRITE, stray_warning};
+use checkers::Verdict;
+use kernel::control;
+use world::TraceEvent;
+
+/// The maximum number of stray paths to report for one case.
+const MAX_STRAY_PATHS: usize = 5;
+
+/// Parts of the errors with which libraries refuse to set a global a second time.
+const SET_TWICE: [&str; 5] = [
+    "global default trace dispatcher has already been set",
+    "SetLoggerError",
+    "logging system was already initialized",
+    "should not be called after logger initialized",
+    "GlobalPoolAlreadyInitialized",
+];
+
+impl State {
+    /// Turns a violation into an unknown verdict if a static that real processes would not share
+    /// has evidently caused it.
+    pub(super) fn discount_statics(&self, verdict: Verdict) -> Verdict {
+        let Verdict::Violated(anomaly) = &verdict else { return verdict };
+        let processes: u32 = self.machines.iter().map(|machine| machine.incarnation).sum();
+        let cause = if processes > 1 && SET_TWICE.iter().any(|it| anomaly.message.contains(it)) {
+            "a second process set a global that the first had set: use `try_init`"
+        } else if kernel::is_stuck_on_static() {
+            "a restarted node depends on a lock or a thread from before its crash: keep those in \
+             values that the node creates"
+        } else {
+            return verdict;
+        };
+        Verdict::Unknown(format!(
+            "the harness shares statics between machines and across crashes, and {cause} \
+             (the case ended with {anomaly})"
+        ))
+    }
+
+    /// Counts, like marks, the paths outside their folders that nodes have changed.
+    pub(super) fn mark_stray_writes(&mut self) {
+        let is_node = |id: &kernel::Id| self.machines.iter().any(|machine| machine.id == *id);
+        let stray = control::stray_writes().into_iter().filter(|(id, _)| is_node(id));
+        let labels = stray.map(|(_, path)| (format!("{STRAY_WRITE}{}", path.display()), 1));
+        self.marks.extend(labels.take(MAX_STRAY_PATHS));
+    }
+
+    /// Ends a story with a warning about those paths, if there are any.
+    pub(super) fn warn_of_stray_writes(&self, events: &mut Vec<TraceEvent>) {
+        let paths = self.marks.keys().filter_map(|label| label.strip_prefix(STRAY_WRITE));
+        if let (Some(warning), Some(last)) = (stray_warning(paths), events.last()) {
+            let mut event = TraceEvent { origin: None, peer: None, ..last.clone() };
+            event.node = node::NodeId(0);
+            event.set_log(format!("WARNING nodes wrote {warning}"));
+            events.push(event);
+        }
+    }
+}

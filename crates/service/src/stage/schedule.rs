@@ -1,0 +1,49 @@
+//! Passes a case's preemptions to the kernel, and describes those that have happened.
+
+use super::state::State;
+use crate::scenario::config::{Choices, Preemption};
+use kernel::{Schedule, control};
+use std::time::Duration;
+use world::{Happening, TraceEvent};
+
+impl State {
+    /// Sets the schedule of each node and client. Clients take theirs from the first node.
+    pub(super) fn set_schedules(&self) {
+        let Some(case) = &self.case else { return };
+        for (machine, node) in self.machines.iter().zip(&case.nodes) {
+            control::set_schedule(machine.id, schedule(&node.choices, None));
+        }
+        let Some(first) = case.nodes.first() else { return };
+        for (client, machine) in (0..).zip(&self.clients) {
+            control::set_schedule(*machine, schedule(&first.choices, Some(client)));
+        }
+    }
+
+    /// Gives each preemption's event its full address, from which the shrinker can list it.
+    pub(super) fn describe_preemptions(&self, events: &mut [TraceEvent]) {
+        let Some(case) = &self.case else { return };
+        // A story shows every fault, so only the few that a shrunk case lists are faults.
+        let listed = case.nodes.iter().all(|node| node.choices.preempt_one_in.is_none());
+        for (index, (_, it)) in self.preempted.iter().zip(&self.preemptions) {
+            let kernel::Preemption { incarnation, thread, call, after, delay } = *it;
+            let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
+            let full = Preemption { client: None, incarnation, thread, call, after, delay_us };
+            let event = &mut events[*index];
+            (event.text, event.nth) = (full.to_string(), incarnation);
+            event.what = if listed { Happening::Fault } else { Happening::Mark };
+        }
+    }
+}
+
+fn schedule(choices: &Choices, client: Option<u16>) -> Schedule {
+    let own = choices.preempt.iter().filter(|it| it.client == client);
+    let convert = |it: &Preemption| kernel::Preemption {
+        incarnation: it.incarnation.saturating_sub(1),
+        thread: it.thread,
+        call: it.call,
+        after: it.after,
+        delay: Duration::from_micros(it.delay_us),
+    };
+    let one_in = choices.preempt_one_in.unwrap_or(0);
+    Schedule { one_in, preemptions: own.map(convert).collect() }
+}

@@ -1,0 +1,63 @@
+//! A trial names the limits of the harness that it meets, and does not blame the service for them.
+
+use super::green::{once, reports};
+use super::{asks, count, counted};
+use std::sync::Mutex;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+use tribunal::Trial;
+use tribunal::prelude::Verdict;
+
+/// Runs a node that writes beside its folder, and also in it if `inside` is set.
+async fn writes_outside(trial: Trial, inside: bool, verdict: Verdict) -> Verdict {
+    let machine = trial.node("server");
+    let folder = machine.folder();
+    machine.serve(move |address| {
+        std::fs::write("/tmp/state", "x").expect("a file in the simulation");
+        if inside {
+            std::fs::write(folder.join("state"), "x").expect("a file on the disk");
+        }
+        count(address)
+    });
+    trial.clients(1, asks, counted).await;
+    verdict
+}
+
+reports!(disk_faults_need_writes_to_the_disk, {seeds: 12, faults: "power_loss"}, {},
+    |trial| writes_outside(trial, false, Verdict::Holds),
+    ["UNKNOWN   vacuous: disk faults hit nothing", "\"/tmp/state\""]);
+
+reports!(other_stray_writes_are_a_warning, {seeds: 12, faults: "power_loss"}, {},
+    |trial| writes_outside(trial, true, Verdict::Holds),
+    ["HOLDS", "warning  nodes wrote outside `machine.folder()`", "\"/tmp/state\""]);
+
+reports!(a_story_warns_of_stray_writes, {seeds: 1}, {},
+    |trial| writes_outside(trial, false, Verdict::violated("test", "always", "it fails")),
+    ["│ server: WARNING nodes wrote outside"]);
+
+reports!(a_logger_that_is_set_again_is_unknown, {seeds: 12, faults: "crash"}, {},
+    |trial| once(trial, async || tracing_subscriber::fmt().init()),
+    ["UNKNOWN   the harness shares statics", "`try_init`"]);
+
+reports!(a_static_lock_that_a_crash_leaves_locked_is_unknown, {seeds: 12, faults: "crash"}, {},
+    async |trial: Trial| {
+        static LOCK: Mutex<()> = Mutex::new(());
+        let machine = trial.node("server");
+        machine.serve(async |address| {
+            let _held = LOCK.lock();
+            count(address).await
+        });
+        trial.clients(1, asks, counted).await;
+        trial.heal().await;
+        sleep(Duration::from_millis(100)).await;
+        let connect = tokio::net::TcpStream::connect(machine.address());
+        match timeout(Duration::from_secs(5), connect).await {
+            Ok(Ok(_)) => Verdict::Holds,
+            _ => Verdict::violated("test", "silent", "the server does not listen"),
+        }
+    },
+    ["UNKNOWN   the harness shares statics", "a lock or a thread"]);
+
+reports!(a_child_process_is_unknown, {seeds: 1}, {},
+    |trial| once(trial, async || drop(std::process::Command::new("true").status())),
+    ["UNKNOWN", "not simulated"]);

@@ -1,0 +1,70 @@
+//! The case chooses the order of threads, and shrinking keeps only the preemptions that matter.
+
+use super::green::{once, reports};
+use super::{asks, named, told};
+use std::sync::Mutex;
+use std::thread;
+use std::time::Instant;
+use tribunal::Trial;
+use tribunal::prelude::Verdict;
+use tribunal::service::Test;
+
+/// Two threads add to a counter. With `bug`, each releases the lock between its read and its write.
+fn add_twice(bug: bool) {
+    let count = Mutex::new(0);
+    let add = || {
+        for _ in 0..20 {
+            let guard = count.lock().expect("no panic");
+            let (read, held) = (*guard, (!bug).then_some(guard));
+            let _stamp = Instant::now();
+            *held.unwrap_or_else(|| count.lock().expect("no panic")) = read + 1;
+        }
+    };
+    thread::scope(|scope| drop([scope.spawn(add), scope.spawn(add)]));
+    assert_eq!(count.into_inner().ok(), Some(40), "an update is lost");
+}
+
+#[test]
+fn a_race_is_found_and_shrunk_to_its_preemptions() {
+    let test = named("service::schedules::a_race_is_found_and_shrunk_to_its_preemptions");
+    let test = Test { faults: "pause", violated: true, shrink: true, ..test };
+    let text = told(&test, |trial| once(trial, async || add_twice(true)));
+    assert!(text.contains("an update is lost") && text.contains("1 op, 0 faults"), "{text}");
+    assert!((1..=2).contains(&text.matches("FAULT preempt thread").count()), "{text}");
+}
+
+reports!(correct_locking_holds, {faults: "pause,crash"}, {},
+    |trial| once(trial, async || add_twice(false)),
+    ["HOLDS"]);
+
+reports!(clients_are_preempted_too, {faults: "pause", shrink: true, calls: 1}, {},
+    async |trial: Trial| {
+        trial.node("server").serve(super::count);
+        trial.clients(1, asks, async |_, _| {
+            add_twice(true);
+            Ok(())
+        }).await;
+        Verdict::Holds
+    },
+    ["an update is lost", "FAULT preempt thread"]);
+
+reports!(threads_start_in_any_order, {faults: "pause"}, {},
+    |trial| once(trial, async || {
+        let order = Mutex::new(Vec::new());
+        thread::scope(|scope| {
+            scope.spawn(|| order.lock().expect("no panic").push(1));
+            scope.spawn(|| order.lock().expect("no panic").push(2));
+        });
+        assert_eq!(order.into_inner().ok(), Some(vec![1, 2]), "another order");
+    }),
+    ["VIOLATED", "another order"]);
+
+reports!(tasks_start_in_any_order, {faults: "pause"}, {multi_thread: true},
+    |trial| once(trial, async || {
+        let (sender, receiver) = std::sync::mpsc::channel();
+        for (number, sender) in [(1, sender.clone()), (2, sender)] {
+            tokio::spawn(async move { sender.send(number) });
+        }
+        assert!(receiver.iter().eq([1, 2]), "another order");
+    }),
+    ["VIOLATED", "another order"]);
