@@ -105,7 +105,12 @@ where
             stage::capture_logs();
         }
         let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
-            Ok(case) => stage::run(body, &case, recording, Some(prolong(deadline, &case))),
+            Ok(case) => {
+// A recorded run also collects stacks. If it timed out, a failure would seem not to repeat.
+let extra = if recording { REPORT_TIME / 2 } else { Duration::ZERO };
+let deadline = prolong(deadline, &case).saturating_add(extra);
+stage::run(body, &case, recording, Some(deadline))
+}
             Err(error) => unknown(format!("the case cannot be read: {}", error.message())),
         };
         host.borrow_mut().send(&Answer { outcome, record })

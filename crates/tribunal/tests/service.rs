@@ -173,7 +173,7 @@ fn every_kind_of_fault_meets_calls() {
                     tokio::spawn(async move {
                         loop {
                             let _full = File::create(&log).and_then(|f| f.sync_all());
-                            tokio::time::sleep(Duration::from_millis(5)).await;
+                            tokio::time::sleep(Duration::from_millis(25)).await;
                         }
                     });
                     count(address).await
