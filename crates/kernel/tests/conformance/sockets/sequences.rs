@@ -1,4 +1,5 @@
-//! Seeded random sequences of nonblocking calls. `CONFORMANCE_SEQUENCES` sets their number.
+//! Seeded random sequences of nonblocking calls. `CONFORMANCE_SEQUENCES` sets their number, and
+//! `CONFORMANCE_FIRST_SEED` the seed of the first.
 
 use super::sys::{self, Fd, Name};
 use super::{Log, pause};
@@ -10,6 +11,8 @@ use std::path::Path;
 use std::rc::Rc;
 
 const STEPS: usize = 60;
+/// Marks the data of an edge-triggered registration.
+const EDGE: u64 = 0x100;
 /// The number of sequences that share a simulation.
 const BATCH: u64 = 50;
 
@@ -40,6 +43,8 @@ const THEMES: &[&[Kind]] = &[
 struct File {
     /// Counts the descriptors of the sequence, since their real numbers vary.
     label: u64,
+    /// The label of the descriptor that this one duplicates, or its own.
+    origin: u64,
     kind: Kind,
     fd: Fd,
     /// Whether it is a TCP socket that has stopped listening, or whose connection has failed.
@@ -56,6 +61,10 @@ struct Sequence {
     reserved: Vec<Fd>,
     /// Duplicates get ever higher numbers. Epoll would notice a reused one, and reuse varies.
     last_duplicate: i32,
+    /// The TCP sockets that have sent a FIN. The edge from its acknowledgement may be late.
+    half_closed: Vec<u64>,
+    /// The number of Unix datagrams sent. Hosts differ in how many they queue beyond ten.
+    datagrams: usize,
 }
 
 fn summary(bytes: &[u8]) -> (usize, Option<u8>, Option<u8>) {
@@ -65,6 +74,12 @@ fn summary(bytes: &[u8]) -> (usize, Option<u8>, Option<u8>) {
 /// Versions of Linux disagree on which error comes first for a send on such a socket.
 fn lacks_destination(kind: Kind, fd: &Fd) -> bool {
     kind == Kind::Unix(SOCK_DGRAM) && fd.peer().is_err()
+}
+
+/// Counts a send, and returns whether it is one Unix datagram too many.
+fn exceeds_queue(kind: Kind, datagrams: &mut usize) -> bool {
+    *datagrams += usize::from(kind == Kind::Unix(SOCK_DGRAM));
+    *datagrams > 10
 }
 
 fn is_unconnected(fd: &Fd) -> bool {
@@ -78,7 +93,13 @@ impl Sequence {
 
     fn add(&mut self, kind: Kind, fd: Fd) -> u64 {
         self.opened += 1;
-        self.files.push(File { label: self.opened, kind, fd, spent: Rc::default() });
+        self.files.push(File {
+            label: self.opened,
+            origin: self.opened,
+            kind,
+            fd,
+            spent: Rc::default(),
+        });
         self.opened
     }
 
@@ -146,8 +167,8 @@ impl Sequence {
             _ => self.pick(&[0, 1, 7, 100, 500]),
         };
         let first = self.dice.bits() as u8;
-        let mut bytes = vec![first; len];
-        bytes.iter_mut().take(500).zip(0..).for_each(|(byte, at)| *byte ^= (at % 251) as u8);
+        let mut bytes = [0, 1, 2, 3, 4, 5, 6].map(|at| first ^ at).repeat(len / 7 + 1);
+        bytes.truncate(len);
         bytes
     }
 
@@ -180,17 +201,21 @@ impl Sequence {
             File { kind: Kind::Epoll, fd, label, .. } => (fd, *label),
             _ => (&self.epoll, 0),
         };
-        let File { fd, label, .. } = &self.files[index];
+        let File { fd, origin, .. } = &self.files[index];
         match choice {
-            0..4 if lacks_destination(kind, fd) => "skip".to_owned(),
+            0..4 if lacks_destination(kind, fd) || exceeds_queue(kind, &mut self.datagrams) => {
+                "skip".to_owned()
+            }
             0..4 => format!("write {} = {:?}", bytes.len(), fd.write(&bytes)),
             4..8 => format!("read {len} = {:?}", fd.read(len).map(|bytes| summary(&bytes))),
             8..12 => {
-                let result = epoll.control(operation, fd, interest, *label);
+                let data = origin | if interest & EPOLLET != 0 { EDGE } else { 0 };
+                let result = epoll.control(operation, fd, interest, data);
                 format!("epoll_ctl on {on}, {operation}, {interest:#x} = {result:?}")
             }
             12..16 => {
                 let mut events = epoll.events(64, 0).unwrap();
+                events.retain(|(data, _)| !self.half_closed.contains(&(data ^ EDGE)));
                 events.sort_unstable();
                 format!("epoll_wait on {on} = {events:x?}")
             }
@@ -202,8 +227,8 @@ impl Sequence {
                 let copy = fd.fcntl(F_DUPFD, self.last_duplicate + 1).map(sys::own).unwrap();
                 self.last_duplicate = copy.raw();
                 self.opened += 1;
-                let spent = self.files[index].spent.clone();
-                self.files.push(File { label: self.opened, kind, fd: copy, spent });
+                let (origin, spent) = (*origin, self.files[index].spent.clone());
+                self.files.push(File { label: self.opened, origin, kind, fd: copy, spent });
                 format!("dup = {}", self.opened)
             }
             _ => {
@@ -218,7 +243,7 @@ impl Sequence {
         let len = self.pick(&[0, 1, 50, 1000]);
         let flags = self.pick(&[0, 0, MSG_PEEK, MSG_TRUNC, MSG_WAITALL]);
         let how = self.pick(&[SHUT_RD, SHUT_WR, SHUT_WR, SHUT_RDWR]);
-        let File { fd, spent, .. } = &self.files[index];
+        let File { fd, spent, origin, .. } = &self.files[index];
         let is_tcp = matches!(kind, Kind::Tcp(_));
         let bind = || match kind {
             Kind::Tcp(ip) | Kind::Udp(ip) => fd.bind(&Name::inet(ip, 0)),
@@ -237,6 +262,7 @@ impl Sequence {
                 let result = fd.accept(SOCK_NONBLOCK);
                 format!("accept = {:?}", result.map(|(fd, peer)| (self.add(kind, fd), peer)))
             }
+            (9..12, _) if exceeds_queue(kind, &mut self.datagrams) => "skip".to_owned(),
             (9 | 10, Some((to, name))) => {
                 format!("send {} to {to} = {:?}", bytes.len(), fd.send(&bytes, Some(&name), &[]))
             }
@@ -251,6 +277,7 @@ impl Sequence {
                     spent.get()
                         || is_tcp && how != SHUT_WR && fd.get(SOL_SOCKET, SO_ACCEPTCONN) == Ok(1),
                 );
+                self.half_closed.extend((is_tcp && how != SHUT_RD).then_some(origin));
                 format!("shutdown {how} = {:?}", fd.shutdown(how))
             }
             (14, _) => format!("error = {:?}", fd.error()),
@@ -275,6 +302,8 @@ fn run(seed: u64, millis: u64) -> Log {
         epoll: sys::epoll(),
         reserved: Vec::new(),
         last_duplicate: 500,
+        half_closed: Vec::new(),
+        datagrams: 0,
     };
     let theme = sequence.pick(THEMES);
     let step = |_| {
@@ -287,10 +316,12 @@ fn run(seed: u64, millis: u64) -> Log {
 
 #[test]
 fn random_sequences_give_the_same_results() {
-    let count = std::env::var("CONFORMANCE_SEQUENCES").map_or(400, |count| count.parse().unwrap());
+    let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let start: u64 = setting("CONFORMANCE_FIRST_SEED", 0);
+    let end = start + setting("CONFORMANCE_SEQUENCES", 400);
     let mut failures = Vec::new();
-    for first in (0..count).step_by(BATCH as usize) {
-        let seeds = first..count.min(first + BATCH);
+    for first in (start..end).step_by(BATCH as usize) {
+        let seeds = first..end.min(first + BATCH);
         let batch = seeds.clone();
         let logs = simulated(move |_| batch.map(|seed| run(seed, 0)).collect::<Vec<_>>());
         for (seed, model) in seeds.zip(logs.unwrap_or_else(|halt| panic!("{halt}"))) {
