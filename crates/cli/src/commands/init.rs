@@ -120,7 +120,9 @@ fn manifest(template: &str, tribunal: &Source) -> String {
     let text =
         TEMPLATE_SOURCES.iter().fold(template.to_owned(), |it, old| it.replace(old, &source));
     match tribunal {
-        Source::Version(..) => text.replace("\ncli = ", "\ntribunal-cli = "),
+        Source::Version(..) => ["cli", "kernel", "service"].iter().fold(text, |text, name| {
+            text.replace(&format!("\n{name} = "), &format!("\ntribunal-{name} = "))
+        }),
         Source::Path(_) | Source::Git(..) => text,
     }
 }

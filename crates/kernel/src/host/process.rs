@@ -71,6 +71,7 @@ pub fn exit(status: i32) -> ! {
 pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     const MORE: i32 = 100;
     io::stdout().flush()?;
+    super::simulation::prepare(&crate::Config::default());
     loop {
         // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock that
         // another thread held could only block it.

@@ -88,7 +88,8 @@ pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Res
     Ok(result.expect("the first thread has ended").unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
-fn prepare(config: &Config) {
+/// Sets the process up for a simulation. Most of this is done only once.
+pub(super) fn prepare(config: &Config) {
     static TUNE_MALLOC: Once = Once::new();
     // SAFETY: `mallopt` only sets parameters. With these, `malloc` never opens a file while it holds
     // a lock, and its addresses do not depend on the number of cores.
