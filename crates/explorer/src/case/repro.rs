@@ -46,7 +46,7 @@ pub struct Repro<C> {
     pub message: String,
     /// The digest of the run, in hexadecimal. It changes only if the code does.
     pub digest: String,
-    /// The version of Tribunal that wrote it.
+    /// The version of Tribunal that wrote it. For a service, this includes the kernel's revision.
     pub tribunal: String,
     /// The engine, unless it is the heap engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -148,12 +148,23 @@ impl<C> Repro<C> {
             || anomaly.signature() == signature::current(&self.signature, &self.message)
     }
 
+    /// Returns whether the case was saved before its engine's simulation was last corrected. If it
+    /// now passes, that need not mean that its bug is fixed.
+    pub(crate) fn predates_engine(&self) -> bool {
+        !self.tribunal.ends_with(revision(self.engine.as_deref()))
+    }
+
     /// Converts the case, and keeps the other fields.
     pub(crate) fn map<D, E>(self, to: impl FnOnce(C) -> Result<D, E>) -> Result<Repro<D>, E> {
         let Self { version, status, signature, message, digest, tribunal, engine, case } = self;
         let case = to(case)?;
         Ok(Repro { version, status, signature, message, digest, tribunal, engine, case })
     }
+}
+
+/// Returns the revision of an engine's simulation, as build metadata for [`Repro::tribunal`].
+fn revision(engine: Option<&str>) -> &'static str {
+    if engine == Some("service") { "+kernel.2" } else { "" }
 }
 
 impl<C: Serialize> Repro<C> {
@@ -171,10 +182,11 @@ impl<C: Serialize> Repro<C> {
         }
     }
 
-    /// Sets the engine.
+    /// Sets the engine, and records the revision of its simulation.
     #[must_use]
     pub fn on(self, engine: Option<&str>) -> Self {
-        Self { engine: engine.map(str::to_owned), ..self }
+        let tribunal = [env!("CARGO_PKG_VERSION"), revision(engine)].concat();
+        Self { engine: engine.map(str::to_owned), tribunal, ..self }
     }
 
     /// Serializes the repro as TOML.

@@ -1,18 +1,27 @@
-//! Moves placed faults whose trigger no longer occurs because the code has changed.
+//! Restores a saved case that has drifted, because the code or the simulation has changed.
 
 use crate::case::erased::AnyCase;
-use crate::case::repro::{self, Repro, ReproError};
+use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::case::text;
+use node::Dice;
 use std::path::Path;
-use world::{Edge, Place};
+use std::time::Duration;
+use world::{Edge, Place, Seed};
+
+/// The number of similar cases in which a bug from an earlier simulation is looked for.
+const SIMILAR_CASES: u64 = 2000;
 
 /// Returns the text of a repro with its missed faults moved.
 pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<String, ReproError> {
     let mut repro = repro::parse_any(runner.scenario(), path, text)?;
     place_again(runner, &mut repro);
+    if repro.status == Status::Open && repro.predates_engine() {
+        search_nearby(runner, &mut repro);
+    }
     repro.digest = repro::hex(runner.judge(&repro.case).digest);
-    let written = repro.map(|case| text::CaseFile::new(&case)).and_then(|repro| repro.to_text());
+    let written = repro.map(|case| text::CaseFile::new(&case));
+    let written = written.and_then(|repro| repro.on(runner.engine_name()).to_text());
     written.map_err(|reason| ReproError::Text { path: path.to_owned(), reason })
 }
 
@@ -39,6 +48,31 @@ fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
         if let Some(case) = striking {
             repro.case = case;
         }
+    }
+}
+
+/// Looks for the saved signature with other seeds, and with timed faults moved a little. The first
+/// case tried is the saved one.
+fn search_nearby(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
+    let vary = |attempt| {
+        let (mut case, mut dice) = (repro.case.clone(), Dice::new(attempt));
+        case.seed = Seed(dice.bits());
+        // Shifts range from microseconds to about a tenth of a second.
+        let range = 1 << dice.below(18);
+        for fault in &mut case.faults {
+            if let Place::At(at) = &mut fault.place {
+                let moved = *at + Duration::from_micros(dice.below(2 * range));
+                *at = moved.saturating_sub(Duration::from_micros(range)).min(case.heal_at);
+            }
+        }
+        case
+    };
+    let fails =
+        |case: &AnyCase| runner.judge(case).verdict.anomaly().is_some_and(|a| repro.matches(a));
+    if let Some(case) =
+        [repro.case.clone()].into_iter().chain((0..SIMILAR_CASES).map(vary)).find(fails)
+    {
+        repro.case = case;
     }
 }
 

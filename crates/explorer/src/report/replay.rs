@@ -131,6 +131,11 @@ fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replay
             anomaly.signature()
         )),
         Verdict::Unknown(why) => Replayed::Drifted(format!("undecided: {why}")),
+        Verdict::Holds if repro.status == Status::Open && repro.predates_engine() => {
+            Replayed::Drifted(
+                "it was saved under an earlier simulated kernel, and passes now".into(),
+            )
+        }
         Verdict::Holds => match record.missed.first() {
             None => Replayed::Passes,
             Some(fault) => Replayed::Drifted(format!(

@@ -3,6 +3,7 @@
 use super::raw;
 use std::io::{self, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, ExitStatus};
 use std::sync::mpsc;
 
@@ -80,7 +81,9 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
             // SAFETY: this only requests a signal for when the parent dies.
             unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
             occupy_main_arena();
-            let status = if job() { MORE } else { 0 };
+            // A panic must not unwind into the parent's copy of the stack.
+            let status =
+                catch_unwind(AssertUnwindSafe(&job)).map_or(70, |more| MORE * i32::from(more));
             // A coverage build writes its counters in an exit handler.
             if std::env::var_os("LLVM_PROFILE_FILE").is_some() {
                 exit(status);
