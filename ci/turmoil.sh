@@ -14,7 +14,7 @@ cd "$copy"
 cargo add --quiet --dev turmoil@0.7.2 --features unstable-fs
 sed -e 's/use std::fs::/use turmoil::fs::shim::std::fs::/' -e 's/use tokio::net::/use turmoil::net::/' \
   -e 's/path.try_exists()?/fs::exists(\&path)/' -e 's/File::open(folder)?.sync_all()/fs::sync_dir(folder)/' \
-  src/lib.rs > ported.rs
+  -e '/^\/\/!/d' src/lib.rs > ported.rs
 sed -i "s/seeds = 200/seeds = $CASES/" tests/trial.rs
 cargo test --no-run --test trial --test turmoil
 

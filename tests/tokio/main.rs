@@ -1,10 +1,10 @@
 //! A trial that runs the one of tokio's tests that `TOKIO_TEST` names, on a simulated machine.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tribunal::prelude::{Just, Verdict};
 use tribunal::Trial;
+use tribunal::prelude::{Just, Verdict};
 
 // Declares tokio's test files, in which `run.py` has registered each test.
 include!("modules.rs");

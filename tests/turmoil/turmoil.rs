@@ -1,7 +1,9 @@
 //! The service template's trial on turmoil, for `ci/turmoil.sh`: three clients, a crash and a
 //! partition within two seconds, and the same checker.
 
+use std::cell::RefCell;
 use std::path::Path;
+use std::rc::Rc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tribunal::checkers::models::{Register, RegisterOp, RegisterRet};
@@ -11,10 +13,12 @@ use tribunal::node::Dice;
 
 // The template's `src/lib.rs`, with turmoil's sockets and files.
 #[expect(dead_code, reason = "only the correct server is measured")]
-#[path = "../ported.rs"]
-mod ported;
+mod ported {
+    include!("../ported.rs");
+}
 
-type Events = std::rc::Rc<std::cell::RefCell<Vec<Event<(u64, RegisterOp<Option<u32>>), RegisterRet<Option<u32>>>>>>;
+type Op = (u64, RegisterOp<Option<u32>>);
+type Events = Rc<RefCell<Vec<Event<Op, RegisterRet<Option<u32>>>>>>;
 
 const CLIENTS: u16 = 3;
 
@@ -40,7 +44,10 @@ fn run(seed: u64, calls: u64) {
     let (mut dice, events) = (Dice::new(seed), Events::default());
     for id in 0..CLIENTS {
         let calls = (u32::from(id)..calls as u32).step_by(CLIENTS.into()).collect();
-        sim.client(format!("client-{id}"), client(id, calls, Dice::new(dice.bits()), events.clone()));
+        sim.client(
+            format!("client-{id}"),
+            client(id, calls, Dice::new(dice.bits()), events.clone()),
+        );
     }
     let (crash, cut) = (dice.below(1800), dice.below(1800));
     for tick in 0.. {

@@ -89,8 +89,8 @@ pub(super) fn guarded<T>(model: impl FnOnce() -> T) -> Result<T, Reason> {
 /// # Safety
 /// `action.handler` must be a signal handler that can run here.
 unsafe fn run_handler(signal: i32, action: Action) {
-    // SAFETY: all zeros is a valid `siginfo_t` and `ucontext_t`. A handler without `SA_SIGINFO` takes
-    // only the signal, and the calling conventions let it ignore the other arguments.
+    // SAFETY: all zeros is a valid `siginfo_t` and `ucontext_t`. A handler without `SA_SIGINFO`
+    // takes only the signal, and the calling conventions let it ignore the other arguments.
     unsafe {
         let (mut info, mut context): (libc::siginfo_t, libc::ucontext_t) = std::mem::zeroed();
         info.si_signo = signal;

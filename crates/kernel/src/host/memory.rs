@@ -28,8 +28,8 @@ impl Memory for LocalMemory {
         if !into.is_empty() {
             check(address, into.len())?;
             let from = ptr::with_exposed_provenance(address.0);
-            // SAFETY: handlers read only what Linux would, so `new`'s caller vouches for the source.
-            // `into` is the kernel's own, and no other simulated thread is running.
+            // SAFETY: handlers read only what Linux would, so `new`'s caller vouches for the
+            // source. `into` is the kernel's own, and no other simulated thread is running.
             unsafe { ptr::copy_nonoverlapping(from, into.as_mut_ptr(), into.len()) };
         }
         Ok(())

@@ -74,8 +74,8 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     io::stdout().flush()?;
     super::simulation::prepare(&crate::Config::default());
     loop {
-        // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock that
-        // another thread held could only block it.
+        // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock
+        // that another thread held could only block it.
         let child = unsafe { libc::fork() };
         if child == 0 {
             // SAFETY: this only requests a signal for when the parent dies.

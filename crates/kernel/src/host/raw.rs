@@ -12,7 +12,8 @@ macro_rules! real {
         static ADDRESS: AtomicPtr<libc::c_void> = AtomicPtr::new(std::ptr::null_mut());
         let mut address = ADDRESS.load(Relaxed);
         if address.is_null() {
-            address = libc::dlsym(libc::RTLD_NEXT, concat!(stringify!($name), "\0").as_ptr().cast());
+            let name = concat!(stringify!($name), "\0");
+            address = libc::dlsym(libc::RTLD_NEXT, name.as_ptr().cast());
             assert!(!address.is_null(), concat!("the C library has no ", stringify!($name)));
             ADDRESS.store(address, Relaxed);
         }

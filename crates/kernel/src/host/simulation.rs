@@ -91,8 +91,8 @@ pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Res
 /// Sets the process up for a simulation. Most of this is done only once.
 pub(super) fn prepare(config: &Config) {
     static TUNE_MALLOC: Once = Once::new();
-    // SAFETY: `mallopt` only sets parameters. With these, `malloc` never opens a file while it holds
-    // a lock, and its addresses do not depend on the number of cores.
+    // SAFETY: `mallopt` only sets parameters. With these, `malloc` never opens a file while it
+    // holds a lock, and its addresses do not depend on the number of cores.
     TUNE_MALLOC.call_once(|| unsafe {
         libc::mallopt(libc::M_ARENA_MAX, 256);
         libc::mallopt(libc::M_TRIM_THRESHOLD, i32::MAX);
@@ -139,7 +139,8 @@ unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t,
 /// Makes hand-offs cheap for this thread and its descendants. They cost several times more across
 /// cores, and twice as much if the woken thread preempts the waker before that has parked.
 fn stay_on_this_core() {
-    // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is harmless.
+    // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is
+    // harmless.
     unsafe {
         let (mut cores, parameters): (libc::cpu_set_t, libc::sched_param) = std::mem::zeroed();
         if let Ok(core @ ..1024) = usize::try_from(libc::sched_getcpu()) {
@@ -188,8 +189,8 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
         Reason::Failure(what) => what,
         Reason::Deadlock => "deadlock: every thread waits, and no timer is set".to_owned(),
         Reason::TooSlow => format!(
-            "the case has not ended within {deadline:?} of real time, though its threads still make \
-             system calls: it is busy, or needs a longer `deadline_s`"
+            "the case has not ended within {deadline:?} of real time, though its threads still \
+             make system calls: it is busy, or needs a longer `deadline_s`"
         ),
         Reason::Stuck => {
             let blocked = is_blocked(running);

@@ -2,6 +2,7 @@
 
 use super::raw::{self, Gate, real};
 use super::simulation::{Reason, halt};
+use super::stacks::{self, object_at};
 use crate::machine::Id;
 use crate::scheduler::{Channel, Status, ThreadId};
 use crate::state::Kernel;
@@ -129,7 +130,7 @@ impl Locked {
         if !self.kernel.preempt(current(), after) {
             return self;
         }
-        super::stacks::remember(&self.kernel, logged);
+        stacks::remember(&self.kernel, logged);
         self.switch()
     }
 
@@ -271,7 +272,8 @@ fn finish_in_round(round: usize) {
     }
     let key = *KEY.get_or_init(|| {
         let mut key = 0;
-        // SAFETY: the pointer is to a local key, and the destructor ignores what its value points to.
+        // SAFETY: the pointer is to a local key, and the destructor ignores what its value points
+        // to.
         let error = unsafe { libc::pthread_key_create(&raw mut key, Some(destructor)) };
         assert_eq!(error, 0, "a thread-local key is available");
         key
@@ -356,7 +358,7 @@ pub fn is_stuck_on_static() -> bool {
             let thread = &scheduler.threads[id];
             kernel.machines[thread.machine.0].incarnation > 0
                 && thread.futex_value == CONTENDED
-                && matches!(channel, Channel::Futex(word) if super::stacks::object_at(word.0).is_some())
+                && matches!(channel, Channel::Futex(word) if object_at(word.0).is_some())
         };
         scheduler.woke_killed || scheduler.waiters.iter().any(waits_for_lock)
     })

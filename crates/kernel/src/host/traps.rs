@@ -42,7 +42,8 @@ pub(super) fn prepare(wanted: bool) {
     if enabled {
         // SAFETY: both signals are synchronous, and the handlers pass on what is not theirs.
         INSTALLED.get_or_init(|| unsafe {
-            // A thread can wait inside the handler for good, or trap again from a handler of its own.
+            // A thread can wait inside the handler for good, or trap again from a handler of its
+            // own.
             raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
             let ours = raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
             Installed {
@@ -60,8 +61,8 @@ pub(super) fn enable_on_this_thread() {
     let Some(installed) = INSTALLED.get().filter(|_| are_enabled()) else { return };
     let selector = SELECTOR.with(|selector| selector.as_ptr()) as usize;
     let start = installed.trampoline;
-    // SAFETY: the selector lives as long as this thread, and is always 0 or 1. The handlers for both
-    // kinds of traps are installed.
+    // SAFETY: the selector lives as long as this thread, and is always 0 or 1. The handlers for
+    // both kinds of traps are installed.
     unsafe {
         let dispatch = [PR_SET_SYSCALL_USER_DISPATCH, 1, start, TRAMPOLINE_LEN, selector, 0];
         raw::syscall(libc::SYS_prctl, dispatch);

@@ -22,7 +22,11 @@ mod numbers {
 macro_rules! table {
     ($($(#[$legacy:ident])? $number:ident => $handler:expr,)*) => {
         /// Makes one attempt at a system call.
-        pub(crate) fn dispatch(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -> SysResult {
+        pub(crate) fn dispatch(
+            call: &mut Call<'_>,
+            number: i64,
+            registers: [usize; 6],
+        ) -> SysResult {
             match number {
                 $($(#[cfg(target_arch = "x86_64")] #[cfg_attr(any(), $legacy)])?
                 numbers::$number => $handler.handle(call, registers),)*

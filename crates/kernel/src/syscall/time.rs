@@ -87,9 +87,10 @@ fn read(call: &mut Call<'_>, clock: i32) -> SysResult<u64> {
             call.kernel.uses.clock |= counts;
             Ok(call.machine().monotonic(now))
         }
-        // Negative ids are the CPU clocks of particular threads. Computing takes no virtual time, so
-        // there is nothing better to report than the time that has passed.
-        libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID | ..0 => Ok(now),
+        // Negative ids are the CPU clocks of particular threads. Computing takes no virtual time,
+        // so there is nothing better to report than the time that has passed.
+        libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Ok(now),
+        _ if clock < 0 => Ok(now),
         _ => fail(libc::EINVAL),
     }
 }

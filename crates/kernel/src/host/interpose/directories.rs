@@ -94,15 +94,16 @@ replace! {
 
     fn closedir(inside, stream: *mut Stream) -> c_int {
         drop(inside);
-        // SAFETY: `stream_of` made it from a box, and the caller gives up both it and its descriptor.
+        // SAFETY: `stream_of` made it from a box, and the caller gives up both it and its
+        // descriptor.
         unsafe { libc::close(Box::from_raw(stream).fd) }
     }
 
     fn realpath(inside, path: *const c_char, resolved: *mut c_char) -> *mut c_char {
         drop(inside);
         let mut target = [0; libc::PATH_MAX as usize];
-        // SAFETY: `path` is a string, and `resolved` is null or has `PATH_MAX` bytes. `readlink` leaves
-        // the last byte of `target` zero.
+        // SAFETY: `path` is a string, and `resolved` is null or has `PATH_MAX` bytes. `readlink`
+        // leaves the last byte of `target` zero.
         unsafe {
             let fd = libc::open(path, libc::O_PATH | libc::O_CLOEXEC);
             if fd < 0 {

@@ -123,7 +123,8 @@ replace! {
     }
 
     fn sched_getaffinity(inside, pid: c_int, len: usize, mask: *mut u8) -> c_int {
-        // SAFETY: the caller provides `len` writable bytes. The original also clears the unused ones.
+        // SAFETY: the caller provides `len` writable bytes. The original also clears the unused
+        // ones.
         unsafe {
             mask.write_bytes(0, len);
             let arguments = [pid as usize, len, mask as usize];
@@ -185,7 +186,8 @@ replace! {
         let name = (!host.is_null()).then(|| unsafe { CStr::from_ptr(host) }.to_string_lossy());
         let mut address = None;
         if let Some(name) = name.filter(|name| name.parse::<IpAddr>().is_err()) {
-            let Some(ip) = inside.lock().kernel.resolve_host(&name) else { return libc::EAI_NONAME };
+            let ip = inside.lock().kernel.resolve_host(&name);
+            let Some(ip) = ip else { return libc::EAI_NONAME };
             address = CString::new(ip.to_string()).ok();
         }
         let host = address.as_ref().map_or(host, |address| address.as_ptr());

@@ -65,11 +65,13 @@ wrappers! {
     ioctl(fd: Int, request: usize, arg: usize) -> Int = SYS_ioctl(fd, request, arg);
 
     // Files.
-    open | open64(path: Ptr, flags: Int, mode: u32) -> Int = SYS_openat(AT_FDCWD, path, flags, mode);
+    open | open64(path: Ptr, flags: Int, mode: u32) -> Int =
+        SYS_openat(AT_FDCWD, path, flags, mode);
     openat | openat64(at: Int, path: Ptr, flags: Int, mode: u32) -> Int =
         SYS_openat(at, path, flags, mode);
     creat | creat64(path: Ptr, mode: u32) -> Int = SYS_openat(AT_FDCWD, path, CREATE, mode);
-    pread | pread64(fd: Int, buf: Ptr, len: usize, at: i64) -> isize = SYS_pread64(fd, buf, len, at);
+    pread | pread64(fd: Int, buf: Ptr, len: usize, at: i64) -> isize =
+        SYS_pread64(fd, buf, len, at);
     pwrite | pwrite64(fd: Int, buf: Ptr, len: usize, at: i64) -> isize =
         SYS_pwrite64(fd, buf, len, at);
     preadv | preadv64(fd: Int, iov: Ptr, count: Int, at: i64) -> isize =
@@ -128,11 +130,13 @@ wrappers! {
     renameat2(a: Int, old: Ptr, b: Int, new: Ptr, flags: u32) -> Int =
         SYS_renameat2(a, old, b, new, flags);
     link(old: Ptr, new: Ptr) -> Int = SYS_linkat(AT_FDCWD, old, AT_FDCWD, new, 0);
-    linkat(a: Int, old: Ptr, b: Int, new: Ptr, flags: Int) -> Int = SYS_linkat(a, old, b, new, flags);
+    linkat(a: Int, old: Ptr, b: Int, new: Ptr, flags: Int) -> Int =
+        SYS_linkat(a, old, b, new, flags);
     symlink(target: Ptr, path: Ptr) -> Int = SYS_symlinkat(target, AT_FDCWD, path);
     symlinkat(target: Ptr, at: Int, path: Ptr) -> Int = SYS_symlinkat(target, at, path);
     readlink(path: Ptr, buf: Ptr, len: usize) -> isize = SYS_readlinkat(AT_FDCWD, path, buf, len);
-    readlinkat(at: Int, path: Ptr, buf: Ptr, len: usize) -> isize = SYS_readlinkat(at, path, buf, len);
+    readlinkat(at: Int, path: Ptr, buf: Ptr, len: usize) -> isize =
+        SYS_readlinkat(at, path, buf, len);
 
     // Sockets.
     socket(family: Int, kind: Int, protocol: Int) -> Int = SYS_socket(family, kind, protocol);
@@ -165,7 +169,8 @@ wrappers! {
 
     // Readiness and special files.
     epoll_create1(flags: Int) -> Int = SYS_epoll_create1(flags);
-    epoll_ctl(fd: Int, op: Int, target: Int, event: Ptr) -> Int = SYS_epoll_ctl(fd, op, target, event);
+    epoll_ctl(fd: Int, op: Int, target: Int, event: Ptr) -> Int =
+        SYS_epoll_ctl(fd, op, target, event);
     epoll_wait(fd: Int, events: Ptr, max: Int, timeout: Int) -> Int =
         SYS_epoll_pwait(fd, events, max, timeout);
     eventfd(value: u32, flags: Int) -> Int = SYS_eventfd2(value, flags);
