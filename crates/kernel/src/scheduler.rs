@@ -25,7 +25,8 @@ const SPIN_TIME: u64 = 10_000;
 /// The preemptions of one machine's threads.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Schedule {
-    /// Preempts at one in this many calls, at random. Zero means never.
+    /// Preempts at one in this many calls, at random, and more often where a thread starts or wakes
+    /// another. Zero means never.
     pub one_in: u32,
     /// Preempts at these calls.
     pub preemptions: Vec<Preemption>,
@@ -105,6 +106,8 @@ pub(crate) struct Scheduler {
     pub(crate) abandoned: Vec<(Addr, Id)>,
     /// Whether a process has tried to wake a thread of an earlier incarnation.
     pub(crate) woke_killed: bool,
+    /// The last thread that the current system call has created or woken.
+    last_readied: Option<ThreadId>,
     /// The preemptions so far.
     pub(crate) preempted: Vec<(Id, Preemption)>,
 }
@@ -129,6 +132,7 @@ impl Kernel {
             idle_calls: 0,
         });
         self.scheduler.ready.push_back(id);
+        self.scheduler.last_readied = Some(id);
         id
     }
 
@@ -208,6 +212,7 @@ impl Kernel {
         self.scheduler.waiters.retain(|(_, waiter)| *waiter != id);
         self.scheduler.threads[id].status = Status::Runnable;
         self.scheduler.ready.push_back(id);
+        self.scheduler.last_readied = Some(id);
         if let Some(timer) = self.scheduler.threads[id].timer.take() {
             self.cancel_timer(timer);
         }
@@ -220,7 +225,8 @@ impl Kernel {
             let Scheduler { threads, ready, .. } = &mut self.scheduler;
             let can_run = |id: &ThreadId| !self.machines[threads[*id].machine.0].paused;
             if let Some(position) = ready.iter().position(can_run) {
-                return ready.remove(position);
+                self.scheduler.last_readied = None;
+                return self.scheduler.ready.remove(position);
             }
             self.now = self.now.max(self.next_timer()?);
         }
@@ -246,6 +252,7 @@ impl Kernel {
             self.record(machine, Activity::Preempt, None, text, &[]);
             nanos(delay)
         });
+        self.scheduler.last_readied = None;
         let expired = after && self.scheduler.threads[id].slice >= TIME_SLICE;
         match delay {
             None if !expired => return false,
@@ -257,6 +264,8 @@ impl Kernel {
 
     fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
         const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
+        const WAKE_DELAYS_US: [u64; 4] = [0, 100, 300, 1000];
+        const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
         let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
         let machine = &self.machines[machine.0];
         let (Schedule { one_in, preemptions }, incarnation) =
@@ -269,10 +278,21 @@ impl Kernel {
             return listed.copied();
         }
         let mut dice = Dice::at(machine.key(self.config.seed), [thread.into(), call.into()]);
-        // The start of a thread is drawn more often, because it decides the order of the threads.
-        let odds = if call == 0 { 2 } else { u64::from(*one_in) };
-        let chosen = dice.below(odds) == 0 && (call == 0 || (dice.below(2) == 0) == after);
-        let delay = Duration::from_micros(DELAYS_US[dice.below(4) as usize]);
+        let Scheduler { threads, last_readied, .. } = &self.scheduler;
+        let has_woken_sibling =
+            last_readied.is_some_and(|it| threads[it].machine == threads[id].machine);
+        // Starts and wakes are drawn more often, because they decide the order of the threads. On
+        // Linux too, a woken thread often runs before its waker goes on. Some orders need that
+        // several times in a row, so a process has one rate for all its wakes.
+        let (chosen, delays) = match call {
+            0 => (dice.below(2) == 0, DELAYS_US),
+            _ if after && has_woken_sibling => {
+                let rate = machine.key(self.config.seed) as usize % WAKE_PER_MILLE.len();
+                (dice.per_mille(WAKE_PER_MILLE[rate]), WAKE_DELAYS_US)
+            }
+            _ => (dice.below(u64::from(*one_in)) == 0 && (dice.below(2) == 0) == after, DELAYS_US),
+        };
+        let delay = Duration::from_micros(delays[dice.below(4) as usize]);
         chosen.then_some(Preemption { incarnation, thread, call, after, delay })
     }
 }

@@ -1,6 +1,6 @@
 //! Two macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
-//! its package's details to `tribunal::service::test_with`. `#[derive(Deserialize)]` is a derive for the
-//! protocols that compiles fast.
+//! its package's details to `tribunal::service::test_with`. `#[derive(Deserialize)]` is a derive
+//! for the protocols that compiles fast.
 
 mod reading;
 
@@ -169,7 +169,7 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
                 violated: #violated,
                 shrink: #shrink,
             };
-            let options = &mut <::tribunal::service::Options as ::core::default::Default>::default();
+            let options = &mut ::tribunal::service::Options::default();
             #options
             ::tribunal::service::test_with(&test, options, __body);
         }

@@ -39,6 +39,16 @@ pub struct Limits {
     pub loud: bool,
 }
 
+/// How much a run returns.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Detail {
+    Outcome,
+    /// Also every event.
+    Events,
+    /// Also source lines and stacks. Resolving their symbols takes longer than most cases.
+    Sources,
+}
+
 /// A case to run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -46,8 +56,7 @@ struct Request {
     /// The case, as TOML.
     case: String,
     deadline: Duration,
-    /// Whether to return every event.
-    recording: bool,
+    detail: Detail,
     /// Whether to capture the service's `tracing` events.
     logs: bool,
 }
@@ -100,17 +109,18 @@ where
     let answer_one = || {
         let mut line = String::new();
         io::stdin().lock().take(MAX_LINE as u64).read_line(&mut line)?;
-        let Request { case, deadline, recording, logs } = serde_json::from_str(&line)?;
+        let Request { case, deadline, detail, logs } = serde_json::from_str(&line)?;
         if logs {
             stage::capture_logs();
         }
         let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
             Ok(case) => {
-// A recorded run also collects stacks. If it timed out, a failure would seem not to repeat.
-let extra = if recording { REPORT_TIME / 2 } else { Duration::ZERO };
-let deadline = prolong(deadline, &case).saturating_add(extra);
-stage::run(body, &case, recording, Some(deadline))
-}
+                // Stacks take time. If this run timed out, a failure would seem not to repeat.
+                let extra =
+                    if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
+                let deadline = prolong(deadline, &case).saturating_add(extra);
+                stage::run(body, &case, detail, Some(deadline))
+            }
             Err(error) => unknown(format!("the case cannot be read: {}", error.message())),
         };
         host.borrow_mut().send(&Answer { outcome, record })
@@ -156,7 +166,7 @@ where
     let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
     let saved = explorer::repro::parse(&AnyService, path, &text);
     let saved = saved.map_err(|error| error.to_string())?;
-    Ok(stage::run(body, &saved.case, false, None).0.verdict)
+    Ok(stage::run(body, &saved.case, Detail::Outcome, None).0.verdict)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -175,12 +185,12 @@ impl Processes {
     }
 
     #[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
-    fn run_case(&self, case: &str, recording: bool, logs: bool) -> (Outcome, Record) {
+    fn run_case(&self, case: &str, detail: Detail, logs: bool) -> (Outcome, Record) {
         if let (MAX_TIMEOUTS.., Some(outcome)) = &*lock(&self.timeouts) {
             return (outcome.clone(), Record::default());
         }
         let (deadline, start) = (self.limits.deadline, std::time::Instant::now());
-        let request = Request { case: case.to_owned(), deadline, recording, logs };
+        let request = Request { case: case.to_owned(), deadline, detail, logs };
         let (outcome, record) = self.run(&request).unwrap_or_else(unknown);
         let mut timeouts = lock(&self.timeouts);
         *timeouts = match outcome.verdict {
@@ -231,15 +241,19 @@ impl Engine for Processes {
     }
 
     fn judge(&self, _: &str, case: &str, recording: bool) -> (Outcome, Record) {
-        self.run_case(case, recording, false)
+        self.run_case(case, if recording { Detail::Sources } else { Detail::Outcome }, false)
+    }
+
+    fn record_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        self.run_case(case, Detail::Events, false)
     }
 
     /// Captures the logs in a second run. That takes events away from the service's own subscriber,
     /// so its result counts only if it matches the first run.
     fn record_with_logs(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
-        let (outcome, mut record) = self.run_case(case, true, false);
+        let (outcome, mut record) = self.run_case(case, Detail::Sources, false);
         let Some(mut note) = record.events.first().cloned() else { return (outcome, record) };
-        match self.run_case(case, true, true) {
+        match self.run_case(case, Detail::Sources, true) {
             (again, logged) if again.digest == outcome.digest => record = logged,
             _ => {
                 note.set_log("log lines are left out: capturing them changes this run".to_owned());

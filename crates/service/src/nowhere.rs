@@ -1,5 +1,6 @@
 //! Stubs for systems other than Linux with the GNU C library. Trials compile there, but cannot run.
 
+use crate::engine::Detail;
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Life, Lines, Trial, Workload};
 use explorer::{Outcome, Record};
@@ -37,7 +38,7 @@ where
 pub(crate) fn run<F, Fut>(
     body: &F,
     _: &ServiceCase,
-    _: bool,
+    _: Detail,
     _: Option<Duration>,
 ) -> (Outcome, Record)
 where

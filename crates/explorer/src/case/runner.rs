@@ -24,18 +24,24 @@ pub(crate) struct Runner<'a> {
     turn: Option<&'a Turn>,
     look: Option<&'a Mutex<Vec<Seen>>>,
     logs: bool,
+    shrinking: bool,
 }
 
 impl<'a> Runner<'a> {
     /// Creates a runner for `engine`, or for the heap engine if that is `None`.
     pub(crate) fn new(scenario: &'a dyn Erased, engine: Option<&'a Arc<dyn Engine>>) -> Self {
         let (ignored_checker, steps, turn, look) = (None, None, None, None);
-        Self { scenario, engine, ignored_checker, steps, turn, look, logs: false }
+        Self { scenario, engine, ignored_checker, steps, turn, look, logs: false, shrinking: false }
     }
 
     /// Includes the log lines that `RUST_LOG` selects in recorded runs.
     pub(crate) fn with_logs(self) -> Self {
         Self { logs: logs::is_enabled(), ..self }
+    }
+
+    /// Lets the engine leave out of recorded runs what only people read.
+    pub(crate) fn for_shrinking(self) -> Self {
+        Self { shrinking: true, ..self }
     }
 
     /// Ignores the violations of one checker. Heap engine only.
@@ -156,6 +162,9 @@ impl<'a> Runner<'a> {
             return (Outcome::unknown(reason), Record::default());
         }
         match text::to_toml(case) {
+            Ok(text) if recording && self.shrinking => {
+                engine.record_for_shrinking(&self.scenario, &text)
+            }
             Ok(text) if recording && self.logs => engine.record_with_logs(&self.scenario, &text),
             Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),
             Err(error) => (Outcome::unknown(format!("the case {error}")), Record::default()),

@@ -115,6 +115,13 @@ pub trait Engine: Debug + Send + Sync {
         self.judge(&scenario.name(), case, recording)
     }
 
+    /// Runs and records a case for the shrinker. The record may lack details that only people
+    /// read, such as source lines.
+    #[doc(hidden)]
+    fn record_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        self.judge_scenario(scenario, case, true)
+    }
+
     /// Runs and records a case for a person who has set `RUST_LOG`. The record may include log
     /// lines, but the outcome must be the same as without them.
     fn record_with_logs(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {

@@ -84,6 +84,7 @@ pub(crate) fn shrink_case(
     signature: &str,
     deadline: Deadline<'_>,
 ) -> Shrunk<AnyCase> {
+    let runner = runner.for_shrinking();
     let (outcome, record) = runner.record(&case);
     let before = (case.calls.len(), case.faults.len() + record.drawn.len());
     let steps = match outcome.steps {

@@ -50,8 +50,8 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
 /// Returns how long `Trial::heal` waits after the faults have ended.
 ///
 /// TCP and most services back off exponentially, so their next attempt after a long outage can be
-/// as far away as the outage was long. Without the wait, a test that is right for short faults would
-/// report a correct service as stuck.
+/// as far away as the outage was long. Without the wait, a test that is right for short faults
+/// would report a correct service as stuck.
 pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
     let lasting = case.faults.iter().filter(|fault| length(&mut fault.kind.clone()).is_some());
     let first = lasting.filter_map(start).min().unwrap_or(case.heal_at);

@@ -86,8 +86,8 @@ impl State {
 
     /// Handles the deadline of the run, which counts from the end of the faults and the calls.
     ///
-    /// The default limit is the harness's, so exceeding it is a violation only if the body is stuck.
-    /// To find out, the machines are paused and the body runs on alone.
+    /// The default limit is the harness's, so exceeding it is a violation only if the body is
+    /// stuck. To find out, the machines are paused and the body runs on alone.
     fn reach_end(&mut self) {
         let Some(case) = &self.case else { return };
         let limit = options::current().finish_timeout;

@@ -5,6 +5,7 @@ use super::block_on;
 use super::brief::brief;
 use super::state::{Stage, State};
 use super::{logs, panics, probes};
+use crate::engine::Detail;
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Trial};
 use checkers::Verdict;
@@ -56,24 +57,24 @@ where
     }
 }
 
-/// Runs a case and judges it. The record has events only if `recording` is set.
+/// Runs a case and judges it.
 pub(crate) fn run<F, Fut>(
     body: &F,
     case: &ServiceCase,
-    recording: bool,
+    detail: Detail,
     deadline: Option<Duration>,
 ) -> (Outcome, Record)
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
+    let sources = detail == Detail::Sources;
     let (seed, network, sync) = (case.seed.0, case.network.clone(), case.sync);
-    let config =
-        Config { seed, network, sync, deadline, backtraces: recording, ..Config::default() };
+    let config = Config { seed, network, sync, deadline, backtraces: sources, ..Config::default() };
     let ran = kernel::simulate(config, || {
         let stage = Stage::new(Some(case));
         let verdict = play(&stage, body, |stage| stage.state().wrong.is_some());
-        let outcome = conclude(&mut stage.state(), verdict, recording);
+        let outcome = conclude(&mut stage.state(), verdict, sources);
         (stage, outcome)
     });
     let (stage, outcome) = match ran {
@@ -82,9 +83,10 @@ where
     };
     let state = &mut *stage.state();
     let mut record = Record { missed: state.plan.missed().cloned().collect(), ..Record::default() };
-    if recording {
+    if detail != Detail::Outcome {
         // Tests run in the folder of their package.
-        let events = state.take_events(&std::env::current_dir().unwrap_or_default());
+        let package = sources.then(|| std::env::current_dir().unwrap_or_default());
+        let events = state.take_events(package.as_deref());
         let nodes = state.machines.iter().map(|machine| machine.id);
         let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
         record.events = logs::merge(brief(events), &machines);
@@ -94,14 +96,14 @@ where
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.
-fn conclude(state: &mut State, verdict: Verdict, recording: bool) -> Outcome {
+fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
     state.mark_stray_writes();
     state.preemptions = control::preemptions();
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
     // Resolving symbols takes longer than most cases, so the shrinker's runs do without.
-    if recording
+    if stacks
         && let Verdict::Violated(anomaly) = &mut verdict
         && anomaly.checker == "progress"
     {

@@ -46,7 +46,7 @@ impl State {
                 Activity::Send => Happening::Send,
                 Activity::Receive => Happening::Receive,
             };
-            // A client's calls and results are traced separately, and the test's body has no column.
+            // A client's calls and results are traced separately, and the body has no column.
             let is_shown = |node: &NodeId| match activity {
                 Activity::Preempt => true,
                 Activity::Send | Activity::Receive if peer.is_none() => false,
@@ -72,10 +72,10 @@ impl State {
     }
 
     /// Takes the events, each with the line of `package` that caused it. Call this after the run.
-    pub(super) fn take_events(&mut self, package: &Path) -> Vec<TraceEvent> {
+    pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<TraceEvent> {
         let mut events = self.trace.events.take().unwrap_or_default();
         self.describe_preemptions(&mut events);
-        let lines = kernel::source_lines(package);
+        let lines = package.map(kernel::source_lines).unwrap_or_default();
         for (index, number) in &self.records {
             if let Some(line) = lines.get(number) {
                 events[*index].text += &format!(" · {line}");

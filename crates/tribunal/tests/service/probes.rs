@@ -53,8 +53,8 @@ fn outside_a_trial_nothing_happens() {
 #[test]
 fn buggify_finds_a_bug_and_shrinks_to_one_call() {
     let test = super::named("service::probes::buggify_finds_a_bug_and_shrinks_to_one_call");
-    let test = tribunal::service::Test { faults: "pause", violated: true, shrink: true, ..test };
-    let text = super::told(&test, |trial| numbers_grow(trial, true));
+    let test = tribunal::service::Test { faults: "pause", shrink: true, ..test };
+    let text = super::failure(&test, |trial| numbers_grow(trial, true));
     assert!(text.contains("shrunk to 1 node, 2 ops, 0 faults"), "{text}");
     assert!(text.contains("FAULT buggify block is used up #2"), "{text}");
     assert_eq!(text.matches("FAULT").count(), 1, "{text}");

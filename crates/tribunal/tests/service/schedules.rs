@@ -1,7 +1,7 @@
 //! The case chooses the order of threads, and shrinking keeps only the preemptions that matter.
 
 use super::green::{once, reports};
-use super::{asks, named, told};
+use super::{asks, failure, named};
 use std::sync::Mutex;
 use std::thread;
 use std::time::Instant;
@@ -27,8 +27,8 @@ fn add_twice(bug: bool) {
 #[test]
 fn a_race_is_found_and_shrunk_to_its_preemptions() {
     let test = named("service::schedules::a_race_is_found_and_shrunk_to_its_preemptions");
-    let test = Test { faults: "pause", violated: true, shrink: true, ..test };
-    let text = told(&test, |trial| once(trial, async || add_twice(true)));
+    let test = Test { faults: "pause", shrink: true, ..test };
+    let text = failure(&test, |trial| once(trial, async || add_twice(true)));
     assert!(text.contains("an update is lost") && text.contains("1 op, 0 faults"), "{text}");
     assert!((1..=2).contains(&text.matches("FAULT preempt thread").count()), "{text}");
 }
@@ -59,12 +59,23 @@ reports!(threads_start_in_any_order, {faults: "pause"}, {},
     }),
     ["VIOLATED", "another order"]);
 
-reports!(tasks_start_in_any_order, {faults: "pause"}, {multi_thread: true},
-    |trial| once(trial, async || {
+/// Returns whether two tasks on tokio's default runtime run in the order of their spawning.
+fn tasks_run_in_order() -> bool {
+    tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
         let (sender, receiver) = std::sync::mpsc::channel();
         for (number, sender) in [(1, sender.clone()), (2, sender)] {
             tokio::spawn(async move { sender.send(number) });
         }
-        assert!(receiver.iter().eq([1, 2]), "another order");
-    }),
-    ["VIOLATED", "another order"]);
+        receiver.iter().eq([1, 2])
+    })
+}
+
+#[tribunal::test(faults = "pause", calls = 2, marks = ["another order"])]
+async fn tasks_start_in_any_order(trial: Trial) -> Verdict {
+    once(trial, async || {
+        if !thread::spawn(tasks_run_in_order).join().expect("no panic") {
+            tribunal::mark("another order");
+        }
+    })
+    .await
+}
