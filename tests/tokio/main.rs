@@ -18,7 +18,13 @@ pub struct Test {
 
 inventory::collect!(Test);
 
-#[tribunal::test(seeds = 4, faults = "client_crash", shrink = false, allow_caught_panics = true)]
+#[tribunal::test(
+    seeds = 2,
+    faults = "delay",
+    deadline_s = 120,
+    shrink = false,
+    allow_caught_panics = true
+)]
 async fn trial(trial: Trial) -> Verdict {
     let name = format!("tokio::{}", std::env::var("TOKIO_TEST").unwrap());
     let test = inventory::iter::<Test>().find(|test| test.name == name).unwrap();

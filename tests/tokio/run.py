@@ -11,8 +11,8 @@ from pathlib import Path
 FILES = ("fs_*.rs", "tcp_*.rs", "udp.rs", "uds_*.rs", "rt_threaded.rs")
 # A test's attributes, and its name, which may be a macro's parameter.
 TEST = re.compile(r"((?:^\s*(?:#\[[^\]]*\].*|//.*)\n)+)\s*(?:async )?fn (\$?\w+)\(\)", re.MULTILINE)
-# The tests that are expected to fail in a trial, with the reasons.
-GAPS: dict[str, str] = {}
+# The tests that cannot pass in a trial, with the reasons. They would only run into the deadline.
+GAPS = {"rt_threaded::test_tuning": "it spins without system calls, so it cannot be preempted"}
 
 
 def register(match: re.Match[str]) -> str:
@@ -41,7 +41,7 @@ def build() -> str:
     tests = Path(tokio["manifest_path"]).parent / "tests"
     files = [file for pattern in FILES for file in sorted(tests.glob(pattern))]
     # The io_uring tests need an unstable build of tokio.
-    files = [file for file in files if "uring" not in file.name]
+    files = [file for file in files if not re.search("uring|windows", file.name)]
     for file in files:
         Path(file.name).write_text(TEST.sub(register, file.read_text()))
     Path("modules.rs").write_text("".join(f"mod {file.stem};\n" for file in files))
@@ -66,12 +66,14 @@ def main() -> int:
     program = build()
     listed = subprocess.check_output([program, "--list", "--format=terse"], text=True)
     tests = [line.removesuffix(": test") for line in listed.splitlines() if "::" in line]
+    for file in re.findall(r"mod (\w+);", Path("modules.rs").read_text()):
+        assert any(test.startswith(f"{file}::") for test in tests), f"{file} needs another feature"
     on_linux = [test for test in tests if failure(program, test, {}) is None]
     failed = set()
     for test in on_linux:
-        if output := failure(program, "trial", {"TOKIO_TEST": test}):
+        if reason := GAPS.get(test) or failure(program, "trial", {"TOKIO_TEST": test}):
             failed.add(test)
-            print(f"FAILED {test}: {GAPS.get(test, output)}", flush=True)
+            print(f"FAILED {test}: {reason}", flush=True)
     print(f"{len(tests)} tests, {len(on_linux)} pass on Linux, of which {len(on_linux) - len(failed)} in a trial")
     return 0 if failed <= GAPS.keys() else 1
 

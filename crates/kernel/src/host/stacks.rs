@@ -160,26 +160,27 @@ struct Frame {
 }
 
 impl Frame {
-    /// Returns whether the frame is more than the plumbing of this crate, std or tokio.
+    /// Returns whether the frame is more than the plumbing of the harness, std or tokio.
     fn is_informative(&self) -> bool {
-        const PLUMBING: [&str; 13] = [
-            "kernel::",
-            "backtrace::",
-            "core::",
-            "alloc::",
-            "std::panic",
-            "std::sys::",
-            "std::thread::lifecycle",
-            "std::thread::local",
-            "tokio::runtime::",
-            "tokio::task::coop",
-            "tokio::loom",
-            "__",
-            "syscall",
-        ];
+        const PLUMBING: &str = "kernel:: service::stage:: backtrace:: core:: alloc:: std::panic \
+            std::sys:: std::thread::lifecycle std::thread::local tokio::runtime:: \
+            tokio::task::coop tokio::loom __ syscall";
+        const PLUMBING_FILES: [&str; 4] = ["/rustc/", "/tokio-", "service/src/", "kernel/src/"];
         let function = self.function.trim_start_matches('<').trim_start_matches("tribunal_");
-        !PLUMBING.iter().any(|prefix| function.starts_with(prefix))
+        // Line tables name an inlined function without its path, so its file has to decide.
+        let file = self.source.as_ref().filter(|_| !function.contains("::"));
+        let file = file.map(|(file, _)| file.to_string_lossy()).unwrap_or_default();
+        !PLUMBING.split(' ').any(|prefix| function.starts_with(prefix))
+            && !PLUMBING_FILES.iter().any(|part| file.contains(part))
     }
+}
+
+/// Removes the type arguments that follow the name of an inlined function.
+fn without_generics(mut function: String) -> String {
+    if let Some(start @ 1..) = function.find('<').filter(|at| !function[..*at].contains("::")) {
+        function.truncate(start);
+    }
+    function
 }
 
 /// Returns the start of the program or library that contains an address, and its nearest symbol.
@@ -206,8 +207,11 @@ fn resolve(address: usize) -> Vec<Frame> {
     } else {
         backtrace::resolve(std::ptr::without_provenance_mut(address), |symbol| {
             let source = symbol.filename().map(Path::to_owned).zip(symbol.lineno());
-            frames
-                .extend(symbol.name().map(|name| Frame { function: format!("{name:#}"), source }));
+            frames.extend(
+                symbol
+                    .name()
+                    .map(|name| Frame { function: without_generics(format!("{name:#}")), source }),
+            );
         });
     }
     frames
