@@ -162,7 +162,10 @@ async fn the_fault_period_bounds_a_pause(trial: Trial) -> Verdict {
 #[tribunal::test(seeds = 5, faults = "delay", call_timeout = "1m")]
 async fn the_call_timeout_can_be_set(trial: Trial) {
     trial.node("server").serve(count);
-    let slow = async |_, _| Ok(sleep(Duration::from_secs(59)).await);
+    let slow = async |_, _| {
+        sleep(Duration::from_secs(59)).await;
+        Ok(())
+    };
     let history = trial.clients(1, asks, slow).await;
     let ok = |it: &tribunal::prelude::Outcome<_>| matches!(it, tribunal::prelude::Outcome::Ok(_));
     assert!(history.operations().iter().all(|operation| ok(&operation.outcome)));

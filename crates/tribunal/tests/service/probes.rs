@@ -87,7 +87,11 @@ async fn buggify_fires_only_on_nodes_and_before_the_heal(trial: Trial) {
             }
         }
     });
-    trial.clients(1, asks, async |_, _| Ok(assert!(!buggify("site")))).await;
+    let ask = async |_, _| {
+        assert!(!buggify("site"));
+        Ok(())
+    };
+    trial.clients(1, asks, ask).await;
     trial.heal().await;
     healed.store(true, Relaxed);
     tokio::time::sleep(Duration::from_secs(2)).await;
