@@ -20,7 +20,7 @@ inventory::collect!(Test);
 
 #[tribunal::test(
     seeds = 2,
-    faults = "delay",
+    faults = "client_crash",
     deadline_s = 120,
     shrink = false,
     allow_caught_panics = true

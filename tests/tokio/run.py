@@ -10,7 +10,7 @@ from pathlib import Path
 
 FILES = ("fs_*.rs", "tcp_*.rs", "udp.rs", "uds_*.rs", "rt_threaded.rs")
 # A test's attributes, and its name, which may be a macro's parameter.
-TEST = re.compile(r"((?:^\s*(?:#\[[^\]]*\].*|//.*)\n)+)\s*(?:async )?fn (\$?\w+)\(\)", re.MULTILINE)
+TEST = re.compile(r"((?:^\s*(?:#\[[^\]]*\].*|//.*|\$\( *#.*)\n)+)\s*(?:async )?fn (\$?\w+)\(\)", re.MULTILINE)
 # The tests that cannot pass in a trial, with the reasons. They would only run into the deadline.
 GAPS = {"rt_threaded::test_tuning": "it spins without system calls, so it cannot be preempted"}
 

@@ -22,17 +22,17 @@ async fn one_ticket_each(trial: Trial) -> Verdict {
     tickets(trial, Mistake::None).await
 }
 
-#[tribunal::test(seeds = 200, expected = "violated")]
+#[tribunal::test(seeds = 200, faults = "crash,power_loss", expected = "violated")]
 async fn an_early_answer_is_found_out(trial: Trial) -> Verdict {
     tickets(trial, Mistake::AnswersFirst).await
 }
 
-#[tribunal::test(seeds = 200, expected = "violated")]
+#[tribunal::test(seeds = 200, faults = "delay,pause,slow_sync", expected = "violated")]
 async fn a_lost_update_is_found_out(trial: Trial) -> Verdict {
     tickets(trial, Mistake::LooksThenGives).await
 }
 
-#[tribunal::test(seeds = 200, expected = "violated")]
+#[tribunal::test(seeds = 200, faults = "crash,cut,delay", expected = "violated")]
 async fn a_second_purchase_is_found_out(trial: Trial) -> Verdict {
     tickets(trial, Mistake::BuysAgain).await
 }

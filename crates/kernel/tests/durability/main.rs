@@ -107,3 +107,17 @@ fn sync(path: impl AsRef<Path>) -> io::Result<()> {
 fn errno<T>(result: io::Result<T>) -> Option<i32> {
     result.err().and_then(|error| error.raw_os_error())
 }
+
+#[test]
+fn a_static_keyed_by_device_and_inode_does_not_outlive_a_crash() {
+    use std::os::unix::fs::MetadataExt as _;
+    let ids = kernel::simulate(Config::default(), || {
+        let server = Server::new(1, "server");
+        [(); 2].map(|()| {
+            control::crash(server.id);
+            server.run(|disk| fs::metadata(disk).map(|status| (status.dev(), status.ino())))
+        })
+    });
+    let [before, after] = ids.unwrap();
+    assert!(before.0 != after.0 && before.1 == after.1, "{before:?}, then {after:?}");
+}

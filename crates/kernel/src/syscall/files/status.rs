@@ -85,11 +85,17 @@ fn anonymous_status(mode: u32, inode: u64) -> Statx {
     }
 }
 
-fn device_numbers(mount: Mount) -> (u32, u32) {
+/// Returns the major and minor number of a mount's device.
+///
+/// A disk gets a new number with each incarnation. SQLite and others track locked files in statics,
+/// by device and inode, and would otherwise take the crashed process's locks for live ones.
+fn device_numbers(call: &Call<'_>, mount: Mount) -> (u32, u32) {
     match mount {
         Mount::System => (0, 2),
         Mount::Overlay => (0, 3),
-        Mount::Disk(machine) => (254, machine.0 as u32),
+        Mount::Disk(machine) => {
+            (256 + machine.0 as u32, call.kernel.machines[machine.0].incarnation)
+        }
     }
 }
 
@@ -102,7 +108,7 @@ fn inode_status(call: &Call<'_>, inode: Ino) -> Statx {
         Body::Device(device) => (0, 0, device.numbers()),
         Body::ProcLink(_) | Body::Socket => (0, 0, (0, 0)),
     };
-    let (major, minor) = device_numbers(inode.mount);
+    let (major, minor) = device_numbers(call, inode.mount);
     Statx {
         links,
         size,
