@@ -202,7 +202,7 @@ fn describe_mount(call: &mut Call<'_>, inode: Option<Ino>, buffer: Addr) -> SysR
     let mount = inode.map_or(Mount::System, |inode| fs[inode].mount);
     let full = matches!(mount, Mount::Disk(machine) if fs.faults(machine).is_some_and(|f| f.full));
     let free = if full { 0 } else { BLOCKS / 2 };
-    let (major, minor) = device_numbers(mount);
+    let (major, minor) = device_numbers(call, mount);
     let status = Statfs {
         kind: if mount == Mount::System { libc::TMPFS_MAGIC } else { libc::EXT4_SUPER_MAGIC }
             as u64,
