@@ -7,20 +7,20 @@ use ruzstd::decoding::StreamingDecoder;
 use std::fs::File;
 use std::io::{self, Read};
 
-/// The longest history that is read, in bytes: all of it stands in memory while it is read.
+/// The maximum size of a history in bytes. The whole text is held in memory.
 const MOST_BYTES: u64 = 2 << 30;
 
 const GZIP: &[u8] = b"\x1f\x8b";
 const ZSTD: &[u8] = b"\x28\xb5\x2f\xfd";
 
-/// What is no text, by how it begins, and where the history is instead.
+/// The magic bytes of files that are not text, each with advice on where to find the history.
 const OTHERS: [(&[u8], &str); 3] = [
     (b"JEPSEN", "Jepsen's test.jepsen: expected the history.edn or history.txt beside it"),
     (b"PK\x03\x04", "a zip archive: unpack the history first"),
     (b"\xfd7zXZ\0", "compressed with xz: unpack it, or use gzip or zstd"),
 ];
 
-/// All of a file, or of standard input.
+/// Reads a whole file, or standard input for `-`.
 pub(crate) fn text(file: &str) -> Result<String, Refused> {
     let failed = |error: &io::Error| Refused::file(format!("{file}: {error}"));
     let bytes = if file == "-" {
@@ -59,7 +59,7 @@ fn all(
     Ok(bytes)
 }
 
-/// The frames of zstd, one after the other: what is appended to a file is a frame of its own.
+/// A reader of concatenated zstd frames. Appending to a compressed file adds a frame.
 struct Frames<'a>(
     &'a [u8],
     Option<Box<StreamingDecoder<&'a [u8], ruzstd::decoding::FrameDecoder>>>,

@@ -1,4 +1,4 @@
-//! The verb `check` as a program of its own: it needs no scenario, so it builds in seconds.
+//! The `check` command as a standalone binary. It needs no scenarios, so it builds in seconds.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;

@@ -6,16 +6,16 @@ use checkers::isolation::{Level, Standing, Witness};
 use checkers::{Anomaly, Explanation, Told, Verdict};
 use serde_json::{Value, json};
 
-/// The version of the line of JSON.
+/// The version of the JSON output.
 const JSON_VERSION: u32 = 1;
 
-/// How many operations are listed; machines get all of them.
+/// The maximum number of operations in the text report. JSON has all of them.
 const OPERATIONS: usize = 16;
 
-/// How many witnesses are told.
+/// The maximum number of witnesses to print.
 const WITNESSES: usize = 3;
 
-/// A judged history: its verdict, why, and how it was found.
+/// Formats the text report: the verdict, its evidence and the method.
 pub(super) fn page(checked: &Checked<'_>, opinion: &Opinion) -> String {
     let Checked { file, format, sniffed, against, .. } = checked;
     let Opinion { verdict, method, operations, unknown, constrained, evidence } = opinion;
@@ -52,7 +52,7 @@ pub(super) fn page(checked: &Checked<'_>, opinion: &Opinion) -> String {
     text
 }
 
-/// An operation and its lines.
+/// Formats an operation with its line numbers.
 fn told(told: &Told, evidence: &Evidence) -> String {
     let Told { op, ret, actor, invoked, completed, .. } = told;
     let answer = match (ret, completed) {
@@ -79,7 +79,7 @@ fn or(states: &[String]) -> String {
     }
 }
 
-/// Why operations have no order.
+/// Explains why the operations cannot be linearized.
 fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
     let Explanation { culprit, prefix, states, ended_by, core, core_from, states_before, .. } =
         explanation;
@@ -100,7 +100,7 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
     // The prefix counts events: the next one is the culprit's completion.
     let end = evidence.line(*prefix as u32);
     text.push_str(&format!("  Before line {end} the history is right.\n"));
-    // The culprit alone says no more than that it has no place.
+    // A core that has only the culprit adds nothing.
     if let [_, _, ..] = core.as_slice() {
         if *core_from > 0 {
             let line = evidence.line(*core_from as u32);
@@ -123,7 +123,7 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
     text
 }
 
-/// What transactions show.
+/// Formats the isolation anomalies and the levels that they violate.
 fn phenomena(witnesses: &[Witness], standing: &Standing, evidence: &Evidence) -> String {
     let mut text = String::new();
     for witness in witnesses.iter().take(WITNESSES) {
@@ -162,7 +162,7 @@ fn levels(levels: &[Level]) -> String {
     levels.iter().map(Level::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// A judged history as a JSON line.
+/// Returns the report as JSON.
 pub(super) fn json(checked: &Checked<'_>, opinion: &Opinion) -> Value {
     let (verdict, reason, anomaly) = match &opinion.verdict {
         Verdict::Holds => ("holds", None, None),

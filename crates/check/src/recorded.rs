@@ -1,5 +1,5 @@
-//! Recorded histories judged: the names of models and checkers, and how each reads its operations
-//! out of untyped lines.
+//! Checks recorded histories. This module names the models and checkers, and parses their
+//! operations from untyped lines.
 //!
 //! ```
 //! use check::recorded::{Terms, model};
@@ -15,7 +15,7 @@
 //! assert!(opinion.verdict.is_violated());
 //! ```
 //!
-//! A model joins with two things: [`Recording`] for its operations, and a line in [`MODELS`].
+//! To add a model, implement [`Recording`] for its operations, and add an entry to [`MODELS`].
 
 mod any;
 mod counters;
@@ -47,22 +47,22 @@ use source::{Lines, Source};
 use std::borrow::Cow;
 use std::cell::Cell;
 
-/// What a recording system means by what its lines do not say.
+/// A recording tool's conventions for what its histories leave implicit.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Dialect {
-    /// What a register holds before anybody writes.
+    /// A register's initial value.
     pub initial: Scalar,
-    /// Whether a read of nil saw that there is no value; otherwise what it saw is not known.
+    /// Whether a read of nil observed an absent value. Otherwise its result is unknown.
     pub nil_is_absent: bool,
-    /// Whether a compare-and-set that failed has found another value; otherwise nothing is known
-    /// but that it had no effect.
+    /// Whether a failed compare-and-set observed a different value. Otherwise it only had no
+    /// effect.
     pub refusal_observes: bool,
 }
 
 impl Dialect {
-    /// As the systems that write this format mean it: nothing is written at first, as in Jepsen's
-    /// registers. Its logs say `nil` for a key that is absent; elsewhere, as in Knossos' files, a
-    /// read of `nil` saw a value that is not known.
+    /// Returns the conventions of the tools that write `format`. Registers start as nil, as in
+    /// Jepsen. In Jepsen's logs, `nil` means that a key is absent. Elsewhere, as in Knossos' files,
+    /// a read of `nil` has an unknown result.
     pub fn of(format: Format) -> Self {
         Self {
             initial: Scalar::Nil,
@@ -72,7 +72,7 @@ impl Dialect {
     }
 }
 
-/// An operation that recorded lines tell of.
+/// An operation type that can be parsed from recorded lines.
 ///
 /// # Examples
 ///
@@ -106,44 +106,43 @@ impl Dialect {
 /// }
 /// ```
 pub trait Recording: Sized {
-    /// What is answered to it.
+    /// The operation's result.
     type Ret;
 
-    /// Whether `:key` is a part of what is asked. Elsewhere it names one of many objects, if it
-    /// comes again, or is the id of a request or the like.
+    /// Whether `:key` is an argument of the operation. Otherwise a key that repeats names one of
+    /// many objects, and unique keys are ignored as request ids.
     const OWN_KEYS: bool = false;
 
-    /// Whether `:drain` stands for as many dequeues as it takes.
+    /// Whether `:drain` expands to dequeues until the queue is empty.
     const DRAINS: bool = false;
 
-    /// Whether `:ok` tells again all that was asked, in a list, so that its invocation may as well
-    /// be empty.
+    /// Whether `:ok` repeats the whole request as a list, so that the invocation may be empty.
     const RETOLD: bool = false;
 
-    /// Whether the value of this line, a pair, is that of a key and the value proper, as Jepsen's
-    /// independent tests have it; `false` where there is one object, or a pair would be ambiguous.
+    /// Returns whether this line's pair is a `[key value]`, as in Jepsen's independent tests.
+    /// Returns `false` if there is only one object, or if a pair would be ambiguous.
     fn is_keyed(_recorded: &Recorded<'_>) -> bool {
         false
     }
 
-    /// Whether this function is asked with a value, so that an invocation of nil has not said it
-    /// yet: a client may choose it later, and tell when it is answered.
+    /// Returns whether function `f` takes an argument. If so, an invocation with nil gets its
+    /// argument from the completion, because a client may choose it late.
     fn takes_value(_f: &str) -> bool {
         false
     }
 
-    /// What an invocation asks. Its value stands beside it, freed from the key.
+    /// Parses an invocation. `value` is the line's value without the object's key.
     ///
     /// # Errors
     ///
-    /// A function that nobody knows here, or a value that this function cannot have.
+    /// If the function is unknown, or the value is invalid for it.
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem>;
 
-    /// What its `:ok` or `:fail` tells.
+    /// Parses the operation's `:ok` or `:fail` line.
     ///
     /// # Errors
     ///
-    /// A value that the answer cannot have.
+    /// If the value is not a valid result.
     fn answer(
         &self,
         dialect: &Dialect,
@@ -151,57 +150,57 @@ pub trait Recording: Sized {
         value: &Value<'_>,
     ) -> Result<Answer<Self::Ret>, Problem>;
 
-    /// The value that it puts into its object, if it is one.
+    /// Returns the value that this operation writes, if any.
     fn puts(&self) -> Option<&Scalar> {
         None
     }
 
-    /// The values that an answer says were there.
+    /// Returns the values that a result observed.
     fn saw<'r>(&self, _ret: &'r Self::Ret) -> Vec<&'r Scalar> {
         Vec::new()
     }
 
-    /// Whether such an answer is impossible in some state. A history without one of these proves
-    /// nothing by being explained.
+    /// Returns whether this result is impossible in some state. A history without such a result is
+    /// trivially valid, and proves nothing.
     fn constrained_by(&self, _ret: &Self::Ret) -> bool {
         true
     }
 }
 
-/// What a judge says of a history.
+/// The result of checking a history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Opinion {
     /// The verdict. A history that constrains nothing is [`Verdict::Unknown`].
     pub verdict: Verdict,
-    /// How it was found.
+    /// The algorithm that reached the verdict.
     pub method: String,
-    /// How many operations there are.
+    /// The number of operations.
     pub operations: usize,
-    /// How many of them have an unknown outcome.
+    /// The number of operations with an unknown outcome.
     pub unknown: usize,
-    /// How many of them have an answer that could have been wrong.
+    /// The number of operations whose result could have been wrong.
     pub constrained: usize,
-    /// What shows the violation, where there is more to say than the verdict's message does.
+    /// Details of the violation, if there are any beyond the verdict's message.
     pub evidence: Option<Evidence>,
 }
 
-/// What shows a violation, and where it stands in the file.
+/// The evidence of a violation, and its position in the file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Evidence {
-    /// What it is.
+    /// The evidence.
     pub shown: Shown,
     /// The line of each event of the history.
     pub lines: Vec<u32>,
-    /// For each operation its events: the invocation, and what ended it.
+    /// Each operation's invocation and completion, as event indices.
     pub events: Vec<(u32, Option<u32>)>,
 }
 
-/// What shows a violation.
+/// The evidence of a violation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Shown {
-    /// Operations without an order.
+    /// Operations that cannot be linearized.
     NoOrder(Box<Explanation>),
-    /// Transactions that depend on each other, and how the history stands to all levels.
+    /// Isolation anomalies, and the levels that the history satisfies and violates.
     Phenomena(Vec<Witness>, Standing),
 }
 
@@ -217,12 +216,12 @@ impl Evidence {
         Self { shown, lines, events }
     }
 
-    /// The line of an event; 0 for none.
+    /// Returns the line of an event, or 0 if there is no such event.
     pub fn line(&self, event: u32) -> u32 {
         self.lines.get(event as usize).copied().unwrap_or_default()
     }
 
-    /// The lines on which an operation begins and ends.
+    /// Returns the lines of an operation's invocation and completion.
     pub fn lines_of(&self, operation: u32) -> (u32, Option<u32>) {
         match self.events.get(operation as usize) {
             Some((begin, end)) => (self.line(*begin), end.map(|end| self.line(end))),
@@ -231,32 +230,32 @@ impl Evidence {
     }
 }
 
-/// The lines of a history.
+/// An iterator over the parsed lines of a history.
 pub type Records<'a> = Box<dyn Iterator<Item = Result<Recorded<'a>, Misread>> + 'a>;
 
-/// Something with a name that judges recorded histories.
+/// A named model or checker for recorded histories.
 #[derive(Clone, Copy, Debug)]
 pub struct Judge {
-    /// Its name on a command line.
+    /// The name on the command line.
     pub name: &'static str,
-    /// The functions that it reads, and what it is.
+    /// A short description, with the functions that it accepts.
     pub about: &'static str,
     judge: fn(&Terms, Source<'_>) -> Result<Opinion, Misread>,
 }
 
-/// On what terms a history is judged.
+/// The settings of a check.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Terms {
-    /// What its lines mean.
+    /// The conventions for reading the lines.
     pub dialect: Dialect,
-    /// How linearizability is judged.
+    /// The options of the linearizability checker.
     pub options: Options,
-    /// The level that transactions are held against.
+    /// The isolation level that transactions must satisfy.
     pub level: Level,
 }
 
 impl Terms {
-    /// As this format means it; with explanations, and strict serializability.
+    /// Returns the defaults for `format`: its dialect, explanations, and strict serializability.
     pub fn of(format: Format) -> Self {
         Self {
             dialect: Dialect::of(format),
@@ -265,33 +264,33 @@ impl Terms {
         }
     }
 
-    /// What a total is at first.
+    /// Returns a counter's initial value.
     fn number(&self) -> i64 {
         if let Scalar::Int(initial) = self.dialect.initial { initial } else { 0 }
     }
 }
 
 impl Judge {
-    /// Judges the lines of a history.
+    /// Checks the parsed lines of a history.
     ///
     /// # Errors
     ///
-    /// The first line that is wrong.
+    /// The first invalid line.
     pub fn judge(&self, terms: &Terms, records: Records<'_>) -> Result<Opinion, Misread> {
         let mut wrong = None;
         let lines = records.map_while(|line| line.map_err(|misread| wrong = Some(misread)).ok());
         let lines = Lines::Read(lines.collect());
-        // Of two wrong lines the first one is told.
+        // If two lines are invalid, report the earlier one.
         let opinion = noted(lines, |source| (self.judge)(terms, source))?;
         wrong.map_or(Ok(opinion), Err)
     }
 
-    /// Judges a text. What it holds need not stand in memory line by line, nor the text itself
-    /// while it is judged, if it is given away.
+    /// Checks a history's text. It is parsed as a stream where possible, and an owned text is freed
+    /// before the check begins.
     ///
     /// # Errors
     ///
-    /// The first line that is wrong.
+    /// The first invalid line.
     pub fn judge_text<'a>(
         &self,
         terms: &Terms,
@@ -302,7 +301,7 @@ impl Judge {
     }
 }
 
-/// The models that a history can be held against, by name.
+/// The models for `--model`, which checks linearizability.
 pub static MODELS: &[Judge] = &[
     Judge {
         name: "cas-register",
@@ -372,7 +371,7 @@ pub static MODELS: &[Judge] = &[
     },
 ];
 
-/// The checkers that promise nothing of real time beyond their own rule, by name.
+/// The workload checkers for `--checker`. Each checks only its own invariant.
 pub static CHECKERS: &[Judge] = &[
     Judge {
         name: "bank",
@@ -429,7 +428,7 @@ pub static CHECKERS: &[Judge] = &[
     },
 ];
 
-/// What transactions are made of, by name. They are held against [`Terms::level`].
+/// The kinds of transactions for `--txn`. They are checked against [`Terms::level`].
 pub static TXNS: &[Judge] = &[
     Judge {
         name: "list-append",
@@ -443,28 +442,28 @@ pub static TXNS: &[Judge] = &[
     },
 ];
 
-/// The transactions of this name.
+/// Looks up a kind of transactions by name.
 pub fn txn(name: &str) -> Option<&'static Judge> {
     TXNS.iter().find(|txn| txn.name == name)
 }
 
-/// The model of this name.
+/// Looks up a model by name.
 pub fn model(name: &str) -> Option<&'static Judge> {
     MODELS.iter().find(|model| model.name == name)
 }
 
-/// The checker of this name.
+/// Looks up a workload checker by name.
 pub fn checker(name: &str) -> Option<&'static Judge> {
     CHECKERS.iter().find(|checker| checker.name == name)
 }
 
-/// How many lines tell what a history is of.
+/// The number of lines that [`readers`] examines.
 const FIRST_LINES: usize = 64;
 
-/// The flags of all who can read the operations with which a history begins.
+/// Returns the flags of all models and checkers that can parse the start of a history.
 pub fn readers(format: Format, text: &str) -> Vec<String> {
     let mut terms = Terms::of(format);
-    // Nobody asks for the verdict.
+    // Only parsing matters here, so skip the search.
     terms.options.budget.steps = Some(0);
     let all = [("--model", MODELS), ("--txn", TXNS), ("--checker", CHECKERS)];
     let all = all.into_iter().flat_map(|(flag, judges)| judges.iter().map(move |it| (flag, it)));
@@ -472,17 +471,18 @@ pub fn readers(format: Format, text: &str) -> Vec<String> {
     let mut readers: Vec<_> =
         all.filter(|(_, judge)| judge.judge(&terms, lines()).is_ok()).collect();
     if readers.len() > 1 {
-        // Whatever is answered can be an identifier.
+        // `unique-ids` accepts any result, so it would always match.
         readers.retain(|(_, judge)| judge.name != "unique-ids");
     }
     readers.into_iter().map(|(flag, judge)| format!("{flag} {}", judge.name)).collect()
 }
 
-/// As the checker `bank`, with a total, a floor and, if there are any, all accounts there are.
+/// Runs the `bank` checker with a total and a minimum balance. `accounts` lists all accounts, or is
+/// empty to use those that are read.
 ///
 /// # Errors
 ///
-/// The first line that is wrong.
+/// The first invalid line.
 pub fn bank<'a>(
     bank: &Bank,
     accounts: &[Scalar],
@@ -493,11 +493,11 @@ pub fn bank<'a>(
     noted(Lines::Text(format, text.into()), |source| banks(terms, source, bank, accounts))
 }
 
-/// As transactions on lists or on registers, held to a promise that is weaker than a level.
+/// Checks list or register transactions against a guarantee that is weaker than an isolation level.
 ///
 /// # Errors
 ///
-/// The first line that is wrong.
+/// The first invalid line.
 pub fn guarantee<'a>(
     txn: &Judge,
     guarantee: Guarantee,
@@ -509,7 +509,7 @@ pub fn guarantee<'a>(
     noted(Lines::Text(format, text.into()), judge)
 }
 
-/// Adds to an opinion what people should know of how its lines were taken.
+/// Runs `judge`, and appends any note on how the lines were interpreted to the result's method.
 fn noted(
     lines: Lines<'_>,
     judge: impl FnOnce(Source<'_>) -> Result<Opinion, Misread>,
@@ -523,7 +523,7 @@ fn noted(
     Ok(opinion)
 }
 
-/// What a history says of itself, and the verdict if nothing in it can be wrong.
+/// Counts a history's operations. The verdict is the one for a history with nothing to check.
 fn tally<Op, Ret>(
     history: &History<Op, Ret>,
     constrained_by: impl Fn(&Op, &Ret) -> bool,
@@ -548,13 +548,13 @@ fn tally<Op, Ret>(
     Opinion { verdict, method, operations, unknown, constrained, evidence: None }
 }
 
-/// A value that is no collection.
+/// Parses a value that is not a collection.
 fn scalar(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Scalar, Problem> {
     let expected = "a single value, not a collection";
     value.scalar().ok_or_else(|| Problem::shape(recorded, expected))
 }
 
-/// An integer.
+/// Parses an integer.
 fn int(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<i64, Problem> {
     value.int().ok_or_else(|| Problem::shape(recorded, "an integer"))
 }

@@ -12,19 +12,19 @@ use history::value::Scalar;
 use history::{Operation, Outcome};
 use std::fmt;
 
-/// A model that [`AnyModel`] can be.
+/// A model that has a variant in [`AnyModel`].
 pub(super) trait Known: Model + Sized {
     fn model(self) -> AnyModel;
     fn op(op: Self::Op) -> AnyOp;
     fn ret(ret: Self::Ret) -> AnyRet;
-    /// What was asked of this model, and answered.
+    /// Downcasts an operation to this model's type.
     fn asked(op: &AnyOp) -> Option<&Self::Op>;
     fn answered(ret: &AnyRet) -> Option<&Self::Ret>;
 }
 
 macro_rules! models {
     ($($Name:ident($Model:ty),)*) => {
-        /// A model, of one object or of many.
+        /// Any built-in model, of one object or of many.
         pub(super) enum AnyModel { $($Name($Model),)* }
 
         #[derive(Clone)]
@@ -177,7 +177,7 @@ models! {
     Log(Log<Scalar>),
 }
 
-/// Why a model never meets what belongs to another one.
+/// The reason why a downcast cannot fail.
 const ONE: &str = "a history is of one model";
 
 fn own<M: Known>(op: &AnyOp) -> &M::Op {
@@ -188,7 +188,7 @@ fn own_ret<M: Known>(ret: &AnyRet) -> &M::Ret {
     M::answered(ret).unwrap_or_else(|| unreachable!("{ONE}"))
 }
 
-/// The operation, which has not failed, as the one model sees it.
+/// Downcasts an operation, which must not have failed, to the types of model `M`.
 fn own_operation<M: Known>(
     operation: Operation<'_, Of<AnyOp>, AnyRet>,
 ) -> Operation<'_, M::Op, M::Ret> {
@@ -200,7 +200,7 @@ fn own_operation<M: Known>(
     Operation { id, actor, call, op: own::<M>(&op.op), outcome, invoked, completed }
 }
 
-/// What [`Recording`] says of operations, whatever their model.
+/// The type-erased methods of [`Recording`] that verdicts need.
 #[derive(Clone, Copy)]
 pub(super) struct Sayings {
     pub(super) constrained_by: fn(&AnyOp, &AnyRet) -> bool,
@@ -209,7 +209,7 @@ pub(super) struct Sayings {
 }
 
 impl Sayings {
-    /// Nothing.
+    /// Defaults for a model that does not implement [`Recording`].
     pub(super) const NONE: Self =
         Self { constrained_by: |_, _| true, puts: |_| None, saw: |_, _| Vec::new() };
 

@@ -1,4 +1,4 @@
-//! Numbers that are added to: counters, and the accounts of a bank.
+//! Parses the operations of counters and bank accounts.
 
 use super::{Dialect, Recording, int};
 use checkers::conservation::{BankOp, BankRet};

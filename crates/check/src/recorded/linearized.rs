@@ -9,10 +9,10 @@ use history::value::Scalar;
 use history::{History, Outcome, Told, What};
 use std::collections::BTreeMap;
 
-/// What was asked of the objects of one model, and answered.
+/// A type-erased history of the objects of one model.
 type Asked = History<Of<AnyOp>, AnyRet>;
 
-/// Judges lines against a model, which may depend on what is asked of it.
+/// Checks lines against a model, which `begin` builds from the parsed history.
 pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     terms: &Terms,
     source: Source<'_>,
@@ -22,7 +22,7 @@ pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     Ok(objects(terms, begin(&told.history), told, Sayings::of::<M>()))
 }
 
-/// As [`object`], of lines that have been put together.
+/// Like [`object`], for a history that is already parsed.
 pub(super) fn objects<M: Known>(
     terms: &Terms,
     model: M,
@@ -47,7 +47,7 @@ fn judge(
     let mut report = check(model, history, &terms.options);
     if let Verdict::Unknown(reason) = &report.verdict {
         report = match beginning(model, history, &terms.options) {
-            // What is wrong with a beginning is wrong with the whole.
+            // A violation in a prefix is a violation of the whole history.
             Some((begun, _)) if begun.verdict.is_violated() => begun,
             begun => {
                 let line = begun.and_then(|(_, events)| lines.get(events.checked_sub(1)?));
@@ -73,7 +73,7 @@ fn judge(
     Opinion { verdict: report.verdict, method, evidence, ..opinion }
 }
 
-/// Why what the culprit saw was never there: who would have put it there has failed, or nobody has.
+/// Explains a read of a value that never existed: nothing wrote it, or all its writes failed.
 fn never_there(
     history: &Asked,
     evidence: &Evidence,
@@ -104,10 +104,10 @@ fn never_there(
     })
 }
 
-/// How many steps are spent on a beginning of a history that was too hard as a whole.
+/// The step limit for each prefix of a history that was too hard to check as a whole.
 const STEPS: u64 = 500_000;
 
-/// The longest beginning of those tried that can be judged soon, and how many events it has.
+/// Checks shorter and shorter prefixes. Returns the first conclusive report, and its event count.
 fn beginning(model: &AnyModel, history: &Asked, options: &Options) -> Option<(Report, usize)> {
     let mut options = options.clone();
     options.budget.steps = Some(STEPS.min(options.budget.steps.unwrap_or(STEPS)));
@@ -119,7 +119,7 @@ fn beginning(model: &AnyModel, history: &Asked, options: &Options) -> Option<(Re
     })
 }
 
-/// How the objects of a history were judged, in words.
+/// Describes the algorithms that decided the history's objects.
 fn methods(parts: &[PartReport]) -> String {
     let mut count: BTreeMap<Method, usize> = BTreeMap::new();
     for method in parts.iter().filter_map(|part| part.methods.last()) {

@@ -1,4 +1,4 @@
-//! Locks, owned by processes.
+//! Parses the operations of locks.
 
 use super::any::Sayings;
 use super::linearized::objects;
@@ -11,8 +11,8 @@ use history::{Answer, Told};
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
-/// Who acquires or releases: the `:client` of the value, as in Jepsen's test of Hazelcast, or the
-/// process. A name is as good as a number.
+/// Returns the lock's owner: the value's `:client`, as in Jepsen's Hazelcast test, or else the
+/// process. Names are accepted as well as numbers.
 fn owner(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
     let number = |name: &str| u64::from(FxBuildHasher.hash_one(name) as u32);
     if let Some(client) = value.get("client") {
@@ -54,7 +54,7 @@ impl Recording for MutexOp {
     }
 }
 
-/// A fence, alone or as the `:fence` of a map.
+/// Parses a fencing token, alone or as the `:fence` of a map.
 fn fence(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
     let fence = int(recorded, value.get("fence").unwrap_or(value))?;
     u64::try_from(fence).map_err(|_| Problem::shape(recorded, "a fence of 0 or more"))
@@ -90,7 +90,7 @@ impl Recording for FencedOp {
     }
 }
 
-/// What is asked of a lock that may answer with a fence, and may not.
+/// A lock operation whose result may or may not have a fencing token.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct MayFence(MutexOp);
 
@@ -123,7 +123,7 @@ impl Recording for MayFence {
     }
 }
 
-/// Judges lines against a lock that its holder may acquire twice, under one fence.
+/// Checks lines against a lock that its holder may acquire twice, with the same fencing token.
 pub(super) fn reentrant_fenced(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let Told { history, lines } = told::<MayFence>(&terms.dialect, source, true)?;
     let history = history.map(|Of { object, op }| Of { object, op: op.0 }, |ret| ret);

@@ -1,14 +1,14 @@
-//! Stores each repeated value of a history once.
+//! Interns the values of a history.
 
 use history::value::Scalar;
 use rustc_hash::FxHashSet;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-/// One of them: a third of the size of a [`Scalar`], and equal ones are the same.
+/// An interned value, a third of the size of a [`Scalar`]. Equal values share one allocation.
 pub(super) type Name = Rc<Scalar>;
 
-/// All that were told.
+/// The set of interned values.
 #[derive(Default)]
 pub(super) struct Names(RefCell<FxHashSet<Name>>);
 

@@ -1,4 +1,4 @@
-//! Queues, stacks and logs.
+//! Parses the operations of queues, stacks and logs.
 
 use super::{Dialect, Recording, int, scalar};
 use checkers::models::{LogOp, LogRet, QueueOp, QueueRet, StackOp, StackRet};
@@ -6,7 +6,7 @@ use history::Answer;
 use history::recorded::{Kind, Problem, Recorded};
 use history::value::{Scalar, Value};
 
-/// What was taken; `None` if there was nothing.
+/// Parses the removed element, or `None` if the container was empty.
 fn taken(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Option<Scalar>, Problem> {
     match value {
         Value::Word(word) if word == "empty" => Ok(None),
@@ -113,7 +113,7 @@ impl Recording for StackOp<Scalar> {
     }
 }
 
-/// An offset.
+/// Parses a log offset.
 fn offset(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
     let offset = int(recorded, value)?;
     u64::try_from(offset).map_err(|_| Problem::shape(recorded, "an offset of 0 or more"))

@@ -1,4 +1,4 @@
-//! Registers: one, many, and strings under keys.
+//! Parses the operations of registers, multi-registers and string key-value stores.
 
 use super::source::Of;
 use super::{Dialect, Recording, scalar};
@@ -71,7 +71,7 @@ type Accesses = Vec<Access<Scalar, Scalar>>;
 
 const ACCESSES: &str = "a list of [:read k v] and [:write k v]";
 
-/// The register of a micro-operation, whether it is written, and the value.
+/// Parses a micro-operation into its register, whether it is a write, and its value.
 fn access<'r, 'a>(
     recorded: &Recorded<'_>,
     access: &'r Value<'a>,
@@ -141,8 +141,8 @@ impl Recording for Accesses {
     }
 }
 
-/// Every register that a history uses. Knossos' begin with 0, which only a dialect in which nil can
-/// be read says otherwise.
+/// Returns a model with every register that a history uses. As in Knossos they start at 0, unless
+/// the dialect has an initial value or treats nil as one.
 pub(super) fn all<Ret>(
     history: &History<Of<Accesses>, Ret>,
     dialect: &Dialect,
@@ -161,7 +161,7 @@ pub(super) fn all<Ret>(
     MultiRegister(accesses.flatten().map(|access| (key(access), initial.clone())).collect())
 }
 
-/// A string, of which nothing is one too.
+/// Parses a string. Nil is the empty string.
 fn string(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<String, Problem> {
     match value {
         Value::Text(text) => Ok(text.clone().into_owned()),

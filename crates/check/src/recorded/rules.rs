@@ -8,7 +8,7 @@ use history::recorded::Misread;
 use history::value::Scalar;
 use history::{History, Told};
 
-/// Judges the reads of a bank, of these accounts or of whatever they show.
+/// Checks a bank's reads. If `accounts` is empty, the accounts are those that are read.
 pub(super) fn banks(
     terms: &Terms,
     source: Source<'_>,
@@ -21,7 +21,7 @@ pub(super) fn banks(
     })
 }
 
-/// Judges lines by a checker that counts for itself what it could judge, each object alone.
+/// Runs a workload checker on each object. The checker itself detects that it had nothing to check.
 pub(super) fn rule<Op: Recording>(
     terms: &Terms,
     source: Source<'_>,
@@ -39,8 +39,8 @@ pub(super) fn rule<Op: Recording>(
     }))
 }
 
-/// Judges each object alone, and says the worst. One that proves nothing takes nothing away from
-/// what others prove.
+/// Checks each object separately, and returns the worst verdict. An object with nothing to check
+/// does not make the verdict unknown.
 pub(super) fn each<Op, Ret>(
     told: Told<Of<Op>, Ret>,
     judge: impl Fn(&History<Op, Ret>, Vec<u32>) -> Opinion,
@@ -72,7 +72,7 @@ pub(super) fn each<Op, Ret>(
     })
 }
 
-/// A verdict that names operations by their numbers or calls, by the lines of their file.
+/// Replaces the operation and call numbers in a verdict's message with line numbers.
 pub(super) fn by_lines<Op, Ret>(
     verdict: Verdict,
     history: &History<Op, Ret>,
@@ -86,7 +86,7 @@ pub(super) fn by_lines<Op, Ret>(
     Verdict::Violated(anomaly)
 }
 
-/// A message with the lines of operations, of each of which the call and the events stand here.
+/// Does the work of [`by_lines`], given each operation's call number and event indices.
 fn told_by_lines(message: &str, calls: &[u32], events: &[(usize, usize)], lines: &[u32]) -> String {
     let number = |number: usize| {
         let (invoked, completed) = events.get(number)?;
@@ -103,7 +103,7 @@ fn told_by_lines(message: &str, calls: &[u32], events: &[(usize, usize)], lines:
     })
 }
 
-/// A text in which something with a number is called by another name.
+/// Replaces each `what` that is followed by a number with that number's `name`.
 fn renamed(text: &str, what: &str, name: &dyn Fn(u32) -> Option<String>) -> String {
     let mut pieces = text.split(what);
     let first = pieces.next().unwrap_or_default().to_owned();

@@ -11,24 +11,24 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 type Accesses = Vec<RwOp<Name, Name>>;
 
-/// A transaction, its session by the number that it has here.
+/// A parsed transaction. `process` is the dense index of its session.
 struct Transaction {
     line: u32,
     process: u32,
     actor: Actor,
     aborted: bool,
-    /// Its number among the operations, once it has begun.
+    /// The operation's number, assigned when it is invoked.
     op: u32,
     accesses: Accesses,
 }
 
-/// The history of a text in [`Format::Sessions`] or [`Format::Plume`]. As nothing is told of time,
-/// each transaction begins as soon as the one before it in its session has ended.
+/// Parses a history in [`Format::Sessions`] or [`Format::Plume`]. These have no times, so each
+/// transaction begins as soon as the previous one in its session has ended.
 pub(super) fn told(format: Format, text: &str) -> Result<Told<Of<Accesses>, Accesses>, Misread> {
     let mut transactions = transactions(format, text)?;
     let mut next = vec![None; transactions.len()];
     let mut last: FxHashMap<u32, usize> = FxHashMap::default();
-    // Transactions, and whether they begin.
+    // Each step is a transaction's index, and whether this is its invocation.
     let mut steps = Vec::with_capacity(2 * transactions.len());
     for (nth, transaction) in transactions.iter().enumerate() {
         match last.insert(transaction.process, nth) {
@@ -46,7 +46,7 @@ pub(super) fn told(format: Format, text: &str) -> Result<Told<Of<Accesses>, Acce
         let Transaction { line, process, actor, aborted, op, accesses } = &mut transactions[nth];
         let what = if begins {
             (*op, begun) = (begun, begun + 1);
-            // What one would have done that has aborted stands nowhere else.
+            // An aborted transaction has no result, so its invocation carries its accesses.
             let op = if *aborted { std::mem::take(accesses) } else { Vec::new() };
             What::Invoke(Of { object: Scalar::Nil, op })
         } else if *aborted {
@@ -61,8 +61,7 @@ pub(super) fn told(format: Format, text: &str) -> Result<Told<Of<Accesses>, Acce
     Ok(told)
 }
 
-/// How a history stands to levels, if it tells nothing of time: what it says of their order of
-/// sessions is all that is known.
+/// Removes the real-time levels from a result, for a history that has only session order.
 pub(super) fn timeless(mut standing: Standing) -> Standing {
     for level in &mut standing.holds {
         level.order = level.order.min(Order::Session);
@@ -78,13 +77,13 @@ pub(super) fn timeless(mut standing: Standing) -> Standing {
     standing
 }
 
-/// The transactions of a text, in its order.
+/// Parses the transactions of a text, in file order.
 fn transactions(format: Format, text: &str) -> Result<Vec<Transaction>, Misread> {
     let names = Names::default();
     let name = |value: &Value<'_>| names.of(value.scalar().unwrap_or_default());
     let mut transactions: Vec<Transaction> = Vec::new();
     let mut processes: FxHashMap<i64, u32> = FxHashMap::default();
-    // Keys begin with 0, which is nothing unless somebody writes it.
+    // Keys start at 0, so a read of 0 sees the initial state unless the key is in this set.
     let mut zeros: FxHashSet<Name> = FxHashSet::default();
     let mut of = None;
     let mut now: Accesses = Vec::new();
@@ -93,7 +92,7 @@ fn transactions(format: Format, text: &str) -> Result<Vec<Transaction>, Misread>
         if of != Some((access.session, access.transaction)) {
             of = Some((access.session, access.transaction));
             if let Some(before) = transactions.last_mut() {
-                // Just as much memory as it takes.
+                // Avoid spare capacity.
                 before.accesses.reserve_exact(now.len());
                 before.accesses.append(&mut now);
             }

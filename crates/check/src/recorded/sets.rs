@@ -1,4 +1,4 @@
-//! Sets: as one object per element where nobody lists them, and Jepsen's set that only grows.
+//! Parses the operations of linearizable sets, and of Jepsen's grow-only set.
 
 use super::any::{Known as _, Sayings};
 use super::linearized::objects;
@@ -13,7 +13,7 @@ use history::{Answer, Event, History, Told, What};
 type Op = ListedSetOp<Scalar>;
 type Ret = ListedSetRet<Scalar>;
 
-/// Judges lines against the model of a set, element by element where nobody lists them.
+/// Checks lines against the set model. If no operation lists the set, each element is independent.
 pub(super) fn judge_lines(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let told = told::<Op>(&terms.dialect, source, true)?;
     let lists =
@@ -115,7 +115,7 @@ impl Recording for delivery::SetOp<Scalar> {
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
             "read" => Ok(Self::Read),
-            // So causal-reverse calls it.
+            // The causal-reverse workload calls this `write`.
             "add" | "write" => Ok(Self::Add(scalar(recorded, value)?)),
             _ => Err(Problem::function(recorded, "add or read")),
         }

@@ -14,7 +14,7 @@ pub(super) fn is_keyed<Op: Recording>(recorded: &Recorded<'_>) -> bool {
     pair.is_some_and(|(key, _)| key.scalar().is_some()) && Op::is_keyed(recorded)
 }
 
-/// What [`Recording`] says of operations, without their type: what follows is compiled once.
+/// The type-erased items of [`Recording`] that this module needs, so that it is compiled only once.
 pub(super) struct Manner {
     own_keys: bool,
     drains: bool,
@@ -37,14 +37,14 @@ impl Manner {
     }
 }
 
-/// Looks for the first line for which a history has to be settled.
+/// Detects the first line that makes a history need [`settle`].
 #[derive(Default)]
 pub(super) struct Oddity {
     pub(super) found: bool,
-    /// Whether lines have times.
+    /// Whether any line has a time.
     pub(super) timed: bool,
     last: u64,
-    /// Whether a client has done anything.
+    /// Whether a client's line has been seen.
     pub(super) begun: bool,
 }
 
@@ -67,14 +67,14 @@ impl Oddity {
     }
 }
 
-/// Whether a line's value says nothing, or nothing but the key of an object. A compare-and-set may
-/// well leave nil.
+/// Returns whether a line's value is nil, apart from an object's key. A compare-and-set's pair is
+/// not blank, because its new value may be nil.
 fn is_blank(line: &Recorded<'_>) -> bool {
     let of_a_key = |(_, value): (_, &Value<'_>)| line.f != "cas" && *value == Value::Nil;
     line.value == Value::Nil || line.value.pair().is_some_and(of_a_key)
 }
 
-/// The lines of a history as they are meant. `note` is told what people should know of it.
+/// Normalises the lines of a history. Sets `note` if users should know how they were reordered.
 pub(super) fn settle<'a>(
     manner: &Manner,
     mut lines: Vec<Recorded<'a>>,
@@ -93,12 +93,12 @@ pub(super) fn settle<'a>(
     if manner.drains { with_drains(lines) } else { Ok(lines) }
 }
 
-/// Who runs a line, to be compared; `None` where nobody is named.
+/// Returns a line's process, or `None` if it is unnamed.
 fn who<'r>(line: &'r Recorded<'_>) -> Option<&'r Process<'r>> {
     (line.process != Process::Unnamed).then_some(&line.process)
 }
 
-/// For each line the one that ends it, if it begins something that ends.
+/// Returns, for each invocation, the index of its completion.
 fn ends(lines: &[Recorded<'_>]) -> Vec<Option<usize>> {
     let mut ends = vec![None; lines.len()];
     let mut open: BTreeMap<(Option<&Process<'_>>, &str), VecDeque<usize>> = BTreeMap::new();
@@ -113,7 +113,7 @@ fn ends(lines: &[Recorded<'_>]) -> Vec<Option<usize>> {
     ends
 }
 
-/// Whether each process does one thing after the other.
+/// Returns whether each process alternates between invocations and completions.
 fn is_possible(lines: &[Recorded<'_>]) -> bool {
     let mut busy: BTreeMap<&Process<'_>, bool> = BTreeMap::new();
     lines.iter().filter(|line| line.process != Process::Unnamed).all(|line| {
@@ -122,7 +122,7 @@ fn is_possible(lines: &[Recorded<'_>]) -> bool {
     })
 }
 
-/// The lines in the order of their times, if that could have happened and theirs is another one.
+/// Sorts the lines by time, unless that order is impossible and the order of the lines is not.
 fn in_time<'a>(lines: Vec<Recorded<'a>>, note: &mut Option<&'static str>) -> Vec<Recorded<'a>> {
     let ordered = lines.is_sorted_by_key(|line| line.time);
     if ordered || lines.iter().any(|line| line.time.is_none()) {
@@ -131,7 +131,7 @@ fn in_time<'a>(lines: Vec<Recorded<'a>>, note: &mut Option<&'static str>) -> Vec
     let mut sorted = lines.clone();
     sorted.sort_by_key(|line| line.time);
     if !is_possible(&sorted) {
-        // What ends at the moment at which it begins may stand in the other order.
+        // An invocation and its completion may have the same time, and be listed in reverse.
         sorted = lines.clone();
         sorted.sort_by_key(|line| (line.time, line.kind != Kind::Invoke));
     }
@@ -143,11 +143,11 @@ fn in_time<'a>(lines: Vec<Recorded<'a>>, note: &mut Option<&'static str>) -> Vec
     lines
 }
 
-/// Of what happened at one time nobody knows the order across processes: invocations first, so that
-/// nothing is taken for later than it may have been.
+/// Moves invocations before completions with the same time. Their true order is unknown, so the
+/// operations must count as concurrent.
 fn overlapping(mut lines: Vec<Recorded<'_>>) -> Vec<Recorded<'_>> {
     for moment in lines.chunk_by_mut(|a, b| a.time == b.time) {
-        // An invocation may pass the end of another process's operation, not that of its own.
+        // An invocation may move past another process's completion, but not past its own process's.
         for begin in 1..moment.len() {
             let mut at = begin;
             while at > 0
@@ -163,15 +163,15 @@ fn overlapping(mut lines: Vec<Recorded<'_>>) -> Vec<Recorded<'_>> {
     lines
 }
 
-/// Whether `:key` is a field like any other, such as a request's id: no two operations share one.
+/// Returns whether no two operations share a `:key`. It is then an id, not the name of an object.
 fn are_ids(lines: &[Recorded<'_>]) -> bool {
     let mut seen = BTreeSet::new();
     let begun = lines.iter().filter(|line| line.kind == Kind::Invoke);
     begun.filter_map(|line| line.key.as_ref()).all(|key| seen.insert(key.to_string()))
 }
 
-/// Completions alone, as many examples of Elle's are written: each operation may have begun as soon
-/// as its process was free.
+/// Adds invocations to a history that has only completions, like many of Elle's examples. Each
+/// operation is invoked as soon as its process is free.
 fn with_invocations<'a>(manner: &Manner, mut lines: Vec<Recorded<'a>>) -> Vec<Recorded<'a>> {
     let mut free: BTreeMap<&Process<'_>, usize> = BTreeMap::new();
     let mut places = Vec::with_capacity(2 * lines.len());
@@ -187,7 +187,7 @@ fn with_invocations<'a>(manner: &Manner, mut lines: Vec<Recorded<'a>>) -> Vec<Re
     let line = |(at, index): (usize, usize)| {
         let line = &mut lines[index];
         if at == 2 * index + 1 {
-            // Nobody asks for it again, so its value need not be copied.
+            // This is the last use of the line, so move its value.
             let value = replace(&mut line.value, Value::Nil);
             return Recorded { value, ..line.clone() };
         }
@@ -202,12 +202,12 @@ fn with_invocations<'a>(manner: &Manner, mut lines: Vec<Recorded<'a>>) -> Vec<Re
     places.into_iter().map(line).collect()
 }
 
-/// How many values an operation may have had of which nothing is known.
+/// The maximum number of values to try for an operation whose argument and outcome are unknown.
 const GUESSES: usize = 64;
 
-/// Gives invocations the values that their clients chose only when they were answered. One that
-/// failed did nothing. One whose outcome is unknown too may have had any value that was seen later,
-/// and is as many operations of which none need have taken effect.
+/// Fills in the arguments that appear only in completions. A failed operation without an argument
+/// is dropped. One with an unknown outcome may have written any value that is seen later, so it
+/// becomes one pending operation for each such value.
 fn with_values<'a>(manner: &Manner, mut lines: Vec<Recorded<'a>>) -> Vec<Recorded<'a>> {
     let ends = ends(&lines);
     let mut gone = BTreeSet::new();
@@ -239,7 +239,7 @@ fn with_values<'a>(manner: &Manner, mut lines: Vec<Recorded<'a>>) -> Vec<Recorde
     settled
 }
 
-/// One invocation for each value that was seen later.
+/// Returns a copy of an invocation for each value that is seen later.
 fn guesses<'a>(manner: &Manner, line: &Recorded<'a>, later: &[Recorded<'a>]) -> Vec<Recorded<'a>> {
     let mut seen: BTreeMap<Scalar, Value<'a>> = BTreeMap::new();
     for answer in later.iter().filter(|line| line.kind == Kind::Ok) {
@@ -256,7 +256,7 @@ fn guesses<'a>(manner: &Manner, line: &Recorded<'a>, later: &[Recorded<'a>]) -> 
     guesses
 }
 
-/// The same line with another value, of the same object.
+/// Returns a copy of a line with another value, for the same object.
 fn of<'a>(line: &Recorded<'a>, key: Option<&Value<'a>>, value: Value<'a>) -> Recorded<'a> {
     let value = match key {
         Some(key) => Value::List(vec![key.clone(), value]),
@@ -265,12 +265,12 @@ fn of<'a>(line: &Recorded<'a>, key: Option<&Value<'a>>, value: Value<'a>) -> Rec
     Recorded { value, ..line.clone() }
 }
 
-/// Who runs one of the operations that a line stands for.
+/// Returns a new process for the `nth` operation that a line expands to.
 fn part(line: &Recorded<'_>, nth: usize) -> Process<'static> {
     Process::Other(format!("{} on line {}, {nth}", line.process, line.line).into())
 }
 
-/// Every value in another that is no collection.
+/// Collects the scalars in a value, recursively.
 fn values<'a>(value: &Value<'a>, seen: &mut BTreeMap<Scalar, Value<'a>>) {
     match value {
         Value::List(all) | Value::Set(all) => all.iter().for_each(|value| values(value, seen)),
@@ -284,8 +284,8 @@ fn values<'a>(value: &Value<'a>, seen: &mut BTreeMap<Scalar, Value<'a>>) {
     }
 }
 
-/// Jepsen's `:drain` takes what there is until there is nothing: one dequeue after the other. Where
-/// nothing else happens meanwhile they keep their order; else each may have been at any time of it.
+/// Expands Jepsen's `:drain` into dequeues, the last of which finds the queue empty. They are
+/// sequential if no other event overlaps the drain, and otherwise concurrent.
 fn with_drains(lines: Vec<Recorded<'_>>) -> Result<Vec<Recorded<'_>>, Misread> {
     let ends = ends(&lines);
     let mut at: Vec<Vec<Recorded<'_>>> = vec![Vec::new(); lines.len()];

@@ -10,7 +10,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Where lines come from: odd ones are read twice, and others need not stand in memory.
+/// The input: text or parsed lines. Text is streamed, and parsed again if it needs normalising.
 pub(super) enum Lines<'a> {
     Text(Format, Cow<'a, str>),
     Read(Vec<Recorded<'a>>),
@@ -25,15 +25,14 @@ impl Lines<'_> {
     }
 }
 
-/// The lines that are judged. They are gone once they are [`told`], for a text may be as large as
-/// what is made of it.
+/// The lines to check. [`told`] consumes them, because the text can be as large as the history.
 pub(super) struct Source<'a> {
     pub(super) lines: Lines<'a>,
-    /// What people should know of how they were taken.
+    /// A note for the user on how the lines were interpreted.
     pub(super) note: &'a Cell<Option<&'static str>>,
 }
 
-/// What is asked, and of which of many objects: nil where there is one.
+/// An operation and the object that it addresses, which is nil if there is only one.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Of<Op> {
     pub(super) object: Scalar,
@@ -47,8 +46,7 @@ impl<Op: fmt::Debug> fmt::Debug for Of<Op> {
     }
 }
 
-/// The operations of a source, each with the object that it belongs to. Whoever judges real time
-/// cannot do without invocations.
+/// Parses a source into operations and their objects. With `real_time`, invocations are required.
 pub(super) fn told<Op: Recording>(
     dialect: &Dialect,
     source: Source<'_>,
@@ -59,7 +57,7 @@ pub(super) fn told<Op: Recording>(
     told_by(source, real_time, Op::asked, answer)
 }
 
-/// The same, where [`Recording`] is not all that it takes to say what was asked and answered.
+/// Like [`told`], with custom parsers for invocations and results.
 pub(super) fn told_by<Op: Recording>(
     source: Source<'_>,
     real_time: bool,
@@ -69,7 +67,7 @@ pub(super) fn told_by<Op: Recording>(
     let manner = Manner::of::<Op>();
     let mut oddity = Oddity::default();
     let mut records = source.lines.records();
-    // The first line, if it is odd already: then nothing has to be read again.
+    // If the first line already needs normalising, keep it, so that nothing is parsed twice.
     let mut first = None;
     let mut plain = records.by_ref().map_while(|line| {
         let begun = oddity.begun;
@@ -82,7 +80,7 @@ pub(super) fn told_by<Op: Recording>(
     let told = gathered(&mut plain, &asked, &answer);
     match told {
         Ok(_) if !oddity.found => told,
-        // Lines in another order than their times may seem to be what nobody can have done.
+        // With times, an error may only mean that the lines are out of order, so retry below.
         Err(_) if !oddity.found && !oddity.timed => told,
         _ => {
             let rest = if first.is_some() { records } else { source.lines.records() };
@@ -95,13 +93,13 @@ pub(super) fn told_by<Op: Recording>(
     }
 }
 
-/// Puts lines together that need nothing else.
+/// Builds a history from lines that need no normalising.
 fn gathered<'a, Op: Recording>(
     lines: &mut dyn Iterator<Item = Result<Recorded<'a>, Misread>>,
     asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
 ) -> Result<Told<Of<Op>, Op::Ret>, Misread> {
-    // The first invocation says whether values are pairs of a key and the value proper.
+    // The first invocation decides whether values are `[key value]` pairs.
     let mut keyed = None;
     History::told(
         lines,
@@ -112,7 +110,7 @@ fn gathered<'a, Op: Recording>(
         },
         |Of { object, op }: &Of<Op>, recorded| {
             let keyed = *object != Scalar::Nil;
-            // A completion of no value has no key in it either.
+            // A completion without a value has no key either.
             if recorded.value == Value::Nil {
                 return answer(op, recorded, &Value::Nil);
             }
@@ -126,7 +124,7 @@ fn gathered<'a, Op: Recording>(
     )
 }
 
-/// The key and the value proper.
+/// Splits a line's value into the object's key and the rest.
 fn split<'r, 'a, Op: Recording>(
     recorded: &'r Recorded<'a>,
     keyed: bool,
@@ -145,7 +143,7 @@ fn split<'r, 'a, Op: Recording>(
     }
 }
 
-/// The history of each object, and the lines of its events.
+/// Splits a history by object. Each part comes with the lines of its events.
 pub(super) fn apart<Op, Ret>(
     told: Told<Of<Op>, Ret>,
 ) -> BTreeMap<Scalar, (History<Op, Ret>, Vec<u32>)> {
@@ -161,7 +159,7 @@ pub(super) fn apart<Op, Ret>(
         )]);
     }
     let mut objects: BTreeMap<Scalar, (History<Op, Ret>, Vec<u32>)> = BTreeMap::new();
-    // Of each operation, its object and its number there.
+    // Each operation's object, and its number within that object's history.
     let mut numbers: Vec<(Scalar, u32)> = Vec::new();
     let mut counts: BTreeMap<Scalar, u32> = BTreeMap::new();
     for (event, line) in history.events.into_iter().zip(lines) {

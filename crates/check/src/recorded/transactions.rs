@@ -1,4 +1,4 @@
-//! Transactions of Elle's shape: lists of micro-operations.
+//! Parses and checks Elle-style transactions, which are lists of micro-operations.
 
 use super::names::{Name, Names};
 use super::rules::{by_lines, each};
@@ -12,13 +12,13 @@ use history::recorded::{Format, Kind, Misread, Problem, Recorded};
 use history::value::Value;
 use history::{Answer, History, Told};
 
-/// Judges transactions on lists.
+/// Checks list-append transactions.
 pub(super) fn lists(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let told = transactions::<ListOp<Name, Name>>(source)?;
     Ok(each(told, |history, lines| judged(terms.level, history, lines, list_append(history))))
 }
 
-/// Judges transactions on registers.
+/// Checks register transactions.
 pub(super) fn registers(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let timeless = by_session(&source).is_some();
     let told = of_registers(source)?;
@@ -32,7 +32,7 @@ pub(super) fn registers(terms: &Terms, source: Source<'_>) -> Result<Opinion, Mi
     Ok(opinion)
 }
 
-/// Judges transactions by a promise that is weaker than a level.
+/// Checks transactions against a guarantee that is weaker than an isolation level.
 pub(super) fn guaranteed(
     lists: bool,
     guarantee: Guarantee,
@@ -100,12 +100,13 @@ fn anomaly(level: Level, witnesses: &[Witness]) -> Anomaly {
     Anomaly::new("isolation", class, format!("not {level}: {}", names.join(", ")))
 }
 
-/// What transactions are made of.
+/// A micro-operation of a transaction.
 trait Micro: Sized {
-    /// What a transaction is, to who wrote another one.
+    /// The expected form of a transaction, for error messages.
     const EXPECTED: &'static str;
 
-    /// What is done to a key by this function. A value of another shape is `None`.
+    /// Parses a micro-operation from its function, key and value. Returns `None` if they do not
+    /// fit.
     fn of(
         f: &str,
         key: Name,
@@ -159,7 +160,7 @@ fn of_registers(source: Source<'_>) -> Result<Told<Of<OnRegisters>, OnRegisters>
     }
 }
 
-/// The text, if it has transactions by session and nothing else.
+/// Returns the format and text of a source that is a session file.
 fn by_session<'s>(source: &'s Source<'_>) -> Option<(Format, &'s str)> {
     match &source.lines {
         Lines::Text(format @ (Format::Sessions | Format::Plume), text) => Some((*format, text)),
@@ -167,7 +168,7 @@ fn by_session<'s>(source: &'s Source<'_>) -> Option<(Format, &'s str)> {
     }
 }
 
-/// The transactions of a source.
+/// Parses the transactions of a source.
 fn transactions<M: Micro>(source: Source<'_>) -> Result<Told<Of<Vec<M>>, Vec<M>>, Misread> {
     let names = Names::default();
     told_by(
@@ -178,7 +179,8 @@ fn transactions<M: Micro>(source: Source<'_>) -> Result<Told<Of<Vec<M>>, Vec<M>>
     )
 }
 
-/// The micro-operations of a transaction. elle-cli's files may say `read` and `write` for `txn`.
+/// Parses the micro-operations of a transaction. elle-cli's files may say `read` or `write` for
+/// `txn`.
 fn transaction<M: Micro>(
     recorded: &Recorded<'_>,
     value: &Value<'_>,
@@ -197,7 +199,7 @@ fn transaction<M: Micro>(
     })
 }
 
-/// The whole transaction again, its reads filled in.
+/// Parses a completion, which repeats the whole transaction with its reads filled in.
 fn committed<M: Micro>(
     recorded: &Recorded<'_>,
     value: &Value<'_>,
@@ -209,7 +211,7 @@ fn committed<M: Micro>(
     }
 }
 
-/// Each of them, in just as much memory: `collect` leaves a third of it empty where one may fail.
+/// Converts all values into a vector of exact capacity. A fallible `collect` would waste a third.
 fn all<'r, 'a, T>(
     values: &'r [Value<'a>],
     one: impl Fn(&'r Value<'a>) -> Result<T, Problem>,

@@ -8,7 +8,7 @@ use history::Answer;
 use history::recorded::{Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
 
-/// `unique-ids`: whatever is asked, the answer is an identifier.
+/// An operation of `unique-ids`. Any function is accepted, and its result is an identifier.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Generate;
 
@@ -28,7 +28,7 @@ impl Recording for Generate {
         match (recorded.kind, value) {
             (Kind::Fail, _) => Ok(Answer::Fail),
             (_, Value::Nil) => Err(Problem::shape(recorded, "the identifier that was given")),
-            // An identifier may have parts.
+            // An identifier may be a collection.
             (_, Value::List(_) | Value::Map(_)) => {
                 Ok(Answer::Ok(Scalar::Word(value.to_string().into())))
             }
@@ -37,12 +37,12 @@ impl Recording for Generate {
     }
 }
 
-/// Judges identifiers.
+/// Checks that identifiers are unique.
 pub(super) fn identifiers(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     rule::<Generate>(terms, source, "delivery", unique_ids)
 }
 
-/// `set-full`: a set of which every element is followed.
+/// Checks `set-full`, which tracks each element of a set.
 pub(super) fn set_full(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let told = told::<SetOp<Scalar>>(&terms.dialect, source, false)?;
     Ok(each(told, |history, lines| {
@@ -64,12 +64,12 @@ pub(super) fn set_full(terms: &Terms, source: Source<'_>) -> Result<Opinion, Mis
     }))
 }
 
-/// A time of a database, which may have more digits than an integer: its whole part and the rest.
+/// A database timestamp, as its integer part and fractional digits. It may not fit in an integer.
 type Time = (i128, String);
 
 const ROWS: &str = "rows such as {:val 1, :sts 15047.01} or [1 15047]";
 
-/// A value and the time that it was given.
+/// Parses a value and its timestamp.
 fn row(recorded: &Recorded<'_>, row: &Value<'_>) -> Result<(Scalar, Time), Problem> {
     let wrong = || Problem::shape(recorded, ROWS);
     let (value, time) = match row.pair() {
@@ -136,7 +136,7 @@ impl Recording for MonotonicOp {
     }
 }
 
-/// Judges values that grow with the times of a database.
+/// Checks that values increase with their database timestamps.
 pub(super) fn growing(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     rule::<MonotonicOp>(terms, source, "delivery", monotonic)
 }

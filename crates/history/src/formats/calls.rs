@@ -1,4 +1,4 @@
-//! Calls and returns of threads, as LiMo has them:
+//! LiMo's format, with the calls and returns of each thread:
 //!
 //! ```text
 //! # @object atomic-queue
@@ -14,18 +14,18 @@ use crate::value::Value;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// A thread's number and what it does.
+/// Splits a line into its thread's number and the rest.
 fn split(line: &str) -> Option<(i64, &str)> {
     let (thread, rest) = line.trim().strip_prefix('[')?.split_once(']')?;
     Some((thread.trim().parse().ok()?, rest.trim()))
 }
 
-/// Whether a line is a call or a return.
+/// Returns whether a line is a call or a return.
 pub(crate) fn is_call(line: &str) -> bool {
     split(line).is_some_and(|(_, rest)| rest.starts_with("call ") || rest.starts_with("return"))
 }
 
-/// The operations of a text.
+/// Parses the operations of a text.
 pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
     let mut called: BTreeMap<i64, &str> = BTreeMap::new();
     let lines = text.lines().zip(1..).map(|(text, line)| (text.trim(), line));
@@ -57,7 +57,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
                 called.insert(thread, f);
                 (Kind::Invoke, f, argument)
             }
-            // A return does not say of what, and without a call nobody knows.
+            // A return does not name its function, so take that from the thread's call.
             "return" => (Kind::Ok, called.remove(&thread).unwrap_or("return"), rest),
             _ => return Err(wrong()),
         };

@@ -2,17 +2,18 @@
 
 use crate::value::Value;
 
-/// Reads the times of one text, which are all of one kind.
+/// A parser for the times of one file, which all have the same unit.
 #[derive(Default)]
 pub(crate) struct Clock {
-    /// Whether the first number had a fraction: then whole ones count as much as it did.
+    /// Whether the first number had a fraction. If so, numbers are seconds, and otherwise
+    /// nanoseconds.
     fractions: Option<bool>,
 }
 
 const NANOS: u64 = 1_000_000_000;
 
 impl Clock {
-    /// The time that a value tells, if any.
+    /// Returns a value's time in nanoseconds, if it is a time.
     pub(crate) fn read(&mut self, value: &Value<'_>) -> Option<u64> {
         match value {
             Value::Int(whole) => {

@@ -15,7 +15,7 @@ use crate::value::{Scalar, Value};
 use crate::{Actor, Event, History, What, recorded};
 use std::io::{self, Write};
 
-/// The operations of a text.
+/// Parses the operations of a text.
 pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
     recorded::operations(text, Syntax::Edn)
 }
@@ -24,7 +24,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
 ///
 /// # Errors
 ///
-/// No value, more than one, or no EDN.
+/// If the text is not exactly one EDN value.
 pub fn value(text: &str, line: usize) -> Result<Value<'_>, Misread> {
     only(text, Syntax::Edn).map_err(|error| Misread { line, ..error })
 }
@@ -35,7 +35,7 @@ pub fn scalar(text: &str) -> Option<Scalar> {
 }
 
 /// Writes a history as Jepsen's operation maps, one per line. `op` gives an operation's function
-/// and argument, and `ret` an answer's value. Each life of a client is one process.
+/// and argument, and `ret` a result's value. Each logical process gets its own number.
 ///
 /// # Errors
 ///

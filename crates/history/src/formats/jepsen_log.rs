@@ -14,16 +14,17 @@ use crate::recorded::{Kind, Misread, Problem, Process, Recorded, start_of};
 use crate::value::Value;
 use std::borrow::Cow;
 
-/// Whose messages are operations, so that half of one is no prose.
+/// The loggers that print operations. A truncated operation from them is an error, not other
+/// output.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
-/// Whether a line tells an operation.
+/// Returns whether a line records an operation.
 pub(crate) fn is_operation(line: &str) -> bool {
     payload(&message(line)).is_some()
 }
 
-/// The operations of a text. What others log, stack traces and results are passed over; but a text
-/// of nothing else is no log.
+/// Parses the operations of a log, skipping other messages, stack traces and results. A text with
+/// only such lines is an error.
 pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
     let mut operations = text
         .lines()
@@ -42,7 +43,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
     other.into_iter().chain(operations)
 }
 
-/// A line, or the message of one that is an object of JSON.
+/// Returns a line, or its `message` field if it is a JSON object.
 fn message(line: &str) -> Cow<'_, str> {
     let is_json = line.starts_with('{') && line.contains("\"message\"");
     let log = is_json.then(|| only(line, Syntax::Json).ok()).flatten();
@@ -50,7 +51,7 @@ fn message(line: &str) -> Cow<'_, str> {
     message.map_or(Cow::Borrowed(line), Cow::Owned)
 }
 
-/// What a line says of an operation, from its process on; of half of one too.
+/// Returns the operation in a line, starting at its process. It may be truncated.
 fn payload(line: &str) -> Option<&str> {
     for (at, _) in line.match_indices(':') {
         let kind = line[at + 1..].split(char::is_whitespace).next().and_then(Kind::of);
@@ -92,7 +93,7 @@ fn operation(payload: &str, line: usize) -> Result<Recorded<'_>, Misread> {
         value,
         time: None,
     };
-    // What a nemesis does and says has any shape.
+    // A nemesis entry can have any form.
     if !process.is_client() {
         return Ok(recorded(Kind::Info, Cow::Borrowed(rest.trim()), Value::Nil));
     }
@@ -102,7 +103,7 @@ fn operation(payload: &str, line: usize) -> Result<Recorded<'_>, Misread> {
     let (value, error) = match kind {
         Kind::Invoke => (only(rest, Syntax::Edn).map_err(at)?, ""),
         Kind::Ok => first(rest).map_err(at)?,
-        // Nothing is learned from their value, which may be what was thrown.
+        // Their value is not used, and may be an exception that does not parse.
         Kind::Fail | Kind::Info => first(rest).unwrap_or((Value::Nil, rest)),
     };
     if rest.trim().is_empty() || kind == Kind::Ok && !error.is_empty() && !error.starts_with('\t') {
@@ -112,7 +113,7 @@ fn operation(payload: &str, line: usize) -> Result<Recorded<'_>, Misread> {
     Ok(recorded(kind, f, value))
 }
 
-/// The first word and what is behind it.
+/// Splits off the first word.
 fn word(text: &str) -> Option<(&str, &str)> {
     let text = text.trim_start();
     let end = text.find(char::is_whitespace).unwrap_or(text.len());

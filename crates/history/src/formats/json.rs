@@ -1,10 +1,10 @@
-//! Jepsen's operation maps in JSON, as elle-cli takes them: objects one after the other, or in one
-//! array. Words are strings, and keys that spell an integer are integers.
+//! Jepsen's operation maps in JSON, as elle-cli reads them: concatenated objects, or one array.
+//! Keywords are written as strings, and keys that look like integers are parsed as integers.
 
 use super::syntax::Syntax;
 use crate::recorded::{Misread, Recorded, operations};
 
-/// The operations of a text.
+/// Parses the operations of a text.
 pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
     operations(text, Syntax::Json)
 }

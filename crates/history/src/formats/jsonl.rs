@@ -1,4 +1,4 @@
-//! Histories as JSON lines: a header that names the format and its version, then one event a line.
+//! Histories as JSON lines: a header that names the format and its version, then the events.
 //!
 //! ```text
 //! {"format":"tribunal-history","version":1}
@@ -8,8 +8,8 @@
 //! ```
 //!
 //! What [`read`] returns is well-formed: every completion has its invocation, and no process does
-//! two things at once. The order of the lines is the order of the run; `at` is for people, and so
-//! are faults: [`read`] passes over them.
+//! two things at once. The order of the lines is the order of the run; `at` and faults are only
+//! informative, and [`read`] skips the faults.
 
 use super::syntax::{Syntax, only};
 use crate::recorded::{self, Kind, Misread, Process, Recorded};
@@ -24,7 +24,7 @@ use std::io::{self, BufRead, Read, Write};
 /// The version that is written, and the only one that is read.
 pub const VERSION: u32 = 1;
 
-/// The longest line, in bytes and without its end.
+/// The maximum length of a line in bytes, without its line ending.
 pub const MAX_LINE: usize = 1 << 20;
 
 const FORMAT: &str = "tribunal-history";
@@ -38,18 +38,18 @@ struct Header {
 /// Why a history could not be written.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    /// The writer refused.
+    /// The writer failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// An operation or a result that JSON cannot hold, such as a map whose keys are no strings.
+    /// An operation or result that JSON cannot represent, such as a map with non-string keys.
     #[error("event {event}: no JSON for it: {source}")]
     Json {
         /// The event's index.
         event: usize,
-        /// What is wrong with it.
+        /// The serialization error.
         source: serde_json::Error,
     },
-    /// [`read`] would refuse the line.
+    /// The line would be too long for [`read`].
     #[error("event {event}: {len} bytes in one line, expected at most {MAX_LINE}")]
     TooLong {
         /// The event's index.
@@ -59,49 +59,50 @@ pub enum WriteError {
     },
 }
 
-/// Why a history could not be read. Lines are counted from 1, the header among them.
+/// An error from reading a history. Lines are counted from 1, including the header.
 #[derive(Debug, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct ReadError {
     /// The line number.
     pub line: usize,
-    /// What is wrong there, and what was expected.
+    /// The error at that line.
     pub problem: Problem,
 }
 
-/// What is wrong with a line.
+/// An error in one line.
 #[derive(Debug, thiserror::Error)]
 pub enum Problem {
     /// The reader failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// No header of a history.
+    /// The header is missing or invalid.
     #[error("expected the header {{\"format\":\"{FORMAT}\",\"version\":{VERSION}}}")]
     NoHeader,
-    /// A history of another version.
+    /// The history has an unsupported version.
     #[error("version {found}, expected {VERSION}")]
     Version {
-        /// The version it has.
+        /// The version in the header.
         found: u32,
     },
-    /// More than [`MAX_LINE`] bytes.
+    /// The line is longer than [`MAX_LINE`] bytes.
     #[error("more than {MAX_LINE} bytes in one line")]
     TooLong,
     /// The text ends in the middle of an event.
     #[error("cut short: expected a whole event")]
     Truncated,
-    /// Not an event.
+    /// The line is not a valid event.
     #[error("expected an event: {0}")]
     NotAnEvent(serde_json::Error),
-    /// Operations are numbered by their invocations.
+    /// An invocation has the wrong number. Operations are numbered in the order of their
+    /// invocations.
     #[error("operation {found} invoked, expected operation {expected}")]
     Number {
-        /// The number it has.
+        /// The invocation's number.
         found: u32,
         /// The number of invocations before it.
         expected: u32,
     },
-    /// A process runs one operation at a time; one of unknown outcome may still be running.
+    /// A process invoked an operation while another was open, or had an unknown outcome.
     #[error(
         "operation {op} invoked by process {process} of {actor}, which is busy with operation \
          {busy}: expected its completion first, or another process"
@@ -109,11 +110,11 @@ pub enum Problem {
     Busy {
         /// The invoked operation.
         op: u32,
-        /// Whose process it is.
+        /// The actor that owns the process.
         actor: Actor,
         /// The process.
         process: u32,
-        /// What it has not completed.
+        /// The operation that is still open.
         busy: u32,
     },
     /// A completion without an invocation.
@@ -128,7 +129,7 @@ pub enum Problem {
         /// The completed operation.
         op: u32,
     },
-    /// A completion by somebody else.
+    /// A completion whose actor, process or call differs from its invocation's.
     #[error(
         "operation {op} completed as call {call} of process {process} of {actor}, expected the \
          actor, process and call that invoked it"
@@ -136,16 +137,16 @@ pub enum Problem {
     Stranger {
         /// The completed operation.
         op: u32,
-        /// Who completed it.
+        /// The completion's actor.
         actor: Actor,
-        /// In which process.
+        /// The completion's process.
         process: u32,
-        /// As which call.
+        /// The completion's call number.
         call: u32,
     },
 }
 
-/// A fault, as it stands among the events.
+/// A line that records a fault.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Fault<'a> {
@@ -157,7 +158,7 @@ struct Fault<'a> {
 ///
 /// # Errors
 ///
-/// Those of `out`, and events that JSON cannot hold in a line of [`MAX_LINE`] bytes.
+/// If writing to `out` fails, or an event does not fit in a JSON line of [`MAX_LINE`] bytes.
 pub fn write<Op: Serialize, Ret: Serialize>(
     history: &History<Op, Ret>,
     out: impl Write,
@@ -167,7 +168,7 @@ pub fn write<Op: Serialize, Ret: Serialize>(
     Ok(writer.out.flush()?)
 }
 
-/// Writes a history while it happens, each line at once.
+/// Writes a history incrementally, one line at a time.
 #[derive(Debug)]
 pub struct Writer<W> {
     out: W,
@@ -200,7 +201,7 @@ impl<W: Write> Writer<W> {
         Ok(())
     }
 
-    /// Writes that a fault has struck, or is over.
+    /// Records the start or the end of a fault.
     ///
     /// # Errors
     ///
@@ -222,7 +223,7 @@ impl<W: Write> Writer<W> {
     }
 }
 
-/// Reads what [`write()`] wrote, and refuses what could not have happened.
+/// Reads what [`write()`] wrote, and rejects impossible sequences of events.
 ///
 /// # Errors
 ///
@@ -244,8 +245,8 @@ pub fn read<Op: DeserializeOwned, Ret: DeserializeOwned>(
     Ok(history)
 }
 
-/// The operations of a text, untyped: an operation is `"read"`, or with its value `{"write":4}`.
-/// Every answer is the value of its completion.
+/// Parses a text into untyped operations, such as `"read"` or `{"write":4}`. A result becomes the
+/// value of its completion.
 pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
     let mut order = Order::default();
     let mut asked: Vec<String> = Vec::new();
@@ -274,7 +275,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
             let count = processes.len() as i64;
             let process = *processes.entry((event.actor, event.process)).or_insert(count);
             let op = event.op as usize;
-            // Not serde's values: a large number would lose digits.
+            // Avoid `serde_json::Value`, which would lose digits of large numbers.
             let value = |raw: Box<RawValue>| {
                 only(raw.get(), Syntax::Json)
                     .map(Value::into_owned)
@@ -316,7 +317,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
     })
 }
 
-/// A fault as others tell one: what their nemesis does.
+/// Converts a fault to a nemesis entry, as in Jepsen's formats.
 fn struck(line: usize, Fault { at, fault }: Fault<'_>) -> Recorded<'static> {
     Recorded {
         line,
@@ -329,7 +330,7 @@ fn struck(line: usize, Fault { at, fault }: Fault<'_>) -> Recorded<'static> {
     }
 }
 
-/// An operation's function and its value: serde's way of telling an enum.
+/// Splits an externally tagged serde enum into its function and value.
 fn function(content: Value<'_>) -> Option<(String, Value<'_>)> {
     match content {
         Value::Text(f) => Some((f.into_owned(), Value::Nil)),
@@ -341,7 +342,7 @@ fn function(content: Value<'_>) -> Option<(String, Value<'_>)> {
     }
 }
 
-/// What a line is.
+/// A parsed line.
 enum Next<Op, Ret> {
     Header,
     Event(Event<Op, Ret>),
@@ -378,7 +379,7 @@ fn next<Op: DeserializeOwned, Ret: DeserializeOwned>(
     Ok(Next::Event(event))
 }
 
-/// The next line, without its end; false after the last one.
+/// Reads the next line without its line ending. Returns `false` at the end of the input.
 fn read_line(input: &mut impl BufRead, text: &mut Vec<u8>) -> Result<bool, Problem> {
     text.clear();
     input.take(MAX_LINE as u64 + 1).read_until(b'\n', text)?;
@@ -402,12 +403,12 @@ fn header(text: &[u8]) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Who invoked what, as far as the lines have been read.
+/// The invocations read so far, for validating later lines.
 #[derive(Default)]
 struct Order {
     /// Each operation's invoker, and whether it has completed.
     invoked: Vec<(Actor, u32, u32, bool)>,
-    /// The operation that a process has not seen the end of.
+    /// Each process's open operation.
     busy: BTreeMap<(Actor, u32), u32>,
 }
 

@@ -4,24 +4,24 @@
 use crate::value::Value;
 use std::borrow::Cow;
 
-/// The most digits that are written out; a longer number keeps its exponent.
+/// The maximum number of digits to expand. A longer number keeps its exponent.
 const MOST_ZEROS: i64 = 64;
 
-/// Whether a word is meant as a number: a digit, after a sign or not.
+/// Returns whether a word looks like a number: a digit after an optional sign.
 pub(crate) fn is_number(word: &str) -> bool {
     word.trim_start_matches(['+', '-']).starts_with(|c: char| c.is_ascii_digit())
         && !word.get(1..).is_some_and(|rest| rest.starts_with(['+', '-']))
 }
 
-/// The number that a word spells: an integer or a decimal with or without an exponent, and what
-/// EDN has besides: `12N`, `1.5M`, `0x1F`, `2r101`, `22/7`. `None` for no number.
+/// Parses an integer or a decimal with an optional exponent, or one of EDN's other forms: `12N`,
+/// `1.5M`, `0x1F`, `2r101`, `22/7`. Returns `None` if the word is not a number.
 pub(crate) fn number<'a>(word: &str) -> Option<Value<'a>> {
     let (negative, digits) = match word.as_bytes().first()? {
         b'-' => (true, &word[1..]),
         b'+' => (false, &word[1..]),
         _ => (false, word),
     };
-    // Most numbers are short, and plain.
+    // Fast path for short, plain integers.
     if digits.len() < 19 && !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit()) {
         let int: i64 = digits.parse().ok()?;
         return Some(Value::Int(if negative { -int } else { int }));
@@ -46,7 +46,7 @@ fn radix<'a>(negative: bool, digits: &str, base: u32) -> Option<Value<'a>> {
     }
     match i128::from_str_radix(digits, base) {
         Ok(int) => Some(integer(if negative { -int } else { int }.to_string())),
-        // Nobody can say what it is in tens without arithmetic that nothing else needs.
+        // Converting to decimal would need big integers, so keep the radix.
         Err(_) => {
             let sign = if negative { "-" } else { "" };
             let digits = digits.trim_start_matches('0').to_ascii_lowercase();
@@ -59,7 +59,7 @@ fn integer<'a>(text: String) -> Value<'a> {
     text.parse().map_or_else(|_| Value::Word(text.into()), Value::Int)
 }
 
-/// Digits, a point, an exponent.
+/// Parses digits with an optional point and exponent.
 fn decimal<'a>(negative: bool, text: &str) -> Option<Value<'a>> {
     let (mantissa, exponent) = match text.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, exponent.parse::<i64>().ok()?),

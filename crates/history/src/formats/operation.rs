@@ -1,4 +1,4 @@
-//! An operation map of Jepsen's, out of EDN, JSON or the columns of a table.
+//! Parses a Jepsen operation map, from EDN, JSON or a table's row.
 
 use super::clock::Clock;
 use crate::recorded::{Kind, Misread, Problem, Process, Recorded, start_of};
@@ -6,11 +6,11 @@ use crate::value::Value;
 use std::borrow::Cow;
 use std::fmt::Display;
 
-/// What an `:error` says of a compare-and-set that was refused for the value it found: of any other
-/// failure nothing is known but that it had no effect.
+/// Substrings of an `:error` that mean that a compare-and-set found a different value. Any other
+/// failure only shows that the operation had no effect.
 const REFUSALS: [&str; 4] = ["precondition", "mismatch", "cas-fail", "did-not-succeed"];
 
-/// The operation of a map. What is not known here belongs to whoever recorded it.
+/// Parses an operation map, ignoring unknown keys.
 pub(crate) fn operation<'a>(
     line: usize,
     map: Value<'a>,
@@ -65,7 +65,7 @@ pub(crate) fn operation<'a>(
     Ok(Recorded { line, kind, process, f, key, value, time })
 }
 
-/// A function's name, with or without a keyword's colon.
+/// Strips whitespace and a keyword's colon from a function's name.
 pub(crate) fn function(name: Cow<'_, str>) -> Cow<'_, str> {
     match name {
         Cow::Borrowed(name) => Cow::Borrowed(name.trim().trim_start_matches(':')),
@@ -73,7 +73,8 @@ pub(crate) fn function(name: Cow<'_, str>) -> Cow<'_, str> {
     }
 }
 
-/// A compare-and-set that failed for the value it found has answered with `false`.
+/// Converts a compare-and-set that failed on a different value into a success that returned
+/// `false`.
 pub(crate) fn answered<'a>(
     kind: Kind,
     f: &str,

@@ -1,8 +1,8 @@
 //! Histories recorded by other tools, not yet typed for a model: one [`Recorded`] per line, in any
 //! format.
 //!
-//! [`read`] hands them over one by one; [`History::told`](crate::History::told) puts them together
-//! for a model, and refuses what could not have happened.
+//! [`read`] yields the lines one by one. [`History::told`](crate::History::told) builds a model's
+//! history from them, and rejects impossible sequences.
 
 use super::clock::Clock;
 use super::number::number;
@@ -13,27 +13,27 @@ use crate::value::Value;
 use std::borrow::Cow;
 use std::fmt;
 
-/// One line of a recorded history: an operation begins or ends.
+/// One line of a recorded history: an invocation or a completion.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recorded<'a> {
     /// The line of the file, from 1.
     pub line: usize,
     /// What happened.
     pub kind: Kind,
-    /// Who runs it, one operation at a time.
+    /// The process, which runs one operation at a time.
     pub process: Process<'a>,
     /// The function: `read`, `cas`, `txn`.
     pub f: Cow<'a, str>,
-    /// Which of many objects, where the line says so apart from the value.
+    /// The object's key, if the line has it in a separate field.
     pub key: Option<Value<'a>>,
-    /// What is asked, or what was answered.
+    /// The argument or the result.
     pub value: Value<'a>,
-    /// When, in nanoseconds, where the line says so.
+    /// The time in nanoseconds, if the line has one.
     pub time: Option<u64>,
 }
 
 impl Recorded<'_> {
-    /// An owned copy that does not borrow the text.
+    /// Returns an owned copy that does not borrow the text.
     pub fn into_owned(self) -> Recorded<'static> {
         let Self { line, kind, process, f, key, value, time } = self;
         let process = match process {
@@ -50,7 +50,7 @@ impl Recorded<'_> {
 /// What happened to an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// It began.
+    /// It was invoked.
     Invoke,
     /// It took effect.
     Ok,
@@ -61,19 +61,19 @@ pub enum Kind {
     Info,
 }
 
-/// Who runs an operation: see [`Process::is_client`].
+/// The process that runs an operation. See [`Process::is_client`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Process<'a> {
     /// A client's process.
     Number(i64),
-    /// Nobody is named: each end belongs to the first operation that is still open.
+    /// No process is given. Each completion belongs to the oldest open operation.
     Unnamed,
     /// A named client, or Jepsen's nemesis, whose actions are not operations.
     Other(Cow<'a, str>),
 }
 
 impl<'a> Process<'a> {
-    /// The process of this value, which is a number, spells one (`"1"`, `0.0`), or is a name.
+    /// Parses a process from a number, a numeric string or decimal (`"1"`, `0.0`), or a name.
     pub(crate) fn of(value: Value<'a>) -> Option<Self> {
         match value {
             Value::Nil => Some(Self::Unnamed),
@@ -87,12 +87,12 @@ impl<'a> Process<'a> {
         }
     }
 
-    /// Its name, where it has no number.
+    /// Returns the name of a process that has no number.
     pub(crate) fn name(&self) -> &str {
         if let Self::Other(name) = self { name } else { "" }
     }
 
-    /// Whether this is a client. Every process except the nemesis is one.
+    /// Returns whether this is a client. Every process except the nemesis is one.
     pub fn is_client(&self) -> bool {
         !matches!(self, Self::Other(name) if name.to_ascii_lowercase().contains("nemesis"))
     }
@@ -109,7 +109,7 @@ impl fmt::Display for Process<'_> {
 }
 
 impl Kind {
-    /// The kind of this name.
+    /// Looks up a kind by name.
     pub fn of(name: &str) -> Option<Self> {
         Some(match name {
             "invoke" => Self::Invoke,
@@ -120,7 +120,7 @@ impl Kind {
         })
     }
 
-    /// The same for who writes `:ok` or `OK`.
+    /// Like [`Kind::of`], but also accepts spellings such as `:ok` and `OK`.
     pub(crate) fn spelled(name: &str) -> Option<Self> {
         Self::of(name).or_else(|| Self::of(&name.trim_start_matches(':').to_ascii_lowercase()))
     }
@@ -130,22 +130,22 @@ impl Kind {
 #[derive(Debug, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct Misread {
-    /// Where, from 1.
+    /// The line number, from 1.
     pub line: usize,
-    /// What is wrong there, and what was expected.
+    /// The error at that line.
     pub problem: Problem,
 }
 
-/// What is wrong with a line.
+/// An error in one line.
 #[derive(Debug, thiserror::Error)]
 pub enum Problem {
     /// The text ends in the middle of an operation.
     #[error("cut short: expected a whole operation")]
     Truncated,
-    /// The list of all operations has no end.
+    /// The list of operations is not closed.
     #[error("cut short: expected the end of the list that begins on line {line}")]
     Unclosed {
-        /// Where it begins.
+        /// The line of the opening bracket.
         line: usize,
     },
     /// There is text after the list of operations.
@@ -160,9 +160,9 @@ pub enum Problem {
     /// The text does not match the format.
     #[error("{found}: expected {expected}")]
     Text {
-        /// What is there, or what its reader says.
+        /// The text that was found, or the parser's message.
         found: String,
-        /// What should be.
+        /// A description of the expected text.
         expected: &'static str,
     },
     /// A value that the operation cannot have.
@@ -170,9 +170,9 @@ pub enum Problem {
     Shape {
         /// The function.
         f: String,
-        /// The value, the start of it.
+        /// The start of the value.
         found: String,
-        /// What should be.
+        /// A description of the expected value.
         expected: &'static str,
     },
     /// A function that the model does not have.
@@ -180,10 +180,10 @@ pub enum Problem {
     Function {
         /// The function.
         found: String,
-        /// The model's.
+        /// The model's functions.
         expected: &'static str,
     },
-    /// A process runs one operation at a time.
+    /// A process invoked an operation while another was open.
     #[error(
         "{process} begins an operation, but the one of line {line} is still open: expected its end \
          first"
@@ -191,10 +191,10 @@ pub enum Problem {
     Busy {
         /// The process.
         process: String,
-        /// Where the open one began.
+        /// The line of the open invocation.
         line: usize,
     },
-    /// A process ends with an unknown outcome.
+    /// A process continued after an operation with an unknown outcome.
     #[error(
         "{process} goes on after the unknown outcome of line {line}: expected a new process, \
          because that operation may still be running"
@@ -202,7 +202,7 @@ pub enum Problem {
     Crashed {
         /// The process.
         process: String,
-        /// Where its outcome became unknown.
+        /// The line of the unknown outcome.
         line: usize,
     },
     /// A completion without an invocation.
@@ -211,19 +211,19 @@ pub enum Problem {
         /// The process.
         process: String,
     },
-    /// A completion of something else.
+    /// A completion whose function differs from its invocation's.
     #[error("{process} ends {found}, expected the end of {f}, which it began on line {line}")]
     Other {
         /// The process.
         process: String,
-        /// What ends.
+        /// The completion's function.
         found: String,
-        /// What it began.
+        /// The invocation's function.
         f: String,
-        /// Where.
+        /// The invocation's line.
         line: usize,
     },
-    /// More operations than can be counted.
+    /// The history has too many operations to number.
     #[error("expected at most {max} lines", max = u32::MAX)]
     Many,
     /// An error in Tribunal's own format.
@@ -232,19 +232,19 @@ pub enum Problem {
 }
 
 impl Problem {
-    /// A value of a wrong shape.
+    /// Creates an error for a value of the wrong shape.
     pub fn shape(recorded: &Recorded<'_>, expected: &'static str) -> Self {
         let Recorded { f, value, .. } = recorded;
         Self::Shape { f: f.to_string(), found: start_of(&value.to_string()), expected }
     }
 
-    /// An unknown function.
+    /// Creates an error for an unknown function.
     pub fn function(recorded: &Recorded<'_>, expected: &'static str) -> Self {
         Self::Function { found: start_of(&recorded.f), expected }
     }
 }
 
-/// What an error shows of a text that may be long.
+/// Truncates a text for an error message.
 pub(crate) fn start_of(text: &str) -> String {
     const SHOWN: usize = 60;
     match text.char_indices().nth(SHOWN) {
@@ -256,13 +256,13 @@ pub(crate) fn start_of(text: &str) -> String {
 /// The format of a history file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Format {
-    /// Ours: JSON lines under a header, see [`jsonl`].
+    /// Tribunal's JSON lines with a header; see [`jsonl`].
     Jsonl,
     /// Jepsen's operation maps, one after the other or in one vector, see [`edn`].
     Edn,
-    /// The same maps in JSON, as elle-cli takes them.
+    /// The same maps in JSON, as elle-cli reads them.
     Json,
-    /// What Jepsen logs and prints: `jepsen.log`, `history.txt`, its console.
+    /// Jepsen's log output: `jepsen.log`, `history.txt` or the console.
     JepsenLog,
     /// Porcupine's key-value histories: operation maps with a `:key`.
     PorcupineKv,
@@ -272,12 +272,12 @@ pub enum Format {
     Csv,
     /// AWDIT's sessions of transactions.
     Sessions,
-    /// The same line by line, as Plume and IsoVista have them.
+    /// Transactions with one access per line, as in Plume and IsoVista.
     Plume,
 }
 
 impl Format {
-    /// All of them.
+    /// All formats.
     pub const ALL: [Self; 9] = [
         Self::Jsonl,
         Self::Edn,
@@ -290,7 +290,7 @@ impl Format {
         Self::Plume,
     ];
 
-    /// Its name on a command line.
+    /// Returns the format's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Jsonl => "jsonl",
@@ -305,7 +305,7 @@ impl Format {
         }
     }
 
-    /// What its operations look like.
+    /// Returns an example of an operation in this format.
     pub fn example(self) -> &'static str {
         match self {
             Self::Jsonl => r#"{"format":"tribunal-history","version":1}"#,
@@ -359,7 +359,7 @@ impl Format {
     }
 }
 
-/// The operations of a text, in its order, each with its line. After an error there are none.
+/// Parses the operations of a text, in file order. The iterator ends after the first error.
 pub fn read(
     format: Format,
     text: &str,
@@ -375,7 +375,7 @@ pub fn read(
     }
 }
 
-/// The operation maps of a text.
+/// Parses the operation maps of a text.
 pub(crate) fn operations(
     text: &str,
     syntax: Syntax,

@@ -1,11 +1,11 @@
-//! Transactions by session, without answers or times, as checkers of weak levels have them: AWDIT's
-//! `sessions`, in which `-----` ends a transaction and `=====` a session, and `plume`, whose lines
-//! say whose they are.
+//! The formats of weak-isolation checkers, which list transactions by session and have no times. In
+//! AWDIT's `sessions`, `-----` ends a transaction and `=====` a session. In `plume`, each line
+//! names its session and transaction.
 //!
 //! ```text
-//! w 0 1          w(0,1,0,0)      key 0 is written 1 by the first session
+//! w 0 1          w(0,1,0,0)      the first session writes 1 to key 0
 //! -----
-//! r 0 1          r(0,1,0,1)      and read by its next transaction
+//! r 0 1          r(0,1,0,1)      and its next transaction reads it
 //! =====
 //! ```
 //!
@@ -17,31 +17,31 @@ use crate::recorded::{Format, Kind, Misread, Problem, Process, Recorded, start_o
 use crate::value::{Scalar, Value};
 use std::collections::BTreeSet;
 
-/// One access of a transaction. Accesses of the same session and transaction that follow on one
-/// another belong together.
+/// One read or write. Consecutive accesses with the same session and transaction number form one
+/// transaction.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Access<'a> {
     /// The line of the file, from 1.
     pub line: usize,
-    /// Its session.
+    /// The session's number.
     pub session: i64,
-    /// The number of its transaction; [`ABORTED`] for one that never took effect.
+    /// The transaction's number, or [`ABORTED`] if it never took effect.
     pub transaction: i64,
-    /// Whether it writes.
+    /// Whether this is a write.
     pub write: bool,
     /// The key.
     pub key: Value<'a>,
-    /// What was written or read.
+    /// The value that was written or read.
     pub value: Value<'a>,
 }
 
-/// What `plume` files have for the number of a transaction that aborted.
+/// The transaction number that marks an aborted transaction in `plume` files.
 pub const ABORTED: i64 = -1;
 
-/// What an access does to which key, with which value.
+/// Whether an access is a write, its key, and its value.
 type Done<'a> = (bool, Value<'a>, Value<'a>);
 
-/// Whether a line is an access in the one or the other format.
+/// Returns whether a line is an access in the `plume` or else the `sessions` format.
 pub(crate) fn is_access(line: &str, plume: bool) -> bool {
     if plume { plume_access(line).is_some() } else { access(line).is_some() }
 }
@@ -63,7 +63,7 @@ fn plume_access(line: &str) -> Option<(Done<'_>, i64, i64)> {
     words.next().is_none().then_some((done, of.0, of.1))
 }
 
-/// The same for what nearly all lines are: short numbers and nothing between them.
+/// Parses the common case quickly: a `plume` line with short numbers and no spaces.
 fn plain<'a>(line: &[u8]) -> Option<(Done<'a>, i64, i64)> {
     let (write, mut rest) = match line {
         [b'r', b'(', rest @ ..] => (false, rest),
@@ -100,7 +100,7 @@ fn is_write(f: &str) -> Option<bool> {
     }
 }
 
-/// The accesses of a text in [`Format::Plume`] or else in [`Format::Sessions`], in its order.
+/// Parses the accesses of a text in [`Format::Plume`] or else [`Format::Sessions`], in file order.
 pub fn accesses(
     format: Format,
     text: &str,
@@ -149,7 +149,7 @@ pub fn accesses(
     })
 }
 
-/// The transactions of a text: their ends alone, each session's in its order.
+/// Parses the transactions of a text. Each has only a completion, in its session's order.
 pub(crate) fn recorded(
     format: Format,
     text: &str,
@@ -170,7 +170,7 @@ pub(crate) fn recorded(
     wrong.into_iter().chain(transactions)
 }
 
-/// A transaction that has ended. `zeros` are the keys to which 0 was written.
+/// Returns a transaction's completion. `zeros` are the keys to which 0 was written.
 fn ended<'a>(accesses: &[Access<'a>], zeros: &BTreeSet<Scalar>) -> Recorded<'a> {
     let micro = |access: &Access<'a>| {
         let written = || access.key.scalar().is_some_and(|key| zeros.contains(&key));

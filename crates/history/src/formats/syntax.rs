@@ -1,31 +1,31 @@
-//! One reader for EDN and JSON, which are alike: it hands over the values of a text one by one,
-//! each with its line, and leaves strings where they are. Numbers keep every digit, which no
-//! library's do. What is too deep or too long is refused before it is recursed into.
+//! A streaming parser for both EDN and JSON. It yields values with their line numbers, and borrows
+//! strings from the text. Unlike the available libraries, it keeps every digit of a number. Values
+//! that are too deep or too long are rejected before recursing.
 
 use super::number::{is_number, number};
 use crate::recorded::{Misread, Problem, start_of};
 use crate::value::Value;
 use std::borrow::Cow;
 
-/// The deepest brackets inside brackets, and tags before tags.
+/// The maximum nesting depth of brackets and tags.
 pub(crate) const MAX_DEPTH: usize = 64;
 
-/// The longest value, in bytes.
+/// The maximum length of a value, in bytes.
 pub(crate) const MAX_FORM: usize = 16 << 20;
 
-/// Whose syntax.
+/// The syntax to parse.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Syntax {
     Edn,
     Json,
 }
 
-/// The values of a text: all of them, or the elements of the one list that it consists of.
+/// An iterator over a text's top-level values, or over the elements if it is a single list.
 pub(crate) struct Values<'a> {
     reader: Reader<'a>,
     /// The closing bracket of the list, and the line of the opening one.
     list: Option<(u8, usize)>,
-    /// Whether it is one entry of a test's map.
+    /// Whether the list is the `:history` entry of a Jepsen test map.
     of_test: bool,
     begun: bool,
     done: bool,
@@ -37,7 +37,7 @@ impl<'a> Values<'a> {
         Self { reader, list: None, of_test: false, begun: false, done: false }
     }
 
-    /// What comes next, with its line; a leading list is a value like any other.
+    /// Parses the next value and its line, without entering a leading list.
     fn following(&mut self) -> Result<Option<(usize, Value<'a>)>, Misread> {
         let reader = &mut self.reader;
         reader.skip(0)?;
@@ -63,7 +63,7 @@ impl<'a> Values<'a> {
         reader.begin = reader.at;
         match reader.value(0) {
             Ok(value) => Ok(Some((line, value))),
-            // What is cut short is so from its beginning on.
+            // Report a truncated value at the line where it begins.
             Err(Misread { problem: Problem::Truncated, .. }) => {
                 Err(Misread { line, problem: Problem::Truncated })
             }
@@ -71,8 +71,7 @@ impl<'a> Values<'a> {
         }
     }
 
-    /// Enters the `:history` of a whole test, whose map has other entries before and behind it;
-    /// `false` for any other map.
+    /// Enters the `:history` entry of a Jepsen test map. Returns `false` for any other map.
     fn enter_test(&mut self) -> Result<bool, Misread> {
         let reader = &mut self.reader;
         reader.at += 1;
@@ -95,7 +94,7 @@ impl<'a> Values<'a> {
         }
     }
 
-    /// Enters the list that the text may consist of.
+    /// Enters the top-level list, if there is one.
     fn begin(&mut self) -> Result<(), Misread> {
         self.reader.skip(0)?;
         if self.reader.peek() == Some(b'{') {
@@ -131,7 +130,7 @@ impl<'a> Iterator for Values<'a> {
     }
 }
 
-/// The one value of a text.
+/// Parses a text that has exactly one value.
 pub(crate) fn only(text: &str, syntax: Syntax) -> Result<Value<'_>, Misread> {
     let mut values = Values::new(text, syntax);
     let expected = if syntax == Syntax::Edn { "one value in EDN" } else { "one value in JSON" };
@@ -143,7 +142,7 @@ pub(crate) fn only(text: &str, syntax: Syntax) -> Result<Value<'_>, Misread> {
     }
 }
 
-/// The first value of a text, and what is behind it.
+/// Parses the first value of a text, and returns the rest too.
 pub(crate) fn first(text: &str) -> Result<(Value<'_>, &str), Misread> {
     let mut values = Values::new(text, Syntax::Edn);
     let value = values.following()?.map_or(Value::Nil, |(_, value)| value);
@@ -155,7 +154,7 @@ struct Reader<'a> {
     at: usize,
     line: usize,
     syntax: Syntax,
-    /// Where the value that is read begins.
+    /// The offset at which the current value begins.
     begin: usize,
 }
 
@@ -172,13 +171,13 @@ impl<'a> Reader<'a> {
         Misread { line: self.line, problem }
     }
 
-    /// Passes over what stands between values: blanks, and in EDN comments and `#_` with its value.
+    /// Skips whitespace and, in EDN, comments and values discarded with `#_`.
     fn skip(&mut self, depth: usize) -> Result<(), Misread> {
         while let Some(byte) = self.peek() {
             match byte {
                 b'\n' => self.line += 1,
                 b' ' | b'\t' | b'\r' | b',' | 0x0b | 0x0c => {}
-                // The mark of a file that was put behind another.
+                // A byte order mark, left by concatenating files.
                 0xef if self.text[self.at..].starts_with('\u{feff}') => self.at += 2,
                 b';' if self.syntax == Syntax::Edn => {
                     let rest = &self.text.as_bytes()[self.at..];
@@ -226,7 +225,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Everything up to this bracket.
+    /// Parses values up to the closing bracket.
     fn all(&mut self, close: u8, depth: usize) -> Result<Vec<Value<'a>>, Misread> {
         self.at += 1;
         let mut all = Vec::new();
@@ -274,13 +273,13 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// What a `#` begins.
+    /// Parses a form that starts with `#`.
     fn tagged(&mut self, depth: usize) -> Result<Value<'a>, Misread> {
         self.at += 1;
         match self.peek() {
             None => Err(self.failed(Problem::Truncated)),
             Some(b'{') => Ok(Value::Set(self.all(b'}', depth)?)),
-            // A regular expression has backslashes of its own.
+            // A regular expression, whose backslashes are not string escapes.
             Some(b'"') => {
                 let begin = self.at + 1;
                 self.quoted()?;
@@ -294,7 +293,7 @@ impl<'a> Reader<'a> {
                 Ok(Value::Word(Cow::Borrowed(word)))
             }
             Some(b'<') => self.object(),
-            // A tag says of what kind its value is, which the value shows well enough.
+            // Ignore the tag, and parse its value.
             Some(_) => {
                 let tag = self.token().len();
                 if tag == 0 {
@@ -306,7 +305,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// What Clojure prints of an object that it cannot read again: `#<Object java.lang.Object@1f>`.
+    /// Parses an object that Clojure prints but cannot read: `#<Object java.lang.Object@1f>`.
     fn object(&mut self) -> Result<Value<'a>, Misread> {
         let rest = &self.text[self.at..];
         let mut open = 0_usize;
@@ -325,7 +324,7 @@ impl<'a> Reader<'a> {
         Err(self.wrong(rest, "the end of this object, >"))
     }
 
-    /// The word that begins here, up to what ends it.
+    /// Returns the token at the current position.
     fn token(&self) -> &'a str {
         let rest = &self.text[self.at..];
         let ends = |byte: u8| {
@@ -335,7 +334,7 @@ impl<'a> Reader<'a> {
         &rest[..rest.bytes().position(ends).unwrap_or(rest.len())]
     }
 
-    /// The word or the bracket that begins here.
+    /// Returns the token or bracket at the current position.
     fn here(&self) -> &'a str {
         match self.token() {
             "" => self.text[self.at..].get(..1).unwrap_or_default(),
@@ -347,14 +346,14 @@ impl<'a> Reader<'a> {
         let word = self.token();
         let edn = self.syntax == Syntax::Edn;
         let value = match word {
-            // A bracket that closes nothing, or something else.
+            // An unmatched closing bracket, or another stray character.
             "" => return Err(self.wrong(self.here(), "a value")),
             "nil" if edn => Value::Nil,
             "null" if !edn => Value::Nil,
             "true" => Value::Bool(true),
             "false" => Value::Bool(false),
             word if is_number(word) => number(word).ok_or_else(|| self.wrong(word, "a number"))?,
-            // Python writes them, though JSON has none.
+            // Python writes these, although JSON does not allow them.
             "NaN" | "Infinity" | "-Infinity" => Value::Word(Cow::Borrowed(word)),
             _ if !edn => return Err(self.wrong(word, "JSON")),
             word => {
@@ -369,7 +368,7 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
-    /// Passes over a string, and says whether it has escapes.
+    /// Skips a string, and returns whether it has escapes.
     fn quoted(&mut self) -> Result<bool, Misread> {
         self.at += 1;
         let mut escapes = false;
@@ -383,7 +382,8 @@ impl<'a> Reader<'a> {
                 }
                 Some(b'\\') => {
                     escapes = true;
-                    // What is escaped may be a character of many bytes, none of which is a quote.
+                    // The escaped character may have several bytes, but none of the later ones is a
+                    // quote.
                     self.at += 1;
                     self.line += usize::from(bytes.get(self.at) == Some(&b'\n'));
                 }
@@ -407,7 +407,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// `\a`, `\newline`, `\u00e9`, `\o101`, `\(`.
+    /// Parses a character literal: `\a`, `\newline`, `\u00e9`, `\o101`, `\(`.
     fn character(&mut self) -> Result<Value<'a>, Misread> {
         self.at += 1;
         let begin = self.at;
@@ -440,13 +440,13 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A number of digits alone.
+/// Parses a number that has only digits, without a sign.
 fn code(digits: &str, radix: u32) -> Option<u32> {
     let plain = digits.chars().all(|c| c.is_digit(radix));
     plain.then(|| u32::from_str_radix(digits, radix).ok()).flatten()
 }
 
-/// A string without its escapes, or the one that nobody knows.
+/// Unescapes a string. The error is the first unknown escape.
 fn unescaped(raw: &str) -> Result<String, String> {
     let mut text = String::with_capacity(raw.len());
     let mut rest = raw;

@@ -15,10 +15,10 @@ use crate::recorded::{Misread, Problem, Recorded};
 use crate::value::Value;
 use csv::{ReaderBuilder, StringRecord};
 
-/// How many lines, such as a title, may stand above the header.
+/// The maximum number of lines, such as a title, above the header.
 const ABOVE: usize = 10;
 
-/// Where the header stands, and what separates columns.
+/// Finds the header's position and the column separator.
 pub(crate) fn header(text: &str) -> Option<(usize, u8)> {
     let mut at = 0;
     for line in text.split_inclusive('\n').take(ABOVE) {
@@ -38,7 +38,7 @@ fn name(column: &str) -> String {
     column.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | ':')).to_ascii_lowercase()
 }
 
-/// The operations of a text.
+/// Parses the operations of a text.
 pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
     let found = header(text);
     let (begin, separator) = found.unwrap_or((0, b','));
@@ -68,14 +68,14 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
             let problem = Problem::Text { found, expected: "a row of this table" };
             Misread { line: above + line.max(1), problem }
         })?;
-        // Where the row's own text begins: the reader counts lines behind by one after \r\n.
+        // Count lines here, because the CSV reader's count lags by one after \r\n.
         let start = row.position().map_or(at, |position| position.byte() as usize);
         let ends = |byte: &&u8| matches!(byte, b'\r' | b'\n');
         let start = start + body[start..].iter().take_while(ends).count();
         line += body[at..start].iter().filter(|byte| **byte == b'\n').count();
         at = start;
         let cells = names.iter().zip(&row).map(|(name, cell)| {
-            // Whose process is 7 and whose value is "7" differ in what they are told to be.
+            // Cells have no types, so infer each from its text.
             (Value::Word(name.clone().into()), self::cell(cell.trim()))
         });
         operation(line, Value::Map(cells.collect()), &mut clock)
@@ -84,7 +84,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
     nameless.into_iter().chain(rows.take_while(move |_| !none))
 }
 
-/// What a cell holds: a number, a value in JSON or EDN, or a text.
+/// Parses a cell as a number, a JSON or EDN value, or else a string.
 fn cell(text: &str) -> Value<'static> {
     if text.is_empty() || text == "null" {
         return Value::Nil;

@@ -30,7 +30,7 @@ pub fn decode(bytes: Vec<u8>) -> String {
     }
 }
 
-/// A colour is ESC [ 3 2 m: what ends it is a letter.
+/// Removes ANSI escape sequences such as `ESC [ 3 2 m`, which end at the first letter.
 fn colourless(text: &str) -> String {
     let mut pieces = text.split("\u{1b}[");
     let first = pieces.next().unwrap_or_default().to_owned();

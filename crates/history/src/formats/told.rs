@@ -6,63 +6,63 @@ use crate::{Actor, Event, History, What};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
-/// What a completion tells of its operation.
+/// The outcome that a completion reports.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Answer<Ret> {
-    /// It took effect, and this was answered.
+    /// The operation took effect, with this result.
     Ok(Ret),
-    /// It never takes effect.
+    /// The operation never takes effect.
     Fail,
-    /// Nothing: its outcome is as good as unknown.
+    /// The completion has no usable result, so the outcome counts as unknown.
     Nothing,
 }
 
-/// A history for a model, and where it came from.
+/// A typed history, with the line of each event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Told<Op, Ret> {
-    /// The history. An event's `process` tells recorded processes apart; its actor is the client
-    /// of the process's number where that fits, its call the line of the operation's invocation.
+    /// The history. An event's `process` identifies the recorded process. Its actor is the client
+    /// with that process's number, if the number fits, and its call is the invocation's line.
     pub history: History<Op, Ret>,
     /// The line of each event.
     pub lines: Vec<u32>,
 }
 
-/// An operation that has begun.
+/// An operation that was invoked and has not completed.
 struct Open<'a> {
     op: u32,
     process: u32,
-    /// Its invocation among the events.
+    /// The index of its invocation among the events.
     event: usize,
     f: Cow<'a, str>,
 }
 
-/// What a process is doing.
+/// The state of a process.
 enum Doing<'a> {
     Nothing,
     Running(Open<'a>),
-    /// Nobody knows since this line.
+    /// The process had an unknown outcome at this line.
     Crashed(usize),
 }
 
-/// Where a line stands in the history: all of its event but what happened.
+/// The fields of a line's event, except for `what`.
 struct Place {
     at: u64,
     op: u32,
     actor: Actor,
     process: u32,
     call: u32,
-    /// The invocation that it ends, among the events, if it is none itself.
+    /// For a completion, the index of its invocation among the events.
     ends: Option<usize>,
 }
 
-/// Processes by the numbers that they are given here.
+/// Matches completions with invocations, and gives processes dense indices.
 #[derive(Default)]
 struct Pairing<'a> {
     /// The line of each event so far.
     lines: Vec<u32>,
     operations: u32,
     processes: Vec<Doing<'a>>,
-    /// Operations that no process was named for, the first one first.
+    /// Open operations without a process, oldest first.
     unnamed: VecDeque<Open<'a>>,
     numbered: BTreeMap<i64, u32>,
     named: BTreeMap<String, u32>,
@@ -74,7 +74,7 @@ impl<'a> Pairing<'a> {
         self.processes.len() as u32 - 1
     }
 
-    /// The number of a process; `None` where nobody is named.
+    /// Returns the index of a process, or `None` if it is unnamed.
     fn number(&mut self, process: &Process<'_>) -> Option<u32> {
         let known = match process {
             Process::Unnamed => return None,
@@ -92,7 +92,7 @@ impl<'a> Pairing<'a> {
         Some(next)
     }
 
-    /// Whether this process may begin something.
+    /// Checks that a process is free to invoke an operation.
     fn may_begin(&self, number: u32, name: &Process<'_>) -> Result<(), Problem> {
         let process = || name.to_string();
         match &self.processes[number as usize] {
@@ -104,7 +104,7 @@ impl<'a> Pairing<'a> {
         }
     }
 
-    /// The operation that this completion ends.
+    /// Removes and returns the open operation that a completion belongs to.
     fn end(&mut self, number: Option<u32>, recorded: &Recorded<'_>) -> Result<Open<'a>, Problem> {
         let process = || recorded.process.to_string();
         let open = match number {
@@ -136,7 +136,7 @@ impl<'a> Pairing<'a> {
         Ok(open)
     }
 
-    /// The place of the next line, which begins an operation or ends one.
+    /// Assigns the next line to its operation.
     fn place(&mut self, recorded: &Recorded<'a>) -> Result<Place, Problem> {
         let process = self.number(&recorded.process);
         let line = u32::try_from(recorded.line).map_err(|_| Problem::Many)?;
@@ -167,7 +167,7 @@ impl<'a> Pairing<'a> {
     }
 }
 
-/// The client that stands for a process: that of its own number, where that fits.
+/// Returns the client for a process. It has the process's own number if that fits.
 fn client(process: &Process<'_>, number: u32) -> Actor {
     let Process::Number(own) = process else {
         return Actor::Client(number as u16);

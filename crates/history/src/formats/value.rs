@@ -5,16 +5,16 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
-/// A value as it was recorded. Strings stay in the text that they come from.
+/// A recorded value. Strings borrow from the input text.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Value<'a> {
-    /// `nil`, `null`, or nothing at all.
+    /// `nil`, `null`, or a missing value.
     Nil,
     /// `true` or `false`.
     Bool(bool),
     /// An integer.
     Int(i64),
-    /// A keyword without its colon, a symbol, or a number that is no [`Value::Int`], as written.
+    /// A keyword without its colon, a symbol, or a number that is not a [`Value::Int`].
     Word(Cow<'a, str>),
     /// A string.
     Text(Cow<'a, str>),
@@ -22,34 +22,34 @@ pub enum Value<'a> {
     List(Vec<Value<'a>>),
     /// A set.
     Set(Vec<Value<'a>>),
-    /// A map. Keys of JSON that spell an integer are integers.
+    /// A map. JSON keys that look like integers are parsed as integers.
     Map(Vec<(Value<'a>, Value<'a>)>),
 }
 
 /// A value that is not a collection, such as a key or the content of a register.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Scalar {
-    /// Nothing.
+    /// `nil` or `null`.
     #[default]
     Nil,
     /// `true` or `false`.
     Bool(bool),
     /// An integer.
     Int(i64),
-    /// A keyword, a symbol, or a number that is no [`Scalar::Int`].
+    /// A keyword, a symbol, or a number that is not a [`Scalar::Int`].
     Word(Arc<str>),
     /// A string.
     Text(Arc<str>),
 }
 
 impl<'a> Value<'a> {
-    /// The value of a map's entry with this keyword or string as its key.
+    /// Looks up a map's entry by a keyword or string key.
     pub fn get(&self, key: &str) -> Option<&Self> {
         let Self::Map(entries) = self else { return None };
         entries.iter().find(|(k, _)| k.word() == Some(key)).map(|(_, value)| value)
     }
 
-    /// The text of a keyword, symbol or string. Formats use these interchangeably.
+    /// Returns the text of a keyword, symbol or string. Formats use these interchangeably.
     pub fn word(&self) -> Option<&str> {
         match self {
             Self::Word(word) | Self::Text(word) => Some(word),
@@ -57,27 +57,27 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// The elements of a list.
+    /// Returns the elements of a list.
     pub fn list(&self) -> Option<&[Self]> {
         if let Self::List(list) = self { Some(list) } else { None }
     }
 
-    /// The elements of a list or a set.
+    /// Returns the elements of a list or a set.
     pub fn elements(&self) -> Option<&[Self]> {
         if let Self::List(all) | Self::Set(all) = self { Some(all) } else { None }
     }
 
-    /// The two elements of a list of two.
+    /// Returns the elements of a list of length two.
     pub fn pair(&self) -> Option<(&Self, &Self)> {
         if let [first, second] = self.list()? { Some((first, second)) } else { None }
     }
 
-    /// The integer.
+    /// Returns the value of an integer.
     pub fn int(&self) -> Option<i64> {
         if let Self::Int(int) = self { Some(*int) } else { None }
     }
 
-    /// An owned copy that does not borrow the text.
+    /// Returns an owned copy that does not borrow the text.
     pub fn into_owned(self) -> Value<'static> {
         let all = |values: Vec<Self>| values.into_iter().map(Self::into_owned).collect();
         match self {
@@ -94,7 +94,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// The value as a scalar, unless it is a collection.
+    /// Converts the value to a scalar, unless it is a collection.
     pub fn scalar(&self) -> Option<Scalar> {
         Some(match self {
             Self::Nil => Scalar::Nil,
@@ -107,7 +107,7 @@ impl<'a> Value<'a> {
     }
 }
 
-/// As EDN writes it. What is in a word stands there as it is.
+/// Formats the value as EDN. Words are not escaped.
 impl fmt::Display for Value<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -144,14 +144,14 @@ fn write_all(
     f.write_str(close)
 }
 
-/// A word is a keyword again, but for numbers.
+/// Writes a word as a keyword, unless it is a number.
 fn write_word(f: &mut fmt::Formatter<'_>, word: &str) -> fmt::Result {
     let digits = word.strip_prefix(['-', '+']).unwrap_or(word);
     let colon = if digits.starts_with(|c: char| c.is_ascii_digit()) { "" } else { ":" };
     write!(f, "{colon}{word}")
 }
 
-/// A string with the escapes that EDN knows, and no others.
+/// Writes a string, using only the escapes that EDN has.
 fn write_text(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
     use fmt::Write;
     f.write_char('"')?;
@@ -186,14 +186,14 @@ impl fmt::Display for Scalar {
     }
 }
 
-/// As a person reads it: messages of checkers show values this way.
+/// Formats the value for people, because checkers' messages use `Debug`.
 impl fmt::Debug for Scalar {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-/// Out of JSON.
+/// Deserializes a value from JSON.
 impl<'de> Deserialize<'de> for Value<'_> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(Json)
