@@ -210,7 +210,7 @@ impl Explored {
     }
 
     /// Saves a case of each signature after the first, without shrinking it. Returns their reports.
-    fn save_later_findings(&self) -> Vec<String> {
+    pub(crate) fn save_later_findings(&self) -> Vec<String> {
         let Report { scenario, mutant, findings, .. } = &self.report;
         let folder = repro::folder(&self.repros, scenario, mutant.as_deref());
         let header = self.exhibit.as_ref().and_then(|it| repro::header(&folder, &it.repro).ok());

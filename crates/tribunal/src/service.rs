@@ -55,6 +55,7 @@ pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCI
 pub use service::{Options, Request};
 
 use crate::explored::{Again, Explored, Show, root, trial};
+use crate::overrides::has_time_budget;
 use explorer::{Broken, Budget, Expected, Narrow, SeedToken, repro};
 use service::roles::{
     self, ARGUMENTS, CASE, COMMAND, DEBUG, ROLE, TRIAL, Told, exit, open, within,
@@ -278,7 +279,9 @@ where
     let only = variable("TRIBUNAL_SEED").map(|seed| seed.parse::<SeedToken>()).transpose()?;
     let (service, engine) = declared(test, body, only.is_some())?;
     let narrow = Narrow { engine: Some(engine), ..Narrow::default() };
-    let budget = Budget { narrow, first: true, ..Budget::seeds(test.seeds) };
+    // In a nightly search, a common failure must not hide the rarer ones.
+    let first = test.violated || !has_time_budget();
+    let budget = Budget { narrow, first, ..Budget::seeds(test.seeds) };
     let again = Again::Test(within(test.name).to_owned());
     let kept = Path::new(test.manifest).join(test.repros);
     let repros = if repro::in_ci() { root() } else { kept.clone() };
@@ -304,6 +307,9 @@ fn judged(test: &Test, explored: &Explored) -> Told {
         false
     } else if let (false, Some(exhibit)) = (test.violated, &explored.exhibit) {
         lines.push(explored.tell(exhibit));
+        if has_time_budget() {
+            lines.extend(explored.save_later_findings());
+        }
         false
     } else {
         match &explored.exhibit {
