@@ -4,7 +4,7 @@
 //! Every function panics if the calling thread is not part of a simulation.
 
 use crate::fs::{DiskFaults, Loss};
-use crate::host::with_kernel;
+use crate::host::{settle, with_kernel};
 use crate::log::Record;
 use crate::machine::Id;
 use crate::scheduler::{Preemption, Schedule};
@@ -26,12 +26,14 @@ pub fn disk(machine: Id) -> PathBuf {
 ///
 /// On a thread of that process, this does not return.
 pub fn crash(machine: Id) {
+    settle(machine);
     with_kernel(|kernel| kernel.crash(machine));
 }
 
 /// Cuts a machine's power until its next process starts, and returns the number of lost writes.
 /// Its peers are not told.
 pub fn lose_power(machine: Id, loss: Loss) -> usize {
+    settle(machine);
     with_kernel(|kernel| kernel.lose_power(machine, loss))
 }
 

@@ -89,6 +89,9 @@ pub(crate) struct Thread {
     pub(crate) wall_reads: (u64, u32),
     /// Whether it is running harness code, whose calls are neither counted nor preempted.
     pub(crate) shielded: bool,
+    /// Whether it has been preempted since it last blocked. It may then hold a lock that all
+    /// machines share, as in `parking_lot`'s global table, so a pause or a crash lets it run on.
+    interrupted: bool,
     calls: u32,
     /// The number of calls since it last blocked or yielded.
     slice: u32,
@@ -127,6 +130,7 @@ impl Kernel {
             futex_value: 0,
             wall_reads: (0, 0),
             shielded: false,
+            interrupted: false,
             calls: 0,
             slice: 0,
             idle_calls: 0,
@@ -167,7 +171,7 @@ impl Kernel {
         let timer = deadline.map(|at| self.set_timer(at, Event::Timeout(id)));
         let thread = &mut self.scheduler.threads[id];
         (thread.status, thread.timer, thread.timed_out) = (Status::Blocked, timer, false);
-        (thread.slice, thread.idle_calls) = (0, 0);
+        (thread.slice, thread.idle_calls, thread.interrupted) = (0, 0, false);
         self.scheduler.waiters.extend(channels.iter().map(|channel| (*channel, id)));
     }
 
@@ -223,7 +227,9 @@ impl Kernel {
         loop {
             self.fire_timers();
             let Scheduler { threads, ready, .. } = &mut self.scheduler;
-            let can_run = |id: &ThreadId| !self.machines[threads[*id].machine.0].paused;
+            let can_run = |&id: &ThreadId| {
+                threads[id].interrupted || !self.machines[threads[id].machine.0].paused
+            };
             if let Some(position) = ready.iter().position(can_run) {
                 self.scheduler.last_readied = None;
                 return self.scheduler.ready.remove(position);
@@ -259,7 +265,31 @@ impl Kernel {
             None | Some(0) => self.yield_thread(id),
             Some(delay) => self.block(id, &[], Some(self.now.saturating_add(delay))),
         }
+        self.scheduler.threads[id].interrupted = delay.is_some();
         true
+    }
+
+    /// Pauses a machine whose process is about to end, and resumes its interrupted threads. If
+    /// there are any, `caller` yields to them and must call this again.
+    pub(crate) fn settle(&mut self, machine: Id, caller: ThreadId) -> bool {
+        let mut settled = true;
+        for id in (0..self.scheduler.threads.len()).filter(|id| *id != caller) {
+            let thread = &self.scheduler.threads[id];
+            if thread.machine == machine && thread.interrupted {
+                match thread.status {
+                    Status::Ended | Status::Killed => continue,
+                    Status::Blocked => self.unblock(id),
+                    Status::Runnable => {}
+                }
+                settled = false;
+            }
+        }
+        if !settled {
+            self.machines[machine.0].paused = true;
+            self.scheduler.threads[caller].interrupted = true;
+            self.yield_thread(caller);
+        }
+        settled
     }
 
     fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
@@ -270,6 +300,9 @@ impl Kernel {
         let machine = &self.machines[machine.0];
         let (Schedule { one_in, preemptions }, incarnation) =
             (&machine.schedule, machine.incarnation);
+        if machine.paused {
+            return None;
+        }
         let address = (incarnation, thread, call, after);
         let listed =
             preemptions.iter().find(|p| (p.incarnation, p.thread, p.call, p.after) == address);

@@ -127,6 +127,29 @@ fn a_lock_that_a_crash_left_held_is_noticed() {
 }
 
 #[test]
+fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
+    static LOCK: Mutex<()> = Mutex::new(());
+    let faults: [fn(Id); 2] = [control::crash, |machine| control::pause(machine, true)];
+    for fault in faults {
+        let is_free = kernel::simulate(seeded(0), || {
+            let machine = server();
+            let delay = Duration::from_millis(10);
+            let at = |call| Preemption { incarnation: 0, thread: 0, call, after: true, delay };
+            let preemptions = (1..20).map(at).collect();
+            control::set_schedule(machine, Schedule { one_in: 0, preemptions });
+            kernel::start(machine, || drop((LOCK.lock(), [(); 20].map(|()| Instant::now()))));
+            while LOCK.try_lock().is_ok() {
+                sleep(Duration::from_millis(1));
+            }
+            fault(machine);
+            sleep(HOUR);
+            LOCK.try_lock().is_ok()
+        });
+        assert_eq!(is_free, Ok(true));
+    }
+}
+
+#[test]
 fn an_unmodelled_call_is_named_with_its_caller() {
     #[inline(never)]
     fn set_up_ring() {

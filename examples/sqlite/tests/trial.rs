@@ -5,7 +5,6 @@ use rusqlite::Connection;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tribunal::checkers::Verdict;
@@ -32,8 +31,6 @@ async fn notes(trial: Trial, synchronous: &'static str) -> Verdict {
     let server = machine.address();
     let history = trial.clients(2, || 0..10u32, move |_, note| ask(server, note)).await;
     trial.heal().await;
-    // A server that has just restarted may still be rolling its journal back.
-    tokio::time::sleep(Duration::from_secs(1)).await;
 
     let acknowledged = history.operations().into_iter();
     let acknowledged = acknowledged.filter(|one| matches!(one.outcome, Outcome::Ok(_))).count();

@@ -134,6 +134,14 @@ impl Locked {
         self.switch()
     }
 
+    /// Lets a machine's interrupted threads run until they block, so that its process can end.
+    pub(super) fn settle(mut self, machine: Id) -> Self {
+        while !self.kernel.settle(machine, current()) {
+            self = self.switch();
+        }
+        self
+    }
+
     /// Returns the next thread to run, or ends the simulation if there is none.
     fn pick(mut self) -> (Self, ThreadId) {
         // A thread outside the simulation may hold a lock, such as one of the allocator's.
@@ -318,6 +326,13 @@ pub(crate) fn with_kernel<T>(action: impl FnOnce(&mut Kernel) -> T) -> T {
         },
         Ok(result) => result,
         Err(reason) => halt(simulation, reason),
+    }
+}
+
+/// Prepares for the end of a machine's process. See `Kernel::settle`.
+pub(crate) fn settle(machine: Id) {
+    if let Some(inside) = InKernel::enter() {
+        drop(inside.lock().settle(machine));
     }
 }
 

@@ -27,6 +27,9 @@ const PORT: u16 = 7000;
 /// The delay before an exited process is restarted, in nanoseconds.
 const AGAIN: u64 = 100_000_000;
 
+/// How long [`Stage::healed`] gives a restarted process to recover and listen, in nanoseconds.
+const STARTUP_TIME: u64 = 1_000_000_000;
+
 /// A node's machine, and the state of its process.
 pub(super) struct Machine {
     pub(super) id: kernel::Id,
@@ -34,6 +37,8 @@ pub(super) struct Machine {
     pub(super) life: Option<Life>,
     pub(super) up: bool,
     pub(super) incarnation: u32,
+    /// When its last restart should be complete.
+    ready_at: u64,
     pub(super) host: Host,
     /// If the process is about to end in a power loss: what its disk loses.
     pub(super) power: Option<Loss>,
@@ -203,6 +208,9 @@ impl Stage {
             machine.host.start();
             machine.host.busy = busy;
             machine.incarnation += 1;
+            if machine.incarnation > 1 {
+                machine.ready_at = kernel::now() + STARTUP_TIME;
+            }
             let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
             // Origins exist only in runs with a case.
             let known = state.case.is_some();
@@ -286,7 +294,8 @@ impl Stage {
     pub(crate) async fn healed(&self) {
         self.until(|state| state.healed && state.machines.iter().all(Machine::is_started)).await;
         let recovered = self.state().case.as_ref().map(|case| case.heal_at + recovery_time(case));
-        let left = recovered.map_or(0, nanos).saturating_sub(kernel::now());
+        let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();
+        let left = recovered.map(nanos).max(ready).unwrap_or(0).saturating_sub(kernel::now());
         if left > 0 {
             tokio::time::sleep(std::time::Duration::from_nanos(left)).await;
         }
@@ -350,6 +359,7 @@ impl State {
             life: None,
             up: false,
             incarnation: 0,
+            ready_at: 0,
             host: Host::new(OriginId(node as u32)),
             power: None,
             sites: BTreeMap::new(),

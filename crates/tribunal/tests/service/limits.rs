@@ -61,3 +61,20 @@ reports!(a_static_lock_that_a_crash_leaves_locked_is_unknown, {seeds: 12, faults
 reports!(a_child_process_is_unknown, {seeds: 1}, {},
     |trial| once(trial, async || drop(std::process::Command::new("true").status())),
     ["UNKNOWN", "not simulated"]);
+
+reports!(heal_waits_for_a_restarted_node_to_listen, {seeds: 20, faults: "crash"}, {},
+    async |trial: Trial| {
+        let machine = trial.node("server");
+        machine.serve(async |address| {
+            sleep(Duration::from_millis(300)).await;
+            count(address).await
+        });
+        sleep(Duration::from_millis(400)).await;
+        trial.clients(1, asks, counted).await;
+        trial.heal().await;
+        match tokio::net::TcpStream::connect(machine.address()).await {
+            Ok(_) => Verdict::Holds,
+            Err(error) => Verdict::violated("test", "refused", error.to_string()),
+        }
+    },
+    ["HOLDS"]);

@@ -39,6 +39,7 @@ fn end_process(inside: &InKernel, status: Option<i32>) -> ! {
     if machine == Id::TEST {
         halt(simulation, Reason::Unsupported("ending the process from the test's body".into()));
     }
+    simulation = simulation.settle(machine);
     simulation.kernel.exit(machine, status);
     loop {
         simulation = simulation.switch();
