@@ -12,8 +12,10 @@ cp tests/turmoil/turmoil.rs "$copy/tests"
 sed -i "s|\.\./\.\./crates|$PWD/crates|" "$copy/Cargo.toml"
 cd "$copy"
 cargo add --quiet --dev turmoil@0.7.2 --features unstable-fs
+# A file handle of turmoil does not follow a rename, so the port opens the log again.
 sed -e 's/use std::fs::/use turmoil::fs::shim::std::fs::/' -e 's/use tokio::net::/use turmoil::net::/' \
   -e 's/path.try_exists()?/fs::exists(\&path)/' -e 's/File::open(folder)?.sync_all()/fs::sync_dir(folder)/' \
+  -e 's/fs::rename(&copy, &path)?;/& let log = fs::OpenOptions::new().append(true).open(\&path)?;/' \
   -e '/^\/\/!/d' src/lib.rs > ported.rs
 sed -i "s/seeds = 200/seeds = $CASES/" tests/trial.rs
 cargo test --no-run --test trial --test turmoil
@@ -22,7 +24,7 @@ cargo test --no-run --test trial --test turmoil
 seconds() {
   local TIMEFORMAT='%U %S'
   { time cargo test --test "$1" what_is_acknowledged -- --nocapture > output 2>&1; } 2> usage ||
-    { cat output >&2 && false; }
+    { cat output >&2 && return 1; }
   awk '{ print $1 + $2 }' usage
 }
 ours=$(seconds trial)

@@ -12,7 +12,6 @@ use tribunal::history::{Actor, Event, History, What};
 use tribunal::node::Dice;
 
 // The template's `src/lib.rs`, with turmoil's sockets and files.
-#[expect(dead_code, reason = "only the correct server is measured")]
 mod ported {
     include!("../ported.rs");
 }

@@ -162,6 +162,16 @@ fn an_unmodelled_call_is_named_with_its_caller() {
 }
 
 #[test]
+fn a_missing_part_of_proc_is_not_reported_as_absent() {
+    let halt = halted(|| {
+        assert!(std::fs::read_to_string("/proc/self/status").unwrap().contains("VmRSS"));
+        assert!(!std::fs::exists("/proc/no-such-file").unwrap());
+        drop(std::fs::read_dir("/proc/self/task"));
+    });
+    assert_eq!(halt.summary, "not simulated: `task` in /proc");
+}
+
+#[test]
 fn a_deadlock_and_a_spin_are_told_apart() {
     #[inline(never)]
     fn lock_twice() {

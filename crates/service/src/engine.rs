@@ -13,6 +13,7 @@ use std::future::Future;
 use std::io::{self, BufRead as _, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use worker::protocol::MAX_LINE;
@@ -27,8 +28,8 @@ const REPORT_TIME: Duration = Duration::from_secs(60);
 const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
 /// The most that a case gets, as a multiple of the deadline.
 const MAX_DEADLINES: u32 = 10;
-/// The number of consecutive cases that may reach their deadline before the rest are not run.
-const MAX_TIMEOUTS: u32 = 3;
+/// The number of consecutive cases that may halt before the rest are not run. A halt is slow.
+const MAX_HALTS: u32 = 3;
 
 /// The settings for a case's process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,8 +72,10 @@ struct Processes {
     name: String,
     limits: Limits,
     idle: Mutex<Vec<Worker>>,
-    /// The number of consecutive cases that have reached the deadline, and the last one's outcome.
-    timeouts: Mutex<(u32, Option<Outcome>)>,
+    /// The number of consecutive cases that have halted, and the last one's outcome.
+    halts: Mutex<(u32, Option<Outcome>)>,
+    /// Whether a case has failed. Shrinking it must go on, however many candidates halt.
+    has_failed: AtomicBool,
 }
 
 /// Returns the service that a test's body declares, and the engine for its cases.
@@ -92,8 +95,9 @@ where
     let home = std::env::current_dir().map_err(|error| error.to_string())?;
     let service = stage::declare(name, body, Some(limits.deadline));
     let service = service.map_err(|why| format!("{name}: {why}"))?;
-    let (name, idle, timeouts) = (name.to_owned(), Mutex::default(), Mutex::default());
-    Ok((service, Arc::new(Processes { program, home, name, limits, idle, timeouts })))
+    let (name, idle, halts) = (name.to_owned(), Mutex::default(), Mutex::default());
+    let has_failed = AtomicBool::new(false);
+    Ok((service, Arc::new(Processes { program, home, name, limits, idle, halts, has_failed })))
 }
 
 /// Runs the cases that the parent process sends, each in a forked process, until it hangs up.
@@ -184,18 +188,19 @@ impl Processes {
         Ok(worker)
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
     fn run_case(&self, case: &str, detail: Detail, logs: bool) -> (Outcome, Record) {
-        if let (MAX_TIMEOUTS.., Some(outcome)) = &*lock(&self.timeouts) {
+        if let (MAX_HALTS.., Some(outcome)) = &*lock(&self.halts) {
             return (outcome.clone(), Record::default());
         }
-        let (deadline, start) = (self.limits.deadline, std::time::Instant::now());
+        let deadline = self.limits.deadline;
         let request = Request { case: case.to_owned(), deadline, detail, logs };
         let (outcome, record) = self.run(&request).unwrap_or_else(unknown);
-        let mut timeouts = lock(&self.timeouts);
-        *timeouts = match outcome.verdict {
-            Verdict::Unknown(_) if start.elapsed() > deadline => {
-                (timeouts.0 + 1, Some(outcome.clone()))
+        let failed = outcome.verdict.is_violated();
+        let has_failed = self.has_failed.fetch_or(failed, Ordering::Relaxed);
+        let mut halts = lock(&self.halts);
+        *halts = match outcome.verdict {
+            Verdict::Unknown(_) if outcome.steps == 0 && !has_failed => {
+                (halts.0 + 1, Some(outcome.clone()))
             }
             _ => (0, None),
         };

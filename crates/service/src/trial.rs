@@ -251,7 +251,7 @@ impl Trial {
     }
 
     /// Waits until all faults have ended: links work, crashed nodes have restarted, and paused ones
-    /// have resumed. A node that has just restarted gets a second to recover and listen.
+    /// have resumed. A node that was just disturbed gets a second to recover and listen.
     ///
     /// If the faults lasted for more than two seconds, it then waits for the excess, because
     /// retransmissions and retries have backed off for that long.

@@ -71,7 +71,7 @@ impl Walk<'_> {
             if create && parent.trailing_slash && parent.is_name() {
                 return fail(libc::EISDIR);
             }
-            let Some(inode) = self.kernel.child(self.here, &parent.slot)? else {
+            let Some(inode) = self.kernel.step(self.here, &parent.slot)? else {
                 return Ok((parent, None));
             };
             if !self.kernel.fs[inode].is_symlink() || !(follow || must_be_directory) {
@@ -147,6 +147,15 @@ impl Kernel {
         let directory = self.find(here, ROOT, &path, true)?;
         self.fs.process(here).working_directory = Some(directory);
         Ok(directory)
+    }
+
+    /// Looks up one component of a path, and refuses the parts of `/proc` that are not modelled.
+    fn step(&mut self, here: Id, slot: &Slot) -> SysResult<Option<Ino>> {
+        let entry = self.child(here, slot)?;
+        if entry.is_none() && self.fs.is_unmodelled(slot) {
+            return unsupported(format!("`{}` in /proc", String::from_utf8_lossy(&slot.name)));
+        }
+        Ok(entry)
     }
 
     /// Looks up one component.

@@ -27,7 +27,7 @@ const LINKS: [(&str, &str); 4] = [
 ];
 
 /// They describe an idle machine with two cores and 8 GiB of memory.
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 16] = [
     (
         "proc/cpuinfo",
         "processor\t: 0\nmodel name\t: Tribunal\nphysical id\t: 0\nsiblings\t: 2\n\
@@ -47,13 +47,33 @@ const FILES: [(&str, &str); 9] = [
          cpu1 0 0 0 100000000 0 0 0 0 0 0\nintr 0\nctxt 0\nbtime 1766225600\nprocesses 1\n\
          procs_running 1\nprocs_blocked 0\n",
     ),
+    ("proc/loadavg", "0.00 0.00 0.00 1/1 1\n"),
+    ("proc/uptime", "1000000.00 2000000.00\n"),
     ("proc/self/cgroup", "0::/\n"),
+    (
+        "proc/self/status",
+        "Name:\tservice\nState:\tR (running)\nPPid:\t1\nTracerPid:\t0\n\
+         Uid:\t1000\t1000\t1000\t1000\nGid:\t1000\t1000\t1000\t1000\nVmPeak:\t  262144 kB\n\
+         VmSize:\t  262144 kB\nVmHWM:\t   16384 kB\nVmRSS:\t   16384 kB\nThreads:\t1\n",
+    ),
+    (
+        "proc/self/stat",
+        "1 (service) R 1 1 1 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 0 268435456 4096 0 0 0 0 0 0 0 0 0 0 \
+         0 0 0 17 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n",
+    ),
+    ("proc/self/statm", "65536 4096 0 0 0 0 0\n"),
+    ("proc/sys/kernel/ostype", "Linux\n"),
+    ("proc/sys/kernel/osrelease", "6.1.0\n"),
     ("proc/sys/vm/overcommit_memory", "0\n"),
     ("proc/sys/net/core/somaxconn", "4096\n"),
     ("sys/devices/system/cpu/online", "0-1\n"),
     ("sys/devices/system/cpu/possible", "0-1\n"),
     ("sys/devices/system/cpu/present", "0-1\n"),
 ];
+
+/// The names below `/proc` that every Linux has, and whose absence programs do not expect.
+const UNMODELLED: &str = "cmdline diskstats environ fdinfo hostname io limits net \
+    random smaps task thread-self version vmstat";
 
 /// The end of the range of descriptors that a listing of `/proc/self/fd` covers.
 const LISTED_DESCRIPTORS: i32 = 4096;
@@ -77,6 +97,16 @@ impl FileSystem {
         self.descriptor_links = self.system_directory("proc/self/fd");
         let shared_memory = self.system_directory("dev/shm");
         self[shared_memory].mode = 0o1777;
+    }
+
+    /// Returns whether a missing name is one that a real `/proc` would have.
+    pub(super) fn is_unmodelled(&self, slot: &Slot) -> bool {
+        let proc = self.parent(self.parent(self.descriptor_links));
+        let mut ancestors =
+            std::iter::successors(Some(slot.directory), |it| Some(self.parent(*it)));
+        self[slot.directory].mount == Mount::System
+            && UNMODELLED.split(' ').any(|name| name.as_bytes() == &slot.name[..])
+            && ancestors.find(|it| [proc, ROOT].contains(it)) == Some(proc)
     }
 
     fn add_system(&mut self, path: &str, body: Body, mode: u32) {

@@ -155,6 +155,7 @@ impl State {
     /// the node has had time to react, which exposes any data that it wrongly assumed durable.
     fn set_disk(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
+        machine.allow_startup();
         control::fill(machine.id, machine.host.full.is_some());
         control::slow_sync(machine.id, machine.host.slow);
         if let Some(failing) = machine.host.failing.take() {
@@ -236,6 +237,7 @@ impl Cluster for State {
 
     fn resume(&mut self, node: NodeId, _: usize) {
         control::pause(self.machines[node.index()].id, false);
+        self.machines[node.index()].allow_startup();
     }
 
     fn changed(&mut self, change: Change) {

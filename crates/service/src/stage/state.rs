@@ -27,7 +27,7 @@ const PORT: u16 = 7000;
 /// The delay before an exited process is restarted, in nanoseconds.
 const AGAIN: u64 = 100_000_000;
 
-/// How long [`Stage::healed`] gives a restarted process to recover and listen, in nanoseconds.
+/// How long [`Stage::healed`] gives a disturbed process to recover and listen, in nanoseconds.
 const STARTUP_TIME: u64 = 1_000_000_000;
 
 /// A node's machine, and the state of its process.
@@ -37,7 +37,7 @@ pub(super) struct Machine {
     pub(super) life: Option<Life>,
     pub(super) up: bool,
     pub(super) incarnation: u32,
-    /// When its last restart should be complete.
+    /// When its process should have recovered from its last restart, pause or disk fault.
     ready_at: u64,
     pub(super) host: Host,
     /// If the process is about to end in a power loss: what its disk loses.
@@ -209,7 +209,7 @@ impl Stage {
             machine.host.busy = busy;
             machine.incarnation += 1;
             if machine.incarnation > 1 {
-                machine.ready_at = kernel::now() + STARTUP_TIME;
+                machine.allow_startup();
             }
             let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
             // Origins exist only in runs with a case.
@@ -321,6 +321,11 @@ impl Stage {
 }
 
 impl Machine {
+    /// Gives its process time to start or recover, before the trial counts as healed.
+    pub(super) fn allow_startup(&mut self) {
+        self.ready_at = kernel::now() + STARTUP_TIME;
+    }
+
     /// Returns whether its process is running, or it has none.
     fn is_started(&self) -> bool {
         self.up || self.life.is_none()
