@@ -195,8 +195,8 @@ fn bad_input() {
         "\"regster\"",
         "\"register\"",
     ]);
-    let later = changed("later", |table| drop(case(table).insert("version".into(), 2.into())));
-    ran(&["replay", shown(&later)]).exits(65).complains(&[shown(&later), "case: version 2"]);
+    let later = changed("later", |table| drop(case(table).insert("version".into(), 3.into())));
+    ran(&["replay", shown(&later)]).exits(65).complains(&[shown(&later), "case: version 3"]);
     let nobody = changed("nobody", |table| {
         let calls = case(table)["calls"].as_array_mut().expect("calls");
         calls[0]["to"] = 60.into();
