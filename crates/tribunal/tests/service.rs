@@ -496,7 +496,8 @@ fn logs_appear_in_the_story_and_leave_the_digest_alone() {
     assert!(line(&plain, "  rerun    ").starts_with("TRIBUNAL_SEED=0x29 cargo test "), "{plain}");
 
     // `tribunal debug` runs the saved case in the test's own process.
-    let saved = line(&logged, "  saved    ");
-    let [debugged, _] = run(&[("TRIBUNAL_ROLE", "debug"), ("TRIBUNAL_ARGUMENTS", &saved)]);
+    let saved = line(&logged.replace("  known    ", "  saved    "), "  saved    ");
+    let saved = saved.trim_end_matches(", another case of this signature");
+    let [debugged, _] = run(&[("TRIBUNAL_ROLE", "debug"), ("TRIBUNAL_ARGUMENTS", saved)]);
     assert_eq!(line(&debugged, "  verdict  "), "VIOLATED   always: it fails");
 }
