@@ -196,7 +196,7 @@ fn bad_input() {
         "\"register\"",
     ]);
     let later = changed("later", |table| drop(case(table).insert("version".into(), 3.into())));
-    ran(&["replay", shown(&later)]).exits(65).complains(&[shown(&later), "case: version 3"]);
+    ran(&["replay", shown(&later)]).exits(65).complains(&[shown(&later), "version 3: expected"]);
     let nobody = changed("nobody", |table| {
         let calls = case(table)["calls"].as_array_mut().expect("calls");
         calls[0]["to"] = 60.into();
