@@ -109,7 +109,7 @@ fn a_search_with_a_time_budget_reports_every_signature() {
     }
     let report = tribunal::service::tell(&super::named(NAME), async |trial: Trial| {
         trial.node("server").serve(super::count);
-        let calls = trial.clients(1, super::asks, super::counted).await.operations().len();
+        let calls = trial.clients(1, asks, counted).await.operations().len();
         Verdict::violated("calls", ["even", "odd"][calls % 2], "it always fails")
     });
     let text = report.expect_err("the trial fails");

@@ -100,7 +100,7 @@ fn the_machine_has_two_cores() {
         assert_eq!(c!(sysconf(libc::_SC_NPROCESSORS_ONLN)), Ok(2));
         assert_eq!(c!(sysconf(libc::_SC_NPROCESSORS_CONF)), Ok(2));
         assert_eq!(fs::read_to_string("/proc/cpuinfo").unwrap().matches("processor").count(), 2);
-        assert_eq!(fs::read("/proc/uptime").map_err(errno), Err(ENOENT));
+        assert_eq!(fs::read("/proc/no-such-file").map_err(errno), Err(ENOENT));
         assert_eq!(fs::write("/proc/meminfo", "").map_err(errno), Err(EACCES));
         let own = format!("/proc/{}/fd", std::process::id());
         let (before, _open) = (fs::read_dir(&own).unwrap().count(), File::open(root).unwrap());
