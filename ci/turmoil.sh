@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Compares the service template's trial with the same service on turmoil, in CPU time. Both run in
-# the template's profile, with as many cases and calls. Usage: ci/turmoil.sh [CASES]
+# the template's profile with their simulator optimised, and with as many cases and calls.
+# Usage: ci/turmoil.sh [CASES]
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$PWD/target}/packages CASES=${1:-2000}
@@ -12,6 +13,7 @@ cp tests/turmoil/turmoil.rs "$copy/tests"
 sed -i "s|\.\./\.\./crates|$PWD/crates|" "$copy/Cargo.toml"
 cd "$copy"
 cargo add --quiet --dev turmoil@0.7.2 --features unstable-fs
+sed -i '/^kernel = /a turmoil = { opt-level = 2 }' Cargo.toml
 # A file handle of turmoil does not follow a rename, so the port opens the log again.
 sed -e 's/use std::fs::/use turmoil::fs::shim::std::fs::/' -e 's/use tokio::net::/use turmoil::net::/' \
   -e 's/path.try_exists()?/fs::exists(\&path)/' -e 's/File::open(folder)?.sync_all()/fs::sync_dir(folder)/' \

@@ -62,16 +62,20 @@ fn run(seed: u64, calls: u64) {
         }
     }
     let history = History { events: events.take() };
-    assert!(linearizable(&Keyed::new(Register(None)), &history).holds(), "seed {seed}");
+    let verdict = linearizable(&Keyed::new(Register(None)), &history);
+    assert!(verdict.holds(), "seed {seed}: {verdict}");
 }
 
 async fn client(id: u16, calls: Vec<u32>, mut dice: Dice, events: Events) -> turmoil::Result {
     let server = (turmoil::lookup("server"), 7000).into();
     for &call in &calls {
         sleep(Duration::from_millis(dice.below(4000 / (calls.len() as u64 + 1)))).await;
+        // Operations are numbered in the order of their invocation.
+        let invoked = |event: &&Event<_, _>| matches!(event.what, What::Invoke(_));
+        let op = events.borrow().iter().filter(invoked).count() as u32;
         let record = |what| {
             let at = turmoil::elapsed().as_nanos() as u64;
-            let event = Event { at, op: call, actor: Actor::Client(id), process: call, call, what };
+            let event = Event { at, op, actor: Actor::Client(id), process: call, call, what };
             events.borrow_mut().push(event);
         };
         let key = dice.below(2);
