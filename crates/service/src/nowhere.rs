@@ -1,6 +1,8 @@
 //! Stubs for systems other than Linux with the GNU C library. Trials compile there, but cannot run.
 
 use crate::engine::Detail;
+use crate::scenario::config::{Choices, Firing};
+use crate::scenario::timing::recovery_time;
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Life, Lines, Trial, Workload};
 use explorer::{Outcome, Record};
@@ -46,6 +48,7 @@ where
     Fut: Future<Output: Judgement>,
 {
     let _never = |stage: Stage| body(Trial::on(stage));
+    let _never = (Firing::describe, Choices::fires, recovery_time);
     (Outcome::unknown(WHY.to_owned()), Record::default())
 }
 
