@@ -3,19 +3,6 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-trials=${TRIBUNAL_SHARED:-../shared}/like-linux
-if [ ! -d "$trials" ]; then
-  echo "like-linux: ignored, because $trials is missing"
-  exit 0
-fi
-
-copy=$(mktemp -d)
-trap 'rm -rf "$copy"' EXIT
-cp -r --no-preserve=mode "$trials/." Cargo.lock "$copy"
-sed -i "s|/path/to/crates/tribunal|$PWD/crates/tribunal|" "$copy/Cargo.toml"
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$PWD/target}/packages
-cd "$copy"
-
 # The package's README sets these aside.
 aside=(
   # Closures share statics, and a spin without system calls cannot be preempted.
@@ -29,4 +16,4 @@ aside=(
   # These wait for a race on the real kernel.
   finds_trust_in_thread_order::real finds_check_then_act::real finds_trust_in_task_order::real
 )
-cargo test -- --include-ignored "${aside[@]/#/--skip=}"
+exec ci/shared-package.sh like-linux -- --include-ignored "${aside[@]/#/--skip=}"
