@@ -186,7 +186,7 @@ reports!(a_body_that_outwaits_the_default_limit_is_unknown, {seeds: 1}, {},
 reports!(a_limit_that_the_test_sets_is_enforced,
     {seeds: 1}, {finish_timeout: Some(Duration::from_secs(30))},
     |trial| waits(trial, 1),
-    ["VIOLATED   no end"]);
+    ["VIOLATED   no end", ", thread 0, waits in epoll_pwait"]);
 
 reports!(a_body_that_polls_forever_is_stuck, {seeds: 1}, {},
     async |trial: Trial| {
