@@ -3,6 +3,7 @@
 mod calls;
 mod clock;
 pub mod edn;
+mod entry;
 mod jepsen_log;
 mod json;
 pub mod jsonl;

@@ -13,6 +13,8 @@ use crate::value::Value;
 use std::borrow::Cow;
 use std::fmt;
 
+pub use super::entry::{Assumptions, Entry};
+
 /// One line of a recorded history: an invocation or a completion.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recorded<'a> {
@@ -364,7 +366,17 @@ pub fn read(
     format: Format,
     text: &str,
 ) -> Box<dyn Iterator<Item = Result<Recorded<'_>, Misread>> + '_> {
-    match format {
+    let entries = entries(format, text, &Assumptions::default());
+    Box::new(entries.map(|entry| entry.map(|entry| entry.recorded)))
+}
+
+/// Like [`read`], but keeps each line's error and final mark, and notes what the reader assumes.
+pub fn entries<'a>(
+    format: Format,
+    text: &'a str,
+    _assumptions: &Assumptions,
+) -> Box<dyn Iterator<Item = Result<Entry<'a>, Misread>> + 'a> {
+    let lines: Box<dyn Iterator<Item = _>> = match format {
         Format::Jsonl => Box::new(jsonl::recorded(text)),
         Format::Edn | Format::PorcupineKv => Box::new(edn::recorded(text)),
         Format::Json => Box::new(json::recorded(text)),
@@ -372,7 +384,8 @@ pub fn read(
         Format::Calls => Box::new(calls::recorded(text)),
         Format::Csv => Box::new(table::recorded(text)),
         Format::Sessions | Format::Plume => Box::new(sessions::recorded(format, text)),
-    }
+    };
+    Box::new(lines.map(|line| line.map(Entry::from)))
 }
 
 /// Parses the operation maps of a text.

@@ -105,6 +105,56 @@ impl<'a> Value<'a> {
             Self::List(_) | Self::Set(_) | Self::Map(_) => return None,
         })
     }
+
+    /// Converts any value to a scalar, so that it can be compared and ordered.
+    ///
+    /// A collection becomes a [`Scalar::Word`] of EDN. The order of a map's entries or a set's
+    /// elements does not matter, nor whether a map's key is a keyword or a string.
+    pub fn canonical(&self) -> Scalar {
+        self.scalar().unwrap_or_else(|| Scalar::Word(self.canonical_edn().into()))
+    }
+
+    fn canonical_edn(&self) -> String {
+        let sorted = |mut parts: Vec<String>, separator| {
+            parts.sort_unstable();
+            parts.dedup();
+            parts.join(separator)
+        };
+        let each = |all: &[Self]| all.iter().map(Self::canonical_edn).collect::<Vec<_>>();
+        match self {
+            Self::List(list) => format!("[{}]", each(list).join(" ")),
+            Self::Set(set) => format!("#{{{}}}", sorted(each(set), " ")),
+            Self::Map(map) => {
+                let entries = map.iter().map(|(key, value)| {
+                    let key = match key.word() {
+                        Some(name) if is_plain(name) => canonical_word(name),
+                        Some(name) => Value::Text(name.into()).to_string(),
+                        None => key.canonical_edn(),
+                    };
+                    format!("{key} {}", value.canonical_edn())
+                });
+                format!("{{{}}}", sorted(entries.collect(), ", "))
+            }
+            Self::Word(word) => canonical_word(word),
+            scalar => scalar.to_string(),
+        }
+    }
+}
+
+/// Returns whether a word can be written without quotes.
+fn is_plain(word: &str) -> bool {
+    !word.is_empty() && !word.contains(|c: char| c.is_whitespace() || ",;\"{}[]()".contains(c))
+}
+
+/// Spells a word so that no other value has the same spelling.
+fn canonical_word(word: &str) -> String {
+    if !is_plain(word) {
+        format!("#word {}", Value::Text(word.into()))
+    } else if word.parse::<i64>().is_ok() {
+        format!(":{word}")
+    } else {
+        Value::Word(word.into()).to_string()
+    }
 }
 
 /// Formats the value as EDN. Words are not escaped.
@@ -144,8 +194,11 @@ fn write_all(
     f.write_str(close)
 }
 
-/// Writes a word as a keyword, unless it is a number.
+/// Writes a word as a keyword, unless it is a number or a canonical collection.
 fn write_word(f: &mut fmt::Formatter<'_>, word: &str) -> fmt::Result {
+    if word.starts_with(['[', '{']) || word.starts_with("#{") {
+        return f.write_str(word);
+    }
     let digits = word.strip_prefix(['-', '+']).unwrap_or(word);
     let colon = if digits.starts_with(|c: char| c.is_ascii_digit()) { "" } else { ":" };
     write!(f, "{colon}{word}")
