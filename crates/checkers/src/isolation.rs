@@ -11,7 +11,7 @@
 //! reads put nothing to the test, or the search for an order ended at its bound.
 //!
 //! [`Guarantee`] names weaker promises, such as causal consistency, of which only an order of the
-//! transactions is asked.
+//! transactions is asked. [`lookup`] accepts these names and all of Elle's.
 //!
 //! A transaction of unknown outcome took effect if somebody saw what it wrote. If nobody did, it
 //! makes no difference.
@@ -38,6 +38,7 @@
 //! ```
 
 mod analysis;
+mod criterion;
 mod cycle;
 mod facts;
 mod graph;
@@ -56,6 +57,7 @@ mod witness;
 pub use analysis::{
     Analysis, Certificate, Coverage, Judgement, Moment, Standing, list_append, rw_register,
 };
+pub use criterion::{Bracketed, Criterion, lookup};
 pub use level::{Isolation, Level, Order, UnknownLevel};
 pub use long_fork::long_fork;
 pub use online::{EVERY, Online, Stop, Transactional};

@@ -1,5 +1,7 @@
 //! A history held against isolation levels.
 
+mod bracket;
+
 use super::cycle::{kinds, shortest};
 use super::facts::{Edge, Facts};
 use super::graph::{Graph, Shape};
@@ -11,7 +13,7 @@ use super::{Guarantee, Isolation, Level, Order, Phenomenon, list, register};
 use crate::{Anomaly, Verdict};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
-use std::fmt::Debug;
+use std::fmt::{Debug, Display};
 use std::hash::Hash;
 
 /// A history whose dependencies are known, ready to be held against any [`Level`].
@@ -97,6 +99,12 @@ pub fn rw_register<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     Analysis { table, facts, recorded: Vec::new(), steps: STEPS }
 }
 
+/// Returns the verdict that `witness` refutes `criterion`.
+fn violation(criterion: impl Display, witness: &Witness) -> Verdict {
+    let message = format!("not {criterion}.\n{witness}");
+    Verdict::Violated(Anomaly::new("isolation", witness.phenomenon.to_string(), message))
+}
+
 impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
     /// Tries this order of each key's values first, where the reads leave the order open.
     ///
@@ -152,12 +160,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         match self.judge(level) {
             Judgement::Holds(_) => Verdict::Holds,
             Judgement::Unknown(reason) => Verdict::Unknown(format!("{level}: {reason}")),
-            Judgement::Violated(witnesses) => {
-                let worst = &witnesses[0];
-                let message = format!("not {level}.\n{worst}");
-                let class = worst.phenomenon.to_string();
-                Verdict::Violated(Anomaly::new("isolation", class, message))
-            }
+            Judgement::Violated(witnesses) => violation(level, &witnesses[0]),
         }
     }
 
