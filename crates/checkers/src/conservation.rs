@@ -6,16 +6,19 @@
 //!   Read as charges and refunds: a refund is the charge, once.
 //! - [`Bank`]: Jepsen's bank workload, over a recorded history of transfers and reads.
 //! - [`counter`]: Jepsen's counter: a read lies between what must have been added and what may.
+//! - [`eventual_counter`]: Maelstrom's counters, of which only the final reads are checked.
 //!
 //! These checks ignore who saw what when: an old snapshot passes if its sum is right.
 
 mod bank;
 mod counter;
+mod eventual;
 #[cfg(test)]
 mod tests;
 
 pub use bank::{Bank, BankOp, BankRet};
-pub use counter::counter;
+pub use counter::{counter, counter_citing};
+pub use eventual::eventual_counter;
 
 use crate::{Anomaly, Judged, Verdict};
 use std::collections::BTreeMap;

@@ -23,11 +23,11 @@ mod tests;
 mod total_queue;
 mod unique;
 
-pub use causal_reverse::causal_reverse;
-pub use monotonic::{MonotonicOp, MonotonicRet, monotonic};
+pub use causal_reverse::{causal_reverse, causal_reverse_citing};
+pub use monotonic::{MonotonicOp, MonotonicRet, monotonic, monotonic_citing};
 pub use set::{Set, SetOp, SetRet, SetTally};
 pub use total_queue::TotalQueue;
-pub use unique::unique_ids;
+pub use unique::{unique_ids, unique_ids_citing};
 
 use crate::{Anomaly, Judged, Verdict};
 use std::collections::BTreeMap;

@@ -59,7 +59,7 @@ pub use analysis::{
 };
 pub use criterion::{Bracketed, Criterion, lookup};
 pub use level::{Isolation, Level, Order, UnknownLevel};
-pub use long_fork::long_fork;
+pub use long_fork::{long_fork, long_fork_citing};
 pub use online::{EVERY, Online, Stop, Transactional};
 pub use phenomenon::Phenomenon;
 pub use txn::{ListHistory, ListOp, RwHistory, RwOp};

@@ -1,10 +1,10 @@
 //! Jepsen's bank: every read of all accounts sees the same sum.
 
 use super::anomaly;
-use crate::{Judged, Verdict};
+use crate::{Cite, Judged, Verdict, by_call};
 use history::{History, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 
 /// What clients of the bank ask.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -71,7 +71,7 @@ impl Bank {
     /// listed, and money that is missing shows in the sum. `Unknown` if no read constrains
     /// anything: there is none, or one and the sum is not known.
     pub fn check<A: Ord + Debug>(&self, history: &History<BankOp<A>, BankRet<A>>) -> Verdict {
-        self.judge(None, history)
+        self.check_citing(None, history, &by_call)
     }
 
     /// As [`check`](Self::check), where these are all accounts that there are.
@@ -80,13 +80,16 @@ impl Bank {
         accounts: &[A],
         history: &History<BankOp<A>, BankRet<A>>,
     ) -> Verdict {
-        self.judge(Some(accounts), history)
+        self.check_citing(Some(accounts), history, &by_call)
     }
 
-    fn judge<A: Ord + Debug>(
+    /// Like [`check`](Self::check) or [`check_accounts`](Self::check_accounts), with your own way
+    /// to name operations.
+    pub fn check_citing<A: Ord + Debug>(
         &self,
         accounts: Option<&[A]>,
         history: &History<BankOp<A>, BankRet<A>>,
+        cite: Cite<'_>,
     ) -> Verdict {
         let accounts: Option<BTreeSet<&A>> = accounts.map(|accounts| accounts.iter().collect());
         let mut total = self.total.map(i128::from);
@@ -102,7 +105,7 @@ impl Bank {
                 balances.iter().map(|(account, balance)| (account, *balance)).collect();
             reads += 1;
             constrained += u64::from(total.is_some());
-            let who = format_args!("{} (call {})", operation.actor, operation.call);
+            let who = || cite(operation.actor, operation.call);
             if let Err(anomaly) = self.read(who, accounts.as_ref(), &balances, &mut total) {
                 return Verdict::Violated(*anomaly);
             }
@@ -118,14 +121,14 @@ impl Bank {
 
     fn read<A: Ord + Debug>(
         &self,
-        who: fmt::Arguments<'_>,
+        who: impl Fn() -> String,
         accounts: Option<&BTreeSet<&A>>,
         balances: &BTreeMap<&A, Option<i64>>,
         total: &mut Option<i128>,
     ) -> Judged {
         let known = |account: &&&A| accounts.is_none_or(|accounts| accounts.contains(**account));
         if let Some(strange) = balances.keys().find(|account| !known(account)) {
-            let message = format!("{who} read {strange:?}, which is no account");
+            let message = format!("{} read {strange:?}, which is not an account", who());
             return Err(anomaly("accounts", message));
         }
         let mut sum = 0i128;
@@ -133,11 +136,11 @@ impl Bank {
             let Some(balance) = balance else {
                 return Err(anomaly(
                     "accounts",
-                    format!("{who} read {account:?} without a balance"),
+                    format!("{} read {account:?} without a balance", who()),
                 ));
             };
             if self.floor.is_some_and(|floor| *balance < floor) {
-                let message = format!("{who} read {account:?} at {balance}");
+                let message = format!("{} read {account:?} at {balance}", who());
                 return Err(anomaly("negative balance", message));
             }
             sum += i128::from(*balance);
@@ -146,7 +149,7 @@ impl Bank {
         if sum != expected {
             return Err(anomaly(
                 "read_all",
-                format!("{who} read a sum of {sum}, expected {expected}"),
+                format!("{} read a sum of {sum}, expected {expected}", who()),
             ));
         }
         Ok(())

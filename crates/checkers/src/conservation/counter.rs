@@ -1,8 +1,8 @@
 //! Jepsen's counter: a read lies between what must have been added and what may have been.
 
 use super::anomaly;
-use crate::Verdict;
 use crate::models::{CounterOp, CounterRet};
+use crate::{Cite, Verdict, by_call};
 use history::{History, What};
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -29,6 +29,15 @@ impl Sums {
 /// [`linearizable`](crate::linearizable()) finds with the counter's model. `Unknown` if no total
 /// was read.
 pub fn counter(initial: i64, history: &History<CounterOp, CounterRet>) -> Verdict {
+    counter_citing(initial, history, &by_call)
+}
+
+/// Like [`counter()`], with your own way to name operations.
+pub fn counter_citing(
+    initial: i64,
+    history: &History<CounterOp, CounterRet>,
+    cite: Cite<'_>,
+) -> Verdict {
     let failed = history.events.iter().filter(|event| matches!(event.what, What::Fail(_)));
     let failed: FxHashSet<u32> = failed.map(|event| event.op).collect();
     let (mut begun, mut done) = (Sums::default(), Sums::default());
@@ -53,10 +62,8 @@ pub fn counter(initial: i64, history: &History<CounterOp, CounterRet>) -> Verdic
                 let (low, high) =
                     (initial + before.up + begun.down, initial + begun.up + before.down);
                 if !(low..=high).contains(&i128::from(*total)) {
-                    let (actor, call) = (event.actor, event.call);
-                    let message = format!(
-                        "{actor} (call {call}) read {total}, possible were {low} to {high}"
-                    );
+                    let reader = cite(event.actor, event.call);
+                    let message = format!("{reader} read {total}, expected {low} to {high}");
                     return Verdict::Violated(*anomaly("out of bounds", message));
                 }
             }

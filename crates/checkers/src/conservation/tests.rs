@@ -131,7 +131,7 @@ fn jepsens_bank() {
     }
     let all = reads(&[vec![("ann", Some(10))], of(3, 7)]);
     assert_eq!(unknown.check_accounts(&["ann", "bob", "cy"], &all), Verdict::Holds);
-    let strange = "VIOLATED   accounts: client 1 (call 1) read \"bob\", which is no account";
+    let strange = "VIOLATED   accounts: client 1 (call 1) read \"bob\", which is not an account";
     assert_eq!(unknown.check_accounts(&["ann"], &all).to_string(), strange);
 }
 
@@ -157,7 +157,7 @@ fn total(op: u32, total: i64) -> Line {
 fn jepsens_counter() {
     let out = |op, seen, low, high| {
         format!(
-            "VIOLATED   out of bounds: client {op} (call {op}) read {seen}, possible were {low} \
+            "VIOLATED   out of bounds: client {op} (call {op}) read {seen}, expected {low} \
              to {high}"
         )
     };

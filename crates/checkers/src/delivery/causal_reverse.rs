@@ -3,42 +3,51 @@
 
 use super::anomaly;
 use super::{SetOp, SetRet};
-use crate::Verdict;
+use crate::{Cite, Verdict, by_call};
 use history::{History, Operation, Outcome};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 /// Judges reads of a set that only grows: one that has an element must have every other whose
 /// addition had completed when that of the first began. That is less than [`Set`](super::Set) asks
-/// of the last read, and can fail where each read alone is merely old. O(n) for each read.
+/// of the last read, and can fail where each read alone is merely old. O(n log n) in all.
 /// `Unknown` if no read saw anything.
 pub fn causal_reverse<V: Ord + Debug>(history: &History<SetOp<V>, SetRet<V>>) -> Verdict {
+    causal_reverse_citing(history, &by_call)
+}
+
+/// Like [`causal_reverse()`], with your own way to name operations.
+pub fn causal_reverse_citing<V: Ord + Debug>(
+    history: &History<SetOp<V>, SetRet<V>>,
+    cite: Cite<'_>,
+) -> Verdict {
     let operations = history.operations();
-    let additions: Vec<(&V, &Operation<'_, _, _>)> = operations
-        .iter()
-        .filter_map(|operation| match operation.op {
-            SetOp::Add(element) => Some((element, operation)),
-            SetOp::Read => None,
-        })
-        .collect();
+    // For each element, its first invocation and its first acknowledgement.
+    let mut begun: BTreeMap<&V, &Operation<'_, _, _>> = BTreeMap::new();
+    let mut acknowledged = Vec::new();
+    for operation in &operations {
+        let SetOp::Add(element) = operation.op else { continue };
+        begun.entry(element).or_insert(operation);
+        if let Outcome::Ok(_) = operation.outcome {
+            acknowledged.push((element, operation));
+        }
+    }
+    acknowledged.sort_by_key(|(_, add)| add.completed);
+    let mut distinct = BTreeSet::new();
+    acknowledged.retain(|(element, _)| distinct.insert(*element));
     let mut saw = false;
     for read in &operations {
         let Outcome::Ok(SetRet::Elements(elements)) = &read.outcome else { continue };
         let elements: BTreeSet<&V> = elements.iter().collect();
-        let (seen, unseen): (Vec<_>, Vec<_>) =
-            additions.iter().partition(|(element, _)| elements.contains(element));
-        let Some((late, last)) = seen.into_iter().max_by_key(|(_, add)| add.invoked) else {
-            continue;
-        };
+        let seen = elements.iter().filter_map(|element| begun.get_key_value(element));
+        let Some((late, last)) = seen.max_by_key(|(_, add)| add.invoked) else { continue };
         saw = true;
-        let earlier = unseen
-            .into_iter()
-            .find(|(_, add)| matches!(add.outcome, Outcome::Ok(_)) && add.completed < last.invoked);
-        if let Some((early, first)) = earlier {
+        let mut earlier = acknowledged.iter().take_while(|(_, add)| add.completed < last.invoked);
+        if let Some((early, first)) = earlier.find(|(element, _)| !elements.contains(element)) {
+            let [first, last, read] = [first, last, read].map(|it| cite(it.actor, it.call));
             let message = format!(
-                "{early:?} was added by {} (call {}) before {} (call {}) began to add {late:?}, \
-                 and the read by {} (call {}) has only the latter",
-                first.actor, first.call, last.actor, last.call, read.actor, read.call
+                "{early:?} was added by {first} before {last} began to add {late:?}, and the read \
+                 by {read} has only the latter"
             );
             return Verdict::Violated(*anomaly("causal reverse", message));
         }

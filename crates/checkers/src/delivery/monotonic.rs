@@ -2,7 +2,7 @@
 //! that the database gives it.
 
 use super::anomaly;
-use crate::Verdict;
+use crate::{Cite, Verdict, by_call};
 use history::{History, Outcome};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -31,6 +31,14 @@ pub enum MonotonicRet<V, T> {
 pub fn monotonic<V: Ord + Debug, T: Ord + Debug>(
     history: &History<MonotonicOp, MonotonicRet<V, T>>,
 ) -> Verdict {
+    monotonic_citing(history, &by_call)
+}
+
+/// Like [`monotonic()`], with your own way to name operations.
+pub fn monotonic_citing<V: Ord + Debug, T: Ord + Debug>(
+    history: &History<MonotonicOp, MonotonicRet<V, T>>,
+    cite: Cite<'_>,
+) -> Verdict {
     let operations = history.operations();
     let reads = operations.iter().filter_map(|operation| match &operation.outcome {
         Outcome::Ok(MonotonicRet::Rows(rows)) => Some((operation, rows)),
@@ -40,7 +48,8 @@ pub fn monotonic<V: Ord + Debug, T: Ord + Debug>(
         return Verdict::Unknown("delivery: no read completed".into());
     };
     let mut sorted: Vec<&(V, T)> = rows.iter().collect();
-    sorted.sort_by_key(|(_, time)| time);
+    // Rows with equal times have no order, so put them in the one that is right.
+    sorted.sort_by_key(|(value, time)| (time, value));
     let mut values: BTreeMap<&V, &T> = BTreeMap::new();
     for (value, time) in sorted.iter().copied() {
         if let Some(first) = values.insert(value, time) {
@@ -59,8 +68,9 @@ pub fn monotonic<V: Ord + Debug, T: Ord + Debug>(
         let Outcome::Ok(MonotonicRet::Added(value)) = &add.outcome else { continue };
         if !values.contains_key(value) {
             let message = format!(
-                "{value:?} was added by {} (call {}), and is not in the last read, by {} (call {})",
-                add.actor, add.call, read.actor, read.call
+                "{value:?} was added by {}, and is not in the last read, by {}",
+                cite(add.actor, add.call),
+                cite(read.actor, read.call)
             );
             return Verdict::Violated(*anomaly("lost", message));
         }

@@ -1,7 +1,7 @@
 //! Jepsen's set: elements are added, none is ever removed, and reads see them all.
 
 use super::anomaly;
-use crate::{Judged, Verdict};
+use crate::{Cite, Judged, Verdict, by_call};
 use history::{Actor, History, Operation, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -87,6 +87,15 @@ impl Set {
     /// Judges a history in O(n log n) of what was added and read. `Unknown` if no read completed,
     /// or nothing was ever added.
     pub fn check<V: Ord + Debug>(&self, history: &History<SetOp<V>, SetRet<V>>) -> Verdict {
+        self.check_citing(history, &by_call)
+    }
+
+    /// Like [`check`](Self::check), with your own way to name operations.
+    pub fn check_citing<V: Ord + Debug>(
+        &self,
+        history: &History<SetOp<V>, SetRet<V>>,
+        cite: Cite<'_>,
+    ) -> Verdict {
         let operations = history.operations();
         let mut reads: Vec<Read<'_, V>> = operations.iter().filter_map(read).collect();
         let mut added: BTreeMap<&V, Added> = BTreeMap::new();
@@ -102,7 +111,7 @@ impl Set {
             }
         }
         for read in &reads {
-            if let Err(anomaly) = sound(read, &mut added) {
+            if let Err(anomaly) = sound(read, &mut added, cite) {
                 return Verdict::Violated(*anomaly);
             }
         }
@@ -115,9 +124,9 @@ impl Set {
         }
         let stale = || {
             let mut reads = reads.iter().filter(|_| self.no_stale_reads);
-            reads.try_for_each(|read| complete(read, "stale", &added))
+            reads.try_for_each(|read| complete(read, "stale", &added, cite))
         };
-        Verdict::from(complete(&last, "lost", &added).and_then(|()| stale()))
+        Verdict::from(complete(&last, "lost", &added, cite).and_then(|()| stale()))
     }
 }
 
@@ -135,37 +144,40 @@ pub struct SetTally<'a, V> {
 }
 
 impl<'a, V: Ord + Debug> SetTally<'a, V> {
-    /// Counts the elements whose addition is known; O(reads) for each.
+    /// Classifies the elements whose addition was acknowledged or read, in O(n log n).
     pub fn of(history: &'a History<SetOp<V>, SetRet<V>>) -> Self {
         let operations = history.operations();
-        let reads: Vec<(usize, usize, BTreeSet<&V>)> = operations
-            .iter()
-            .filter_map(read)
-            .map(|read| (read.invoked, read.completed, read.elements.iter().collect()))
-            .collect();
-        let mut known: BTreeMap<&'a V, usize> = BTreeMap::new();
+        let reads: Vec<Read<'a, V>> = operations.iter().filter_map(read).collect();
+        // For each element, when it became known, and the reads that have it.
+        let mut elements: BTreeMap<&'a V, (usize, Vec<usize>)> = BTreeMap::new();
         for operation in &operations {
-            if let (SetOp::Add(element), Outcome::Ok(_)) = (operation.op, &operation.outcome) {
-                let at = known.entry(element).or_insert(usize::MAX);
-                *at = operation.completed.min(*at);
+            let SetOp::Add(element) = operation.op else { continue };
+            let (known, _) = elements.entry(element).or_insert((usize::MAX, Vec::new()));
+            if let Outcome::Ok(_) = operation.outcome {
+                *known = operation.completed.min(*known);
+            }
+        }
+        for (nth, read) in reads.iter().enumerate() {
+            for element in read.elements {
+                let Some((known, seen)) = elements.get_mut(element) else { continue };
+                *known = read.completed.min(*known);
+                if seen.last() != Some(&nth) {
+                    seen.push(nth);
+                }
             }
         }
         let mut tally = Self { stable: vec![], lost: vec![], stale: vec![], never_read: vec![] };
-        for (element, added) in known {
-            let seen = reads.iter().filter(|(.., elements)| elements.contains(element));
-            let known =
-                seen.map(|(_, completed, _)| *completed).min().map_or(added, |at| at.min(added));
-            let later = reads.iter().filter(|(invoked, ..)| *invoked > known);
-            let found: Vec<bool> = later.map(|(.., elements)| elements.contains(element)).collect();
-            match found.last() {
-                None => tally.never_read.push(element),
-                Some(false) => tally.lost.push(element),
-                Some(true) => {
-                    tally.stable.push(element);
-                    if found.contains(&false) {
-                        tally.stale.push(element);
-                    }
+        for (element, (known, seen)) in elements {
+            let later = reads.partition_point(|read| read.invoked < known);
+            if seen.last().is_some_and(|nth| nth + 1 == reads.len()) {
+                tally.stable.push(element);
+                if seen.iter().filter(|nth| **nth >= later).count() < reads.len() - later {
+                    tally.stale.push(element);
                 }
+            } else if later < reads.len() {
+                tally.lost.push(element);
+            } else if known != usize::MAX {
+                tally.never_read.push(element);
             }
         }
         tally
@@ -189,12 +201,16 @@ fn learn(added: &mut Added, known: Known) {
 }
 
 /// Whether a read saw only what was added, and nothing twice; what it saw is known from then on.
-fn sound<V: Ord + Debug>(read: &Read<'_, V>, added: &mut BTreeMap<&V, Added>) -> Judged {
+fn sound<V: Ord + Debug>(
+    read: &Read<'_, V>,
+    added: &mut BTreeMap<&V, Added>,
+    cite: Cite<'_>,
+) -> Judged {
     let Read { completed, actor, call, .. } = *read;
     let mut seen = BTreeSet::new();
     for element in read.elements {
         if !seen.insert(element) {
-            let message = format!("{element:?} is twice in the read by {actor} (call {call})");
+            let message = format!("{element:?} is twice in the read by {}", cite(actor, call));
             return Err(anomaly("duplicate", message));
         }
         let how = match added.get_mut(element) {
@@ -206,7 +222,7 @@ fn sound<V: Ord + Debug>(read: &Read<'_, V>, added: &mut BTreeMap<&V, Added>) ->
             Some(_) => "before anybody began to add it",
             None => "and nobody added it",
         };
-        let message = format!("{element:?} is in the read by {actor} (call {call}), {how}");
+        let message = format!("{element:?} is in the read by {}, {how}", cite(actor, call));
         return Err(anomaly("phantom", message));
     }
     Ok(())
@@ -217,6 +233,7 @@ fn complete<V: Ord + Debug>(
     read: &Read<'_, V>,
     class: &'static str,
     added: &BTreeMap<&V, Added>,
+    cite: Cite<'_>,
 ) -> Judged {
     let before = |known: &Known| known.at < read.invoked;
     let seen: BTreeSet<&V> = read.elements.iter().collect();
@@ -224,12 +241,9 @@ fn complete<V: Ord + Debug>(
     let mut missing = known.filter(|(element, known)| before(known) && !seen.contains(*element));
     let Some((element, known)) = missing.next() else { return Ok(()) };
     let how = if known.read { "read" } else { "added" };
-    let (by, call) = (known.actor, known.call);
+    let by = cite(known.actor, known.call);
     let which = if class == "lost" { "the last read" } else { "a later read" };
-    let (reader, reading) = (read.actor, read.call);
-    let message = format!(
-        "{element:?} was {how} by {by} (call {call}), and is not in {which}, by {reader} \
-         (call {reading})"
-    );
+    let reader = cite(read.actor, read.call);
+    let message = format!("{element:?} was {how} by {by}, and is not in {which}, by {reader}");
     Err(anomaly(class, message))
 }

@@ -1,8 +1,8 @@
 //! Jepsen's `total-queue`: what goes in comes out.
 
 use super::anomaly;
-use crate::Verdict;
 use crate::models::{QueueOp, QueueRet};
+use crate::{Cite, Verdict, by_call};
 use history::{Actor, History, Outcome};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -48,6 +48,15 @@ impl TotalQueue {
     /// Judges a history in O(n log n). A dequeue without an answer may have taken an element with
     /// it: `Unknown` if no more are missing than there are such dequeues, or if none completed.
     pub fn check<V: Ord + Debug>(&self, history: &History<QueueOp<V>, QueueRet<V>>) -> Verdict {
+        self.check_citing(history, &by_call)
+    }
+
+    /// Like [`check`](Self::check), with your own way to name operations.
+    pub fn check_citing<V: Ord + Debug>(
+        &self,
+        history: &History<QueueOp<V>, QueueRet<V>>,
+        cite: Cite<'_>,
+    ) -> Verdict {
         let mut counts: BTreeMap<&V, Count> = BTreeMap::new();
         let (mut dequeues, mut unanswered) = (0_u64, 0_u64);
         for operation in history.operations() {
@@ -94,9 +103,8 @@ impl TotalQueue {
         }
         match lost {
             Some((element, (actor, call))) if missing > unanswered => {
-                let message = format!(
-                    "{element:?} was enqueued by {actor} (call {call}), and nobody dequeued it"
-                );
+                let by = cite(actor, call);
+                let message = format!("{element:?} was enqueued by {by}, and nobody dequeued it");
                 Verdict::Violated(*anomaly("lost", message))
             }
             Some(_) => Verdict::Unknown(format!(

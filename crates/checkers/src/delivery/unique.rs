@@ -1,7 +1,7 @@
 //! Jepsen's `unique-ids`: no identifier is given twice.
 
 use super::anomaly;
-use crate::Verdict;
+use crate::{Cite, Verdict, by_call};
 use history::{History, Outcome};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -9,13 +9,20 @@ use std::fmt::Debug;
 /// Judges operations each of which answers with an identifier of its own, in O(n log n). `Unknown`
 /// if none completed.
 pub fn unique_ids<Op, V: Ord + Debug>(history: &History<Op, V>) -> Verdict {
+    unique_ids_citing(history, &by_call)
+}
+
+/// Like [`unique_ids()`], with your own way to name operations.
+pub fn unique_ids_citing<Op, V: Ord + Debug>(history: &History<Op, V>, cite: Cite<'_>) -> Verdict {
     let mut given = BTreeMap::new();
     for operation in history.operations() {
         let Outcome::Ok(id) = operation.outcome else { continue };
         let (actor, call) = (operation.actor, operation.call);
         if let Some((first, earlier)) = given.insert(id, (actor, call)) {
             let message = format!(
-                "{id:?} was given to {first} (call {earlier}) and to {actor} (call {call})"
+                "{id:?} was given to {} and to {}",
+                cite(first, earlier),
+                cite(actor, call)
             );
             return Verdict::Violated(*anomaly("duplicate", message));
         }

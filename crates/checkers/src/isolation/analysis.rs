@@ -166,7 +166,12 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
 
     /// The verdict on a guarantee that is weaker than snapshot isolation.
     pub fn guarantees(&self, guarantee: Guarantee) -> Verdict {
-        super::weak::check(&self.table, &self.facts, guarantee)
+        self.guarantees_citing(guarantee, &crate::by_call)
+    }
+
+    /// Like [`guarantees`](Self::guarantees), with your own way to name transactions.
+    pub fn guarantees_citing(&self, guarantee: Guarantee, cite: crate::Cite<'_>) -> Verdict {
+        super::weak::check(&self.table, &self.facts, guarantee, cite)
     }
 
     /// Holds the history against one level.

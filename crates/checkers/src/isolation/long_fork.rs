@@ -1,7 +1,7 @@
 //! Long fork among recorded reads alone: two readers that saw two writes in different orders.
 
 use super::txn::{RwHistory, RwOp};
-use crate::Verdict;
+use crate::{Cite, Verdict, by_call};
 use history::Outcome;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -15,9 +15,18 @@ type Reading<'h, K> = BTreeMap<&'h K, bool>;
 ///
 /// `Unknown` if no two transactions read the same two keys, or a key had two values.
 pub fn long_fork<K: Ord + Debug, V: Ord + Debug>(history: &RwHistory<K, V>) -> Verdict {
+    long_fork_citing(history, &by_call)
+}
+
+/// Like [`long_fork()`], with your own way to name operations.
+pub fn long_fork_citing<K: Ord + Debug, V: Ord + Debug>(
+    history: &RwHistory<K, V>,
+    cite: Cite<'_>,
+) -> Verdict {
     let mut values: BTreeMap<&K, &V> = BTreeMap::new();
     let mut groups: BTreeMap<Vec<&K>, Vec<(u32, Reading<'_, K>)>> = BTreeMap::new();
-    for operation in history.operations() {
+    let operations = history.operations();
+    for operation in &operations {
         let Outcome::Ok(ret) = operation.outcome else { continue };
         let mut reading = Reading::new();
         for mop in ret {
@@ -53,13 +62,14 @@ pub fn long_fork<K: Ord + Debug, V: Ord + Debug>(history: &RwHistory<K, V>) -> V
                 x.iter().find(|(key, seen)| **seen && !y[*key]).map(|(key, _)| format!("{key:?}"))
             };
             if let (Some(x), Some(y)) = (missing(first, second), missing(second, first)) {
+                let [a, b] = [a, b].map(|id| &operations[*id as usize]);
+                let [a, b] = [a, b].map(|reader| cite(reader.actor, reader.call));
                 return Verdict::violated(
                     "isolation",
                     "long fork",
                     format!(
-                        "operation {a} saw the write of {x} and not that of {y}, operation {b} \
-                         saw that of {y} and not that of {x}: each has one write first that the \
-                         other has second"
+                        "{a} saw the write of {x} but not that of {y}, and {b} saw the write of \
+                         {y} but not that of {x}"
                     ),
                 );
             }

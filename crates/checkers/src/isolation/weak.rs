@@ -21,7 +21,7 @@ pub use guarantee::{Guarantee, UnknownGuarantee};
 use super::facts::Facts;
 use super::table::Table;
 use super::{Level, Phenomenon};
-use crate::{Anomaly, Verdict};
+use crate::{Anomaly, Cite, Verdict};
 use order::{Order, Why};
 use seen::{Known, Sight};
 use std::fmt::Debug;
@@ -32,6 +32,7 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     facts: &Facts,
     guarantee: Guarantee,
+    cite: Cite<'_>,
 ) -> Verdict {
     let violated = |class: String, message: String| {
         let message = format!("not {guarantee}.\n{message}");
@@ -44,20 +45,24 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         other => guarantee.is_of_transactions() && other.rules_out(Level::READ_COMMITTED),
     });
     if let Some(flaw) = flaw {
-        let witness = super::witness::of_flaw(table, flaw);
+        let mut witness = super::witness::of_flaw(table, flaw);
+        for named in &mut witness.transactions {
+            let txn = &table.txns[named.op as usize];
+            named.by = cite(txn.actor, txn.call);
+        }
         return violated(flaw.phenomenon.to_string(), witness.to_string());
     }
     let sight = Sight::new(table, facts);
     let mut order = sight.order(facts, &table.txns, &table.writes);
     if order.sorted().is_none() {
-        return violated("G1c-process".to_owned(), told(table, &order.cycle()));
+        return violated("G1c-process".to_owned(), told(table, &order.cycle(), cite));
     }
     match contradicts(&sight, guarantee, &mut order) {
         None => {
             let processes = "too many processes for so many transactions";
             return Verdict::Unknown(format!("{guarantee}: {processes}"));
         }
-        Some(true) => return violated(guarantee.to_string(), told(table, &order.cycle())),
+        Some(true) => return violated(guarantee.to_string(), told(table, &order.cycle(), cite)),
         Some(false) => {}
     }
     if facts.constraining == 0 {
@@ -108,9 +113,10 @@ fn contradicts(sight: &Sight, guarantee: Guarantee, order: &mut Order) -> Option
 fn told<K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     table: &Table<'_, K, V>,
     cycle: &[(u32, Why)],
+    cite: Cite<'_>,
 ) -> String {
     let name = |txn: u32| match table.txns.get(txn as usize) {
-        Some(txn) => format!("{} (call {})", txn.actor, txn.call),
+        Some(txn) => cite(txn.actor, txn.call),
         None => "the beginning".to_owned(),
     };
     let mut text = String::from("One order would have to hold all of this:");
