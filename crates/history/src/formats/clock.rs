@@ -1,69 +1,215 @@
-//! Parses times into a comparable form: nanoseconds, fractional seconds and dates.
+//! Converts the times of one file to nanoseconds. The conversion preserves their order exactly, and
+//! a file whose order depends on how its times are read is refused.
 
+use super::moment::{Convention, DateOrder, Moment, Notation, Zone, parse};
+use super::operation::unexpected;
+use crate::recorded::{Assumptions, Misread, start_of};
 use crate::value::Value;
 
-/// A parser for the times of one file, which all have the same unit.
-#[derive(Default)]
-pub(crate) struct Clock {
-    /// Whether the first number had a fraction. If so, numbers are seconds, and otherwise
-    /// nanoseconds.
-    fractions: Option<bool>,
+/// A time as it was written.
+pub(crate) struct Stamp<'a> {
+    pub(crate) line: usize,
+    pub(crate) value: Value<'a>,
+    /// Whether the line is a client's. Other times are only displayed, so they are never refused.
+    pub(crate) of_client: bool,
 }
 
-const NANOS: u64 = 1_000_000_000;
+impl Stamp<'_> {
+    fn refuse(&self, expected: &'static str) -> Misread {
+        Misread { line: self.line, problem: unexpected(&self.value, expected) }
+    }
+}
 
-impl Clock {
-    /// Returns a value's time in nanoseconds, if it is a time.
-    pub(crate) fn read(&mut self, value: &Value<'_>) -> Option<u64> {
-        match value {
-            Value::Int(whole) => {
-                let scale = if *self.fractions.get_or_insert(false) { NANOS } else { 1 };
-                Some(u64::try_from(*whole).ok()?.saturating_mul(scale))
+/// Returns a time that needs no conversion: a whole number that is not negative.
+pub(crate) fn whole(time: &Value<'_>) -> Option<u64> {
+    u64::try_from(time.int()?).ok()
+}
+
+/// The times of a file under one convention.
+struct Reading {
+    convention: Convention,
+    notation: Notation,
+    /// The time of each stamp.
+    moments: Vec<Option<Moment>>,
+    /// The indices of the stamps that have a time, in ascending order of it.
+    order: Vec<usize>,
+}
+
+/// Converts all times of a file. `points_may_group` says that `1.000` may be a thousand.
+pub(crate) fn convert(
+    stamps: &[Stamp<'_>],
+    points_may_group: bool,
+    assumptions: &Assumptions,
+) -> Result<Vec<Option<u64>>, Misread> {
+    let mut best: Option<Reading> = None;
+    let mut furthest: Option<Misread> = None;
+    for convention in conventions(stamps, points_may_group) {
+        match (Reading::new(stamps, convention), &best) {
+            (Ok(reading), None) => best = Some(reading),
+            (Ok(reading), Some(best)) => best.check_same_order(&reading, stamps)?,
+            (Err(error), _) => {
+                furthest = furthest.filter(|other| other.line >= error.line).or(Some(error));
             }
-            Value::Word(text) | Value::Text(text) => self.text(text.trim()),
-            _ => None,
         }
     }
-
-    fn text(&mut self, text: &str) -> Option<u64> {
-        let Some((whole, fraction)) = text.split_once('.').filter(|(whole, _)| {
-            !whole.is_empty() && whole.bytes().all(|byte| byte.is_ascii_digit())
-        }) else {
-            return match text.parse() {
-                Ok(whole) => self.read(&Value::Int(whole)),
-                // Logs have a comma before the milliseconds.
-                Err(_) => {
-                    let date = humantime::parse_rfc3339_weak(&text.replace(',', ".")).ok()?;
-                    let since = date.duration_since(std::time::UNIX_EPOCH).ok()?;
-                    u64::try_from(since.as_nanos()).ok()
-                }
-            };
-        };
-        let whole: u64 = whole.parse().ok()?;
-        if !*self.fractions.get_or_insert(true) {
-            return Some(whole);
-        }
-        let digits: String = fraction.chars().chain("000000000".chars()).take(9).collect();
-        Some(whole.saturating_mul(NANOS).saturating_add(digits.parse().ok()?))
-    }
+    let Some(mut reading) = best else { return furthest.map_or(Ok(Vec::new()), Err) };
+    reading.drop_placeholders(assumptions);
+    reading.check_midnight(stamps)?;
+    Ok(reading.nanoseconds(assumptions))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Returns the conventions under which the times may have been written.
+fn conventions(stamps: &[Stamp<'_>], points_may_group: bool) -> Vec<Convention> {
+    let texts = || stamps.iter().filter(|stamp| stamp.of_client).filter_map(|s| s.value.word());
+    let plain = Convention { decimal_comma: false, dates: DateOrder::DayFirst };
+    let with_comma = Convention { decimal_comma: true, ..plain };
+    let first = stamps.iter().find(|stamp| stamp.of_client);
+    let mut readings = [plain, with_comma].into_iter().filter_map(|c| parse(&first?.value, c));
+    if readings.any(|(notation, _)| notation == Notation::Number) {
+        let comma = points_may_group
+            || texts().any(|text| text.contains(',') || text.matches('.').count() > 1);
+        return if comma { vec![plain, with_comma] } else { vec![plain] };
+    }
+    let starts_with_year = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count() >= 4;
+    if texts().all(starts_with_year) {
+        return vec![plain];
+    }
+    let orders = [DateOrder::DayFirst, DateOrder::MonthFirst, DateOrder::YearFirst];
+    orders.map(|dates| Convention { dates, ..plain }).into()
+}
 
-    fn read(times: &[&'static str]) -> Vec<Option<u64>> {
-        let mut clock = Clock::default();
-        times.iter().map(|time| clock.read(&Value::Text((*time).into()))).collect()
+impl Reading {
+    fn new(stamps: &[Stamp<'_>], convention: Convention) -> Result<Self, Misread> {
+        let first = stamps.iter().find(|stamp| stamp.of_client);
+        let first = first.and_then(|stamp| parse(&stamp.value, convention));
+        let notation = first.map_or(Notation::Number, |(notation, _)| notation);
+        let mut moments = Vec::with_capacity(stamps.len());
+        for stamp in stamps {
+            moments.push(match parse(&stamp.value, convention) {
+                Some((own, moment)) if own == notation => Some(moment),
+                _ if !stamp.of_client => None,
+                Some(_) => return Err(stamp.refuse(notation.like_the_first())),
+                None => {
+                    return Err(stamp.refuse(
+                        "a time, such as 1200, 1.25 or 2026-03-04T10:00:00.250Z, written like \
+                         the others",
+                    ));
+                }
+            });
+        }
+        let mut order: Vec<usize> = (0..stamps.len()).filter(|&i| moments[i].is_some()).collect();
+        order.sort_by_key(|&index| &moments[index]);
+        Ok(Self { convention, notation, moments, order })
     }
 
-    #[test]
-    fn times_of_one_text_can_be_compared() {
-        assert_eq!(read(&["12", "13.5", "14"]), [Some(12), Some(13), Some(14)]);
-        assert_eq!(read(&["1.5", "2"]), [Some(1_500_000_000), Some(2_000_000_000)]);
-        let dates = ["2026-01-02T03:04:05.678Z", "2026-01-02 03:04:05,679"];
-        let [Some(first), Some(second)] = read(&dates)[..] else { panic!("no dates") };
-        assert_eq!(second - first, 1_000_000);
-        assert_eq!(read(&["", "noon", "1.x"]), [None; 3]);
+    /// Refuses the file if `other` orders two clients' lines differently.
+    fn check_same_order(&self, other: &Self, stamps: &[Stamp<'_>]) -> Result<(), Misread> {
+        let clients = || self.order.iter().copied().filter(|&index| stamps[index].of_client);
+        for (a, b) in clients().zip(clients().skip(1)) {
+            if self.moments[a].cmp(&self.moments[b]) != other.moments[a].cmp(&other.moments[b]) {
+                return Err(stamps[a.max(b)].refuse(match self.notation {
+                    Notation::Number => {
+                        "times without thousands separators, because their order depends on \
+                         which mark is the decimal one"
+                    }
+                    _ => {
+                        "dates such as 2026-03-04, because their order depends on whether the \
+                         day or the month comes first"
+                    }
+                }));
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the time -1, which Jepsen gives to operations that have none, if it is repeated and
+    /// is the only negative time.
+    fn drop_placeholders(&mut self, assumptions: &Assumptions) {
+        let placeholder = Some(Moment { whole: -1, fraction: String::new() });
+        let count = self.order.iter().take_while(|&&i| self.moments[i] == placeholder).count();
+        let mut moments = self.moments.iter().flatten();
+        if count > 1 && moments.all(|moment| moment.fraction.is_empty()) {
+            assumptions.note("a time of -1 means that the line has no time");
+            self.order.drain(..count);
+        }
+    }
+
+    /// Refuses times of day that are closer to each other across midnight than within one day.
+    fn check_midnight(&self, stamps: &[Stamp<'_>]) -> Result<(), Misread> {
+        const HALF_A_DAY: i128 = 12 * 60 * 60;
+        let mut clients = self.order.iter().copied().filter(|&index| stamps[index].of_client);
+        let seconds = |index: usize| self.moments[index].as_ref().map_or(0, |time| time.whole);
+        match (&self.notation, clients.next(), clients.next_back()) {
+            (Notation::TimeOfDay(_), Some(first), Some(last))
+                if seconds(last) - seconds(first) > HALF_A_DAY =>
+            {
+                let expected = "times with dates, because these may cross midnight";
+                Err(stamps[first.max(last)].refuse(expected))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the number of decimal places between the file's unit and a nanosecond.
+    fn places(&self, assumptions: &Assumptions) -> u32 {
+        let mut moments = self.moments.iter().flatten();
+        match &self.notation {
+            Notation::Number if moments.clone().all(|moment| moment.fraction.is_empty()) => 0,
+            Notation::Number => {
+                // Times since 1970 reveal their unit by their size.
+                let (places, unit) = match moments.next().map_or(0, |moment| moment.whole) {
+                    100_000_000_000_000_000.. => (0, "nanoseconds"),
+                    100_000_000_000_000.. => (3, "microseconds"),
+                    100_000_000_000.. => (6, "milliseconds"),
+                    _ => (9, "seconds"),
+                };
+                assumptions.note(format!("all times have one unit, shown as {unit}"));
+                places
+            }
+            Notation::Date(zone) | Notation::TimeOfDay(zone) => {
+                if let Notation::TimeOfDay(_) = self.notation {
+                    assumptions.note("all times are on one day");
+                }
+                match zone {
+                    Zone::Offset => {}
+                    Zone::Missing => assumptions.note("all times are in one time zone"),
+                    Zone::Named(name) => {
+                        assumptions.note(format!("`{}` is one time zone", start_of(name)));
+                    }
+                }
+                9
+            }
+        }
+    }
+
+    /// Returns the time of each stamp in nanoseconds. Times that differ by less than that are moved
+    /// apart, and times that do not fit are shifted or scaled.
+    fn nanoseconds(&self, assumptions: &Assumptions) -> Vec<Option<u64>> {
+        /// Leaves room for moving times apart.
+        const LIMIT: i128 = (u64::MAX - u32::MAX as u64) as i128;
+        let mut times = vec![None; self.moments.len()];
+        let sorted = || self.order.iter().filter_map(|&i| Some((i, self.moments[i].as_ref()?)));
+        let (Some((_, first)), Some((_, last))) = (sorted().next(), sorted().next_back()) else {
+            return times;
+        };
+        if self.convention.decimal_comma {
+            assumptions.note("times have a decimal comma");
+        }
+        let places = self.places(assumptions);
+        let (low, high) = (first.scaled(places), last.scaled(places));
+        let origin = if low < 0 || high > LIMIT { low } else { 0 };
+        let divisor = (high - origin) / LIMIT + 1;
+        let mut previous: Option<(&Moment, u64)> = None;
+        for (index, moment) in sorted() {
+            let scaled = ((moment.scaled(places) - origin) / divisor) as u64;
+            let time = match previous {
+                Some((same, time)) if same == moment => time,
+                Some((_, time)) => scaled.max(time + 1),
+                None => scaled,
+            };
+            previous = Some((moment, time));
+            times[index] = Some(time);
+        }
+        times
     }
 }

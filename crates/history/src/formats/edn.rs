@@ -7,18 +7,14 @@
 //! ```
 //!
 //! Comments are skipped, and so are tags such as in `#jepsen.history.Op{…}`. A completion without
-//! `:process` ends the first open operation. A missing `:f` means `:txn`.
+//! `:process` ends the oldest open operation with its `:f`. A missing `:f` means `:txn`.
 
-use super::syntax::{Syntax, only};
-use crate::recorded::{Misread, Recorded};
+use super::syntax::Syntax;
+use super::values::only;
+use crate::recorded::Misread;
 use crate::value::{Scalar, Value};
-use crate::{Actor, Event, History, What, recorded};
+use crate::{Actor, Event, History, What};
 use std::io::{self, Write};
-
-/// Parses the operations of a text.
-pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
-    recorded::operations(text, Syntax::Edn)
-}
 
 /// Parses a text that holds exactly one value. Errors are reported at `line`.
 ///

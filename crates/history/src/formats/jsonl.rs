@@ -11,8 +11,9 @@
 //! two things at once. The order of the lines is the order of the run; `at` and faults are only
 //! informative, and [`read`] skips the faults.
 
-use super::syntax::{Syntax, only};
-use crate::recorded::{self, Kind, Misread, Process, Recorded};
+use super::syntax::Syntax;
+use super::values::only;
+use crate::recorded::{self, Entry, Kind, Misread, Process, Recorded};
 use crate::value::Value;
 use crate::{Actor, Event, History, What};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -247,7 +248,7 @@ pub fn read<Op: DeserializeOwned, Ret: DeserializeOwned>(
 
 /// Parses a text into untyped operations, such as `"read"` or `{"write":4}`. A result becomes the
 /// value of its completion.
-pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
+pub(crate) fn entries(text: &str) -> impl Iterator<Item = Result<Entry<'_>, Misread>> {
     let mut order = Order::default();
     let mut asked: Vec<String> = Vec::new();
     let mut processes: BTreeMap<(Actor, u32), i64> = BTreeMap::new();
@@ -265,7 +266,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
             let event: Event<Box<RawValue>, Box<RawValue>> = match next {
                 Ok(Next::Header | Next::Blank) => continue,
                 Ok(Next::End) => return None,
-                Ok(Next::Fault(fault)) => return Some(Ok(struck(line, fault))),
+                Ok(Next::Fault(fault)) => return Some(Ok(struck(line, fault).into())),
                 Ok(Next::Event(event)) => event,
                 Err(problem) => {
                     failed = true;
@@ -294,6 +295,7 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
                     return Some(Err(misread));
                 }
             };
+            let mut error = Value::Nil;
             let (kind, value) = match what {
                 What::Invoke(content) => {
                     let Some((f, value)) = function(content) else {
@@ -307,12 +309,16 @@ pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, 
                     (Kind::Invoke, value)
                 }
                 What::Ok(value) => (Kind::Ok, value),
-                What::Fail(_) => (Kind::Fail, Value::Nil),
+                What::Fail(why) => {
+                    error = Value::Text(why);
+                    (Kind::Fail, Value::Nil)
+                }
                 What::Info => (Kind::Info, Value::Nil),
             };
             let f = asked.get(op).cloned().unwrap_or_default().into();
             let (process, time) = (Process::Number(process), Some(event.at));
-            return Some(Ok(Recorded { line, kind, process, f, key: None, value, time }));
+            let recorded = Recorded { line, kind, process, f, key: None, value, time };
+            return Some(Ok(Entry { recorded, error, is_final: false }));
         }
     })
 }

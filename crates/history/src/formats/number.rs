@@ -40,6 +40,12 @@ pub(crate) fn number<'a>(word: &str) -> Option<Value<'a>> {
     decimal(negative, digits.strip_suffix(['N', 'M']).unwrap_or(digits))
 }
 
+/// Like [`number`], for a word that may be a string. One with leading zeros, such as `007`, is not a
+/// number.
+pub(crate) fn unpadded<'a>(word: &str) -> Option<Value<'a>> {
+    if matches!(word.as_bytes(), [b'0', b'0'..=b'9', ..]) { None } else { number(word) }
+}
+
 fn radix<'a>(negative: bool, digits: &str, base: u32) -> Option<Value<'a>> {
     if digits.is_empty() || !digits.chars().all(|c| c.is_digit(base)) {
         return None;

@@ -4,11 +4,10 @@
 //! [`read`] yields the lines one by one. [`History::told`](crate::History::told) builds a model's
 //! history from them, and rejects impossible sequences.
 
-use super::clock::Clock;
+use super::maps::Maps;
 use super::number::number;
-use super::operation::operation;
-use super::syntax::{Syntax, Values};
-use super::{calls, edn, jepsen_log, json, jsonl, sessions, table};
+use super::table::Table;
+use super::{calls, jepsen_log, jsonl, operation, sessions};
 use crate::value::Value;
 use std::borrow::Cow;
 use std::fmt;
@@ -94,9 +93,9 @@ impl<'a> Process<'a> {
         if let Self::Other(name) = self { name } else { "" }
     }
 
-    /// Returns whether this is a client. Every process except the nemesis is one.
+    /// Returns whether this is a client. Every process except the one named `nemesis` is one.
     pub fn is_client(&self) -> bool {
-        !matches!(self, Self::Other(name) if name.to_ascii_lowercase().contains("nemesis"))
+        !self.name().trim().trim_start_matches(':').eq_ignore_ascii_case("nemesis")
     }
 }
 
@@ -124,7 +123,11 @@ impl Kind {
 
     /// Like [`Kind::of`], but also accepts spellings such as `:ok` and `OK`.
     pub(crate) fn spelled(name: &str) -> Option<Self> {
-        Self::of(name).or_else(|| Self::of(&name.trim_start_matches(':').to_ascii_lowercase()))
+        Self::of(name).or_else(|| {
+            let name = name.trim().trim_start_matches(':');
+            let names = ["invoke", "ok", "fail", "info"];
+            Self::of(names.into_iter().find(|known| known.eq_ignore_ascii_case(name))?)
+        })
     }
 }
 
@@ -322,42 +325,10 @@ impl Format {
         }
     }
 
-    /// Detects the format. A text that starts with a bracket is read as data; otherwise the first
+    /// Detects the format. A text that starts with a map is read as data; otherwise the first
     /// line with an operation decides.
     pub fn sniff(text: &str) -> Option<Self> {
-        let comment = |line: &&str| line.is_empty() || line.starts_with(';');
-        let mut lines = text.lines().map(str::trim).skip_while(comment);
-        let first = lines.next()?;
-        if first.starts_with("# ") || calls::is_call(first) {
-            let table = table::header(text).is_some();
-            return Some(if table { Self::Csv } else { Self::Calls });
-        }
-        if sessions::is_access(first, false) {
-            return Some(Self::Sessions);
-        }
-        if sessions::is_access(first, true) {
-            return Some(Self::Plume);
-        }
-        if !first.starts_with(['{', '[', '(', '#']) || jepsen_log::is_operation(first) {
-            return if table::header(text).is_some() {
-                Some(Self::Csv)
-            } else {
-                text.lines().any(jepsen_log::is_operation).then_some(Self::JepsenLog)
-            };
-        }
-        let begin = text.len() - text[text.find(first)?..].len();
-        let open = |c: char| c.is_whitespace() || matches!(c, '[' | '(' | ',');
-        let inside = text[begin..].trim_start_matches(open);
-        let operation = &inside[..inside.find('}').unwrap_or(inside.len())];
-        let kv = || [":get", ":put", ":append"].iter().any(|f| operation.contains(f));
-        match inside.strip_prefix('{').map(str::trim_start) {
-            Some(_) if operation.contains("\"tribunal-history\"") => Some(Self::Jsonl),
-            Some(inside) if inside.starts_with('"') => Some(Self::Json),
-            Some(_) if operation.contains(":key ") && kv() => Some(Self::PorcupineKv),
-            Some(_) => Some(Self::Edn),
-            None if inside.starts_with('#') => Some(Self::Edn),
-            None => None,
-        }
+        super::sniff::sniff(text)
     }
 }
 
@@ -374,28 +345,35 @@ pub fn read(
 pub fn entries<'a>(
     format: Format,
     text: &'a str,
-    _assumptions: &Assumptions,
+    assumptions: &Assumptions,
 ) -> Box<dyn Iterator<Item = Result<Entry<'a>, Misread>> + 'a> {
-    let lines: Box<dyn Iterator<Item = _>> = match format {
-        Format::Jsonl => Box::new(jsonl::recorded(text)),
-        Format::Edn | Format::PorcupineKv => Box::new(edn::recorded(text)),
-        Format::Json => Box::new(json::recorded(text)),
-        Format::JepsenLog => Box::new(jepsen_log::recorded(text)),
-        Format::Calls => Box::new(calls::recorded(text)),
-        Format::Csv => Box::new(table::recorded(text)),
-        Format::Sessions | Format::Plume => Box::new(sessions::recorded(format, text)),
-    };
-    Box::new(lines.map(|line| line.map(Entry::from)))
+    let entry = |line: Result<Recorded<'a>, Misread>| line.map(Entry::from);
+    match format {
+        Format::Jsonl => until_error(jsonl::entries(text)),
+        Format::Edn | Format::PorcupineKv => {
+            until_error(operation::entries(Maps::edn(text), assumptions))
+        }
+        Format::Json => until_error(operation::entries(Maps::json(text), assumptions)),
+        Format::JepsenLog => until_error(jepsen_log::entries(text, assumptions)),
+        Format::Calls => until_error(calls::recorded(text).map(entry)),
+        Format::Csv => match Table::open(text) {
+            Ok(table) => until_error(operation::entries(table, assumptions)),
+            Err(misread) => Box::new(std::iter::once(Err(misread))),
+        },
+        Format::Sessions | Format::Plume => {
+            until_error(sessions::recorded(format, text).map(entry))
+        }
+    }
 }
 
-/// Parses the operation maps of a text.
-pub(crate) fn operations(
-    text: &str,
-    syntax: Syntax,
-) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
-    let mut clock = Clock::default();
-    Values::new(text, syntax).map(move |value| {
-        let (line, value) = value?;
-        operation(line, value, &mut clock)
-    })
+/// Ends an iterator after its first error.
+fn until_error<'a>(
+    mut entries: impl Iterator<Item = Result<Entry<'a>, Misread>> + 'a,
+) -> Box<dyn Iterator<Item = Result<Entry<'a>, Misread>> + 'a> {
+    let mut failed = false;
+    Box::new(std::iter::from_fn(move || {
+        let next = if failed { None } else { entries.next() };
+        failed = !matches!(next, Some(Ok(_)));
+        next
+    }))
 }

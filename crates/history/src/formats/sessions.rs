@@ -15,7 +15,7 @@
 use super::number::number;
 use crate::recorded::{Format, Kind, Misread, Problem, Process, Recorded, start_of};
 use crate::value::{Scalar, Value};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One read or write. Consecutive accesses with the same session and transaction number form one
 /// transaction.
@@ -107,6 +107,8 @@ pub fn accesses(
 ) -> impl Iterator<Item = Result<Access<'_>, Misread>> + Clone {
     let plume = format == Format::Plume;
     let (mut session, mut transaction) = (0, 0);
+    // The latest transaction of each session in a `plume` file.
+    let mut latest = BTreeMap::new();
     (1..).zip(text.lines()).filter_map(move |(line, text)| {
         let text = text.trim();
         let is_rule = |of: u8| text.len() > 2 && text.bytes().all(|byte| byte == of);
@@ -114,10 +116,18 @@ pub fn accesses(
             return None;
         }
         let done = if plume {
-            plume_access(text).map(|(done, of, nth)| {
+            let access = plume_access(text);
+            if let Some((_, of, nth)) = access
+                && ((of, nth) != (session, transaction) || latest.is_empty())
+            {
                 (session, transaction) = (of, nth);
-                done
-            })
+                if nth != ABORTED && latest.insert(of, nth) == Some(nth) {
+                    let expected = "the lines of each transaction next to each other";
+                    let problem = Problem::Text { found: start_of(text), expected };
+                    return Some(Err(Misread { line, problem }));
+                }
+            }
+            access.map(|(done, ..)| done)
         } else if is_rule(b'-') {
             transaction += 1;
             return None;

@@ -1,8 +1,9 @@
-//! A streaming parser for both EDN and JSON. It yields values with their line numbers, and borrows
-//! strings from the text. Unlike the available libraries, it keeps every digit of a number. Values
-//! that are too deep or too long are rejected before recursing.
+//! A parser for values in EDN, JSON and Python's notation, which borrows strings from the text.
+//! Unlike the available libraries, it keeps every digit of a number. Values that are too deep or too
+//! long are rejected before recursing.
 
-use super::number::{is_number, number};
+use super::escape::{code, unescaped};
+use super::number::{is_number, number, unpadded};
 use crate::recorded::{Misread, Problem, start_of};
 use crate::value::Value;
 use std::borrow::Cow;
@@ -18,148 +19,48 @@ pub(crate) const MAX_FORM: usize = 16 << 20;
 pub(crate) enum Syntax {
     Edn,
     Json,
+    /// EDN mixed with Python's literals, as in the cells of a table. A bare word is a string.
+    Loose,
 }
 
-/// An iterator over a text's top-level values, or over the elements if it is a single list.
-pub(crate) struct Values<'a> {
-    reader: Reader<'a>,
-    /// The closing bracket of the list, and the line of the opening one.
-    list: Option<(u8, usize)>,
-    /// Whether the list is the `:history` entry of a Jepsen test map.
-    of_test: bool,
-    begun: bool,
-    done: bool,
-}
-
-impl<'a> Values<'a> {
-    pub(crate) fn new(text: &'a str, syntax: Syntax) -> Self {
-        let reader = Reader { text, at: 0, line: 1, syntax, begin: 0 };
-        Self { reader, list: None, of_test: false, begun: false, done: false }
-    }
-
-    /// Parses the next value and its line, without entering a leading list.
-    fn following(&mut self) -> Result<Option<(usize, Value<'a>)>, Misread> {
-        let reader = &mut self.reader;
-        reader.skip(0)?;
-        let line = reader.line;
-        match (reader.peek(), self.list) {
-            (None, None) => return Ok(None),
-            (None, Some((_, opened))) => {
-                return Err(Misread { line, problem: Problem::Unclosed { line: opened } });
-            }
-            (Some(byte), Some((close, _))) if byte == close => {
-                reader.at += 1;
-                if self.of_test {
-                    return Ok(None);
-                }
-                reader.skip(0)?;
-                return match reader.peek() {
-                    None => Ok(None),
-                    Some(_) => Err(Misread { line: reader.line, problem: Problem::AfterTheEnd }),
-                };
-            }
-            (Some(_), _) => {}
-        }
-        reader.begin = reader.at;
-        match reader.value(0) {
-            Ok(value) => Ok(Some((line, value))),
-            // Report a truncated value at the line where it begins.
-            Err(Misread { problem: Problem::Truncated, .. }) => {
-                Err(Misread { line, problem: Problem::Truncated })
-            }
-            Err(misread) => Err(misread),
-        }
-    }
-
-    /// Enters the `:history` entry of a Jepsen test map. Returns `false` for any other map.
-    fn enter_test(&mut self) -> Result<bool, Misread> {
-        let reader = &mut self.reader;
-        reader.at += 1;
-        loop {
-            reader.skip(0)?;
-            if matches!(reader.peek(), None | Some(b'}')) {
-                return Ok(false);
-            }
-            let key = reader.value(1)?;
-            reader.skip(0)?;
-            if reader.syntax == Syntax::Json && reader.peek() == Some(b':') {
-                reader.at += 1;
-                reader.skip(0)?;
-            }
-            match (key.word(), reader.peek()) {
-                (Some("type"), _) => return Ok(false),
-                (Some("history"), Some(b'[' | b'(')) => return Ok(true),
-                _ => reader.value(1)?,
-            };
-        }
-    }
-
-    /// Enters the top-level list, if there is one.
-    fn begin(&mut self) -> Result<(), Misread> {
-        self.reader.skip(0)?;
-        if self.reader.peek() == Some(b'{') {
-            let (at, line) = (self.reader.at, self.reader.line);
-            self.of_test = matches!(self.enter_test(), Ok(true));
-            if !self.of_test {
-                (self.reader.at, self.reader.line) = (at, line);
-            }
-        }
-        let close = match self.reader.peek() {
-            Some(b'[') => b']',
-            Some(b'(') if self.reader.syntax == Syntax::Edn => b')',
-            _ => return Ok(()),
-        };
-        self.list = Some((close, self.reader.line));
-        self.reader.at += 1;
-        Ok(())
+/// Parses a boolean or nil as common languages spell it.
+pub(crate) fn literal<'a>(word: &str) -> Option<Value<'a>> {
+    let is = |name: &str| word.eq_ignore_ascii_case(name);
+    if is("nil") || is("null") || matches!(word, "None" | "NONE") {
+        Some(Value::Nil)
+    } else {
+        (is("true") || is("false")).then(|| Value::Bool(is("true")))
     }
 }
 
-impl<'a> Iterator for Values<'a> {
-    type Item = Result<(usize, Value<'a>), Misread>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        if self.done {
-            return None;
-        }
-        let begun = if self.begun { Ok(()) } else { self.begin() };
-        self.begun = true;
-        let next = begun.and_then(|()| self.following()).transpose();
-        self.done = !matches!(next, Some(Ok(_)));
-        next
+/// Returns whether a printer has replaced some elements of a collection with `...`.
+pub(crate) fn is_elided(value: &Value<'_>) -> bool {
+    let elided = |value: &Value<'_>| matches!(value, Value::Word(word) if word == "...");
+    match value {
+        Value::List(all) | Value::Set(all) => all.iter().any(|v| elided(v) || is_elided(v)),
+        Value::Map(map) => map.iter().any(|(_, value)| is_elided(value)),
+        _ => false,
     }
 }
 
-/// Parses a text that has exactly one value.
-pub(crate) fn only(text: &str, syntax: Syntax) -> Result<Value<'_>, Misread> {
-    let mut values = Values::new(text, syntax);
-    let expected = if syntax == Syntax::Edn { "one value in EDN" } else { "one value in JSON" };
-    let wrong = |found| Misread { line: 1, problem: Problem::Text { found, expected } };
-    let value = values.following()?.ok_or_else(|| wrong("nothing".to_owned()))?.1;
-    match values.following()? {
-        None => Ok(value),
-        Some((_, more)) => Err(wrong(start_of(&more.to_string()))),
-    }
-}
-
-/// Parses the first value of a text, and returns the rest too.
-pub(crate) fn first(text: &str) -> Result<(Value<'_>, &str), Misread> {
-    let mut values = Values::new(text, Syntax::Edn);
-    let value = values.following()?.map_or(Value::Nil, |(_, value)| value);
-    Ok((value, &text[values.reader.at..]))
-}
-
-struct Reader<'a> {
+/// A position in a text.
+pub(super) struct Reader<'a> {
     text: &'a str,
-    at: usize,
-    line: usize,
-    syntax: Syntax,
-    /// The offset at which the current value begins.
-    begin: usize,
+    pub(super) at: usize,
+    pub(super) line: usize,
+    pub(super) syntax: Syntax,
+    /// The offset at which the current top-level value begins.
+    pub(super) begin: usize,
+    /// Whether a value was discarded with `#_`.
+    pub(super) discarded: bool,
 }
 
 impl<'a> Reader<'a> {
-    fn peek(&self) -> Option<u8> {
+    pub(super) fn new(text: &'a str, syntax: Syntax) -> Self {
+        Self { text, at: 0, line: 1, syntax, begin: 0, discarded: false }
+    }
+
+    pub(super) fn peek(&self) -> Option<u8> {
         self.text.as_bytes().get(self.at).copied()
     }
 
@@ -172,7 +73,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Skips whitespace and, in EDN, comments and values discarded with `#_`.
-    fn skip(&mut self, depth: usize) -> Result<(), Misread> {
+    pub(super) fn skip(&mut self, depth: usize) -> Result<(), Misread> {
         while let Some(byte) = self.peek() {
             match byte {
                 b'\n' => self.line += 1,
@@ -186,6 +87,7 @@ impl<'a> Reader<'a> {
                 }
                 b'#' if self.syntax == Syntax::Edn && self.text[self.at..].starts_with("#_") => {
                     self.at += 2;
+                    self.discarded = true;
                     self.value(depth + 1)?;
                     continue;
                 }
@@ -196,7 +98,23 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn value(&mut self, depth: usize) -> Result<Value<'a>, Misread> {
+    /// Skips the remaining entries of a map, and its closing brace.
+    pub(super) fn skip_rest_of_map(&mut self) -> Result<(), Misread> {
+        loop {
+            self.skip(0)?;
+            self.begin = self.at;
+            match self.peek() {
+                Some(b'}') => {
+                    self.at += 1;
+                    return Ok(());
+                }
+                Some(b':') if self.syntax == Syntax::Json => self.at += 1,
+                _ => drop(self.value(1)?),
+            }
+        }
+    }
+
+    pub(super) fn value(&mut self, depth: usize) -> Result<Value<'a>, Misread> {
         if depth > MAX_DEPTH {
             return Err(self.failed(Problem::Deep));
         }
@@ -204,23 +122,26 @@ impl<'a> Reader<'a> {
             return Err(self.failed(Problem::Long));
         }
         self.skip(depth)?;
-        let edn = self.syntax == Syntax::Edn;
+        let edn = self.syntax != Syntax::Json;
+        let loose = self.syntax == Syntax::Loose;
         match self.peek() {
             None => Err(self.failed(Problem::Truncated)),
             Some(b'{') => {
                 self.at += 1;
-                self.map(depth)
+                if loose { self.loose_braces(depth) } else { self.map(depth) }
             }
             Some(b'[') => Ok(Value::List(self.all(b']', depth)?)),
             Some(b'(') if edn => Ok(Value::List(self.all(b')', depth)?)),
             Some(b'"') => Ok(Value::Text(self.string()?)),
-            Some(b'\\') if edn => self.character(),
+            Some(b'\'') if loose => Ok(Value::Text(self.string()?)),
+            Some(b'\\') if edn && !loose => self.character(),
             Some(b'#') if edn => self.tagged(depth),
             Some(b'^') if edn => {
                 self.at += 1;
                 self.value(depth + 1)?;
                 self.value(depth + 1)
             }
+            Some(_) if loose => self.loose_word(self.token()),
             Some(_) => self.word(),
         }
     }
@@ -228,6 +149,9 @@ impl<'a> Reader<'a> {
     /// Parses values up to the closing bracket.
     fn all(&mut self, close: u8, depth: usize) -> Result<Vec<Value<'a>>, Misread> {
         self.at += 1;
+        if self.syntax == Syntax::Loose {
+            return self.loose_all(Vec::new(), close, depth);
+        }
         let mut all = Vec::new();
         loop {
             self.skip(depth)?;
@@ -257,11 +181,7 @@ impl<'a> Reader<'a> {
             }
             let mut key = self.value(depth + 1)?;
             if json {
-                if let Value::Text(text) = &key
-                    && let Ok(int) = text.parse()
-                {
-                    key = Value::Int(int);
-                }
+                key = json_key(key);
                 self.skip(depth)?;
                 match self.peek() {
                     Some(b':') => self.at += 1,
@@ -271,6 +191,106 @@ impl<'a> Reader<'a> {
             }
             map.push((key, self.value(depth + 1)?));
         }
+    }
+
+    /// Adds values to `all`, up to the closing bracket. Refuses `[a b, c]`, which may have two
+    /// elements or three.
+    fn loose_all(
+        &mut self,
+        mut all: Vec<Value<'a>>,
+        close: u8,
+        depth: usize,
+    ) -> Result<Vec<Value<'a>>, Misread> {
+        let (mut commas, mut spaced_words, mut after_word) = (false, false, false);
+        loop {
+            let gap = self.at;
+            self.skip(depth)?;
+            if self.peek() == Some(close) {
+                self.at += 1;
+                return Ok(all);
+            }
+            let comma = self.text[gap..self.at].contains(',');
+            let quoted = matches!(self.peek(), Some(b'"' | b'\''));
+            let value = self.value(depth + 1)?;
+            let is_word = !quoted && matches!(value, Value::Text(_));
+            commas |= comma;
+            spaced_words |= !comma && !all.is_empty() && (is_word || after_word);
+            if commas && spaced_words {
+                return Err(self.wrong(&value.to_string(), "quotes around strings with spaces"));
+            }
+            after_word = is_word;
+            all.push(value);
+        }
+    }
+
+    /// Parses the rest of `{:a 1}`, `{'a': 1}`, `{a: 1}` or the set `{1, 2}`.
+    fn loose_braces(&mut self, depth: usize) -> Result<Value<'a>, Misread> {
+        let mut map = Vec::new();
+        loop {
+            self.skip(depth)?;
+            let key = match self.peek() {
+                Some(b'}') => {
+                    self.at += 1;
+                    return Ok(Value::Map(map));
+                }
+                Some(byte) if byte.is_ascii_alphanumeric() || byte == b'-' => {
+                    self.loose_word(self.token_until(b':'))?
+                }
+                _ => self.value(depth + 1)?,
+            };
+            let after = self.text[self.at..].trim_start_matches(' ');
+            let key = if self.peek() == Some(b':') || after.starts_with(": ") {
+                self.at = self.text.len() - after.len() + 1;
+                json_key(key)
+            } else if map.is_empty() && after.starts_with([',', '}']) {
+                return Ok(Value::Set(self.loose_all(vec![key], b'}', depth)?));
+            } else {
+                key
+            };
+            map.push((key, self.value(depth + 1)?));
+        }
+    }
+
+    /// Parses `word`, which is at the current position, as a literal, a keyword or a string.
+    fn loose_word(&mut self, word: &'a str) -> Result<Value<'a>, Misread> {
+        if word.is_empty() || word.starts_with(':') || word == "..." {
+            return self.word();
+        }
+        self.at += word.len();
+        if word == "set" && self.text[self.at..].starts_with("()") {
+            self.at += 2;
+            return Ok(Value::Set(Vec::new()));
+        }
+        if matches!(self.peek(), Some(b'(' | b'[' | b'{' | b'"')) {
+            return Err(self.wrong(word, "a literal, not a constructor"));
+        }
+        Ok(literal(word).or_else(|| unpadded(word)).unwrap_or(Value::Text(Cow::Borrowed(word))))
+    }
+
+    /// Parses a map such as `#:bank{:id 1}`, which means `{:bank/id 1}`.
+    fn namespaced(&mut self, depth: usize) -> Result<Value<'a>, Misread> {
+        /// The maximum length of a namespace, which is copied to every key.
+        const MAX_NAMESPACE: usize = 128;
+        let token = self.token();
+        self.at += token.len();
+        let namespace = token.trim_start_matches(':');
+        let mut map = match self.value(depth + 1)? {
+            Value::Map(map) if namespace.len() <= MAX_NAMESPACE => map,
+            _ => return Err(self.wrong(token, "a short namespace and a map")),
+        };
+        for (key, _) in &mut map {
+            if let Value::Word(name) = key
+                && !namespace.is_empty()
+                && !is_number(name)
+            {
+                match name.strip_prefix("_/") {
+                    Some(plain) => *name = Cow::Owned(plain.to_owned()),
+                    None if name.contains('/') => {}
+                    None => *name = Cow::Owned(format!("{namespace}/{name}")),
+                }
+            }
+        }
+        Ok(Value::Map(map))
     }
 
     /// Parses a form that starts with `#`.
@@ -293,6 +313,7 @@ impl<'a> Reader<'a> {
                 Ok(Value::Word(Cow::Borrowed(word)))
             }
             Some(b'<') => self.object(),
+            Some(b':') => self.namespaced(depth),
             // Ignore the tag, and parse its value.
             Some(_) => {
                 let tag = self.token().len();
@@ -326,9 +347,16 @@ impl<'a> Reader<'a> {
 
     /// Returns the token at the current position.
     fn token(&self) -> &'a str {
+        self.token_until(b',')
+    }
+
+    /// Returns the token at the current position, up to a delimiter or `stop`.
+    #[inline]
+    fn token_until(&self, stop: u8) -> &'a str {
         let rest = &self.text[self.at..];
         let ends = |byte: u8| {
-            byte.is_ascii_whitespace()
+            byte == stop
+                || byte.is_ascii_whitespace()
                 || matches!(byte, b',' | b';' | b'"' | b'{' | b'}' | b'[' | b']' | b'(' | b')')
         };
         &rest[..rest.bytes().position(ends).unwrap_or(rest.len())]
@@ -344,7 +372,7 @@ impl<'a> Reader<'a> {
 
     fn word(&mut self) -> Result<Value<'a>, Misread> {
         let word = self.token();
-        let edn = self.syntax == Syntax::Edn;
+        let edn = self.syntax != Syntax::Json;
         let value = match word {
             // An unmatched closing bracket, or another stray character.
             "" => return Err(self.wrong(self.here(), "a value")),
@@ -355,7 +383,8 @@ impl<'a> Reader<'a> {
             word if is_number(word) => number(word).ok_or_else(|| self.wrong(word, "a number"))?,
             // Python writes these, although JSON does not allow them.
             "NaN" | "Infinity" | "-Infinity" => Value::Word(Cow::Borrowed(word)),
-            _ if !edn => return Err(self.wrong(word, "JSON")),
+            word if !edn => literal(word).ok_or_else(|| self.wrong(word, "JSON"))?,
+            word if !word.starts_with(':') => literal(word).unwrap_or(Value::Word(word.into())),
             word => {
                 let name = word.trim_start_matches(':');
                 if name.is_empty() {
@@ -370,13 +399,14 @@ impl<'a> Reader<'a> {
 
     /// Skips a string, and returns whether it has escapes.
     fn quoted(&mut self) -> Result<bool, Misread> {
+        let quote = self.peek();
         self.at += 1;
         let mut escapes = false;
         let bytes = self.text.as_bytes();
         loop {
             match bytes.get(self.at) {
                 None => return Err(self.failed(Problem::Truncated)),
-                Some(b'"') => {
+                Some(&byte) if Some(byte) == quote => {
                     self.at += 1;
                     return Ok(escapes);
                 }
@@ -440,51 +470,9 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Parses a number that has only digits, without a sign.
-fn code(digits: &str, radix: u32) -> Option<u32> {
-    let plain = digits.chars().all(|c| c.is_digit(radix));
-    plain.then(|| u32::from_str_radix(digits, radix).ok()).flatten()
-}
-
-/// Unescapes a string. The error is the first unknown escape.
-fn unescaped(raw: &str) -> Result<String, String> {
-    let mut text = String::with_capacity(raw.len());
-    let mut rest = raw;
-    while let Some(at) = rest.find('\\') {
-        text.push_str(&rest[..at]);
-        let escape = &rest[at + 1..];
-        let wrong = || rest[at..].chars().take(8).collect::<String>();
-        let first = escape.chars().next().ok_or_else(wrong)?;
-        let (one, length) = match first {
-            'n' => ('\n', 1),
-            't' => ('\t', 1),
-            'r' => ('\r', 1),
-            'b' => ('\u{8}', 1),
-            'f' => ('\u{c}', 1),
-            '"' | '\\' | '/' | '\'' => (first, 1),
-            'u' => {
-                let unit = |from: usize| code(escape.get(from..from + 4)?, 16);
-                let high = unit(1).ok_or_else(wrong)?;
-                let pair = (0xd800..0xdc00).contains(&high) && escape.get(5..7) == Some("\\u");
-                match unit(7).filter(|low| pair && (0xdc00..0xe000).contains(low)) {
-                    Some(low) => {
-                        let code = 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00);
-                        (char::from_u32(code).ok_or_else(wrong)?, 11)
-                    }
-                    None => (char::from_u32(high).ok_or_else(wrong)?, 5),
-                }
-            }
-            '0'..='7' => {
-                let digits =
-                    escape.bytes().take(3).take_while(|b| (b'0'..b'8').contains(b)).count();
-                let one = code(&escape[..digits], 8).and_then(char::from_u32);
-                (one.ok_or_else(wrong)?, digits)
-            }
-            _ => return Err(wrong()),
-        };
-        text.push(one);
-        rest = &escape[length..];
-    }
-    text.push_str(rest);
-    Ok(text)
+/// Converts a key such as `"1"` to the integer that JSON cannot have as a key.
+fn json_key(key: Value<'_>) -> Value<'_> {
+    let Value::Text(text) = &key else { return key };
+    let is_plain = text == "0" || !text.starts_with(['0', '+']) && !text.starts_with("-0");
+    text.parse().ok().filter(|_| is_plain).map_or(key, Value::Int)
 }

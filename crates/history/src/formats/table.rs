@@ -7,93 +7,212 @@
 //! 0,ok,write,4,31000
 //! ```
 
-use super::clock::Clock;
-use super::number::number;
-use super::operation::operation;
-use super::syntax::{Syntax, only};
-use crate::recorded::{Misread, Problem, Recorded};
+use super::cell::Cells;
+use super::fields::Role;
+use super::operation::{Source, needs_value, unexpected};
+use crate::recorded::{Assumptions, Kind, Misread, Problem};
 use crate::value::Value;
-use csv::{ReaderBuilder, StringRecord};
+use csv::{Reader, ReaderBuilder, StringRecord};
+use std::borrow::Cow;
 
 /// The maximum number of lines, such as a title, above the header.
-const ABOVE: usize = 10;
+const MAX_ABOVE: usize = 32;
 
-/// Finds the header's position and the column separator.
-pub(crate) fn header(text: &str) -> Option<(usize, u8)> {
-    let mut at = 0;
-    for line in text.split_inclusive('\n').take(ABOVE) {
-        let separator = b",;\t|".iter().copied().find(|separator| {
-            let names: Vec<String> = line.split(char::from(*separator)).map(name).collect();
-            ["type", "f"].iter().all(|column| names.iter().any(|name| name == column))
-        });
-        if let Some(separator) = separator {
-            return Some((at, separator));
-        }
-        at += line.len();
+/// The maximum length of the header, in bytes.
+const MAX_HEADER: usize = 4096;
+
+#[derive(Clone)]
+struct Column<'a> {
+    name: &'a str,
+    role: Role,
+    /// Whether the column has the standard name of its role.
+    standard: bool,
+}
+
+/// A text whose header has been found.
+#[derive(Clone)]
+pub(crate) struct Table<'a> {
+    /// The lines above the header.
+    above: &'a str,
+    /// The header and the rows.
+    body: &'a str,
+    separator: u8,
+    columns: Vec<Column<'a>>,
+}
+
+fn reader(text: &str, separator: u8) -> Reader<&[u8]> {
+    let mut builder = ReaderBuilder::new();
+    builder.delimiter(separator).flexible(true).has_headers(false).from_reader(text.as_bytes())
+}
+
+fn name(cell: &str) -> &str {
+    cell.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | ':' | '#' | '\u{feff}'))
+}
+
+/// Parses a line as a header, if it names enough of the columns of a history.
+fn columns(line: &str, separator: u8) -> Option<Vec<Column<'_>>> {
+    if line.len() > MAX_HEADER || !line.as_bytes().contains(&separator) {
+        return None;
     }
-    None
-}
-
-fn name(column: &str) -> String {
-    column.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | ':')).to_ascii_lowercase()
-}
-
-/// Parses the operations of a text.
-pub(crate) fn recorded(text: &str) -> impl Iterator<Item = Result<Recorded<'_>, Misread>> {
-    let found = header(text);
-    let (begin, separator) = found.unwrap_or((0, b','));
-    let above = text[..begin].matches('\n').count();
-    let mut rows = ReaderBuilder::new()
-        .delimiter(separator)
-        .flexible(true)
-        .has_headers(false)
-        .from_reader(&text.as_bytes()[begin..])
-        .into_records();
-    let names: Vec<String> = match rows.next() {
-        Some(Ok(header)) if found.is_some() => header.iter().map(name).collect(),
-        _ => Vec::new(),
+    let header = reader(line, separator).into_records().next()?.ok()?;
+    let column = |cell| {
+        let name = name(cell);
+        let (role, standard) = Role::of(name);
+        // Borrow the name from the text, so that rows need not copy it.
+        let name = line.find(name).map_or("?", |at| &line[at..at + name.len()]);
+        Column { name, role, standard }
     };
-    let nameless = names.is_empty().then(|| {
-        let found = crate::recorded::start_of(text.lines().next().unwrap_or_default());
-        let expected = "a header such as process,type,f,value,time";
-        Err(Misread { line: 1, problem: Problem::Text { found, expected } })
-    });
-    let mut clock = Clock::default();
-    let (body, mut at, mut line) = (&text.as_bytes()[begin..], 0, above + 1);
-    let blank = |row: &StringRecord| row.iter().all(|cell| cell.trim().is_empty());
-    let rows = rows.filter(move |row| !row.as_ref().is_ok_and(blank)).map(move |row| {
-        let row = row.map_err(|error| {
-            let line = error.position().map_or(0, |position| position.line() as usize);
-            let found = error.to_string();
-            let problem = Problem::Text { found, expected: "a row of this table" };
-            Misread { line: above + line.max(1), problem }
-        })?;
-        // Count lines here, because the CSV reader's count lags by one after \r\n.
-        let start = row.position().map_or(at, |position| position.byte() as usize);
-        let ends = |byte: &&u8| matches!(byte, b'\r' | b'\n');
-        let start = start + body[start..].iter().take_while(ends).count();
-        line += body[at..start].iter().filter(|byte| **byte == b'\n').count();
-        at = start;
-        let cells = names.iter().zip(&row).map(|(name, cell)| {
-            // Cells have no types, so infer each from its text.
-            (Value::Word(name.clone().into()), self::cell(cell.trim()))
-        });
-        operation(line, Value::Map(cells.collect()), &mut clock)
-    });
-    let none = nameless.is_some();
-    nameless.into_iter().chain(rows.take_while(move |_| !none))
+    let columns: Vec<Column<'_>> = header.iter().map(column).collect();
+    let has = |role| columns.iter().any(|column| column.role == role);
+    let is_history = (has(Role::Type) || has(Role::Start))
+        && (has(Role::Function) || has(Role::Process) && has(Role::Value));
+    is_history.then_some(columns)
 }
 
-/// Parses a cell as a number, a JSON or EDN value, or else a string.
-fn cell(text: &str) -> Value<'static> {
-    if text.is_empty() || text == "null" {
-        return Value::Nil;
+impl<'a> Table<'a> {
+    /// Finds the header and the column separator.
+    pub(crate) fn find(text: &'a str) -> Option<Self> {
+        let mut at = 0;
+        for line in text.split_inclusive('\n').take(MAX_ABOVE) {
+            for separator in *b",;\t|" {
+                if let Some(columns) = columns(line, separator) {
+                    let (above, body) = text.split_at(at);
+                    return Some(Self { above, body, separator, columns });
+                }
+            }
+            at += line.len();
+        }
+        None
     }
-    if let Some(number) = number(text) {
-        return number;
+
+    /// Like [`Table::find`], but refuses a text without a header or with a row above it.
+    pub(crate) fn open(text: &'a str) -> Result<Self, Misread> {
+        let wrong = |line, text: &str| {
+            let problem = unexpected(&text, "a header such as process,type,f,value,time");
+            Misread { line, problem }
+        };
+        let table = Self::find(text).ok_or_else(|| wrong(1, text.lines().next().unwrap_or("")))?;
+        let is_row = |(_, line): &(usize, &str)| {
+            let cells = || line.split(char::from(table.separator));
+            cells().count() > 2 && cells().any(|cell| Kind::spelled(name(cell)).is_some())
+        };
+        match (1..).zip(table.above.lines()).find(is_row) {
+            Some((line, row)) => Err(wrong(line, row)),
+            None => Ok(table),
+        }
     }
-    let data = text.starts_with(['[', '{', '"', '#', '(', ':'])
-        || ["nil", "true", "false"].contains(&text);
-    let value = data.then(|| only(text, Syntax::Json).or_else(|_| only(text, Syntax::Edn)).ok());
-    value.flatten().map_or_else(|| Value::Text(text.to_owned().into()), Value::into_owned)
+
+    /// Returns whether a row is blank, a horizontal rule, or the header.
+    fn is_decoration(&self, row: &StringRecord) -> bool {
+        row.iter().all(|cell| cell.trim().bytes().all(|byte| matches!(byte, b'-' | b':')))
+            || row.len() == self.columns.len()
+                && (row.iter().zip(&self.columns)).all(|(a, b)| b.name == "?" || name(a) == b.name)
+    }
+
+    /// Refuses a row that has extra cells, or that lacks a cell which may affect the verdict.
+    fn check_length(&self, row: &StringRecord) -> Result<(), Problem> {
+        if let Some(extra) = row.iter().skip(self.columns.len()).find(|c| !c.trim().is_empty()) {
+            let found = format_args!("an extra cell, {extra}");
+            return Err(unexpected(&found, "a cell per column, and quotes around separators"));
+        }
+        let cell = |role| {
+            let index = self.columns.iter().position(|column| column.role == role);
+            index.and_then(|index| row.get(index)).map_or("", name)
+        };
+        let is_needed = |column: &&Column<'_>| match column.role {
+            Role::Type | Role::Function | Role::Process | Role::Key | Role::Time => true,
+            Role::Value | Role::Argument | Role::Result => Kind::spelled(cell(Role::Type))
+                .is_none_or(|kind| {
+                    let other = if kind == Kind::Ok { Role::Argument } else { Role::Result };
+                    column.role != other && needs_value(kind, cell(Role::Function))
+                }),
+            _ => false,
+        };
+        match self.columns.iter().skip(row.len()).find(is_needed) {
+            Some(column) if !cell(Role::Process).eq_ignore_ascii_case("nemesis") => {
+                let found = format_args!("a row that ends before `{}`", column.name);
+                Err(unexpected(&found, "a cell per column"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Converts a row to an operation map.
+    fn map(&self, row: &StringRecord, cells: &Cells) -> Result<Value<'a>, Problem> {
+        self.check_length(row)?;
+        let mut map = Vec::with_capacity(self.columns.len());
+        for (column, cell) in self.columns.iter().zip(row) {
+            let cell = cell.trim();
+            let text = || Value::Text(cell.to_owned().into());
+            let value = match column.role {
+                Role::Metadata => continue,
+                // Leave the field out, because another column may hold the value.
+                Role::Value if cell.is_empty() && column.standard => continue,
+                Role::Value | Role::Argument | Role::Result | Role::Key => {
+                    match cells.value(cell) {
+                        Err(_) if row.iter().any(|cell| name(cell) == "nemesis") => text(),
+                        value => value?,
+                    }
+                }
+                // The meaning of a point or a comma depends on the other times.
+                Role::Time | Role::Start | Role::End | Role::Date if cell.contains(['.', ',']) => {
+                    text()
+                }
+                Role::Error if cell.starts_with('[') => super::jepsen_log::error(cell).into_owned(),
+                _ => cells.value(cell).unwrap_or_else(|_| text()),
+            };
+            map.push((Value::Word(Cow::Borrowed(column.name)), value));
+        }
+        Ok(Value::Map(map))
+    }
+}
+
+impl<'a> Source<'a> for Table<'a> {
+    fn maps(
+        &self,
+        assumptions: &Assumptions,
+    ) -> impl Iterator<Item = Result<(usize, Value<'a>), Misread>> + use<'a> {
+        let (table, body) = (self.clone(), self.body.as_bytes());
+        let cells = Cells {
+            quotes_strings: memchr::memmem::find(body, &[self.separator, b'"', b'"', b'"'])
+                .is_some(),
+            decimal_comma: self.separator == b';',
+            assumptions: assumptions.clone(),
+        };
+        let (mut rows, mut row) = (reader(self.body, self.separator), StringRecord::new());
+        let (mut at, mut line) = (0, self.above.matches('\n').count() + 1);
+        std::iter::from_fn(move || {
+            loop {
+                let start = rows.position().byte() as usize;
+                let read = rows.read_record(&mut row);
+                let end = rows.position().byte() as usize;
+                // Count lines here, because the CSV reader's count lags by one after \r\n.
+                let ends = |byte: &&u8| matches!(byte, b'\r' | b'\n');
+                let start = start + body[start..end].iter().take_while(ends).count();
+                line += body[at..start].iter().filter(|byte| **byte == b'\n').count();
+                at = start;
+                let map = match read {
+                    Ok(false) => return None,
+                    Err(error) => Err(unexpected(&error, "a row of this table")),
+                    Ok(true) if table.is_decoration(&row) => continue,
+                    Ok(true) if has_open_quote(&row, &body[start..end]) => {
+                        Err(unexpected(&"a quote that is not closed", "a row of this table"))
+                    }
+                    Ok(true) => table.map(&row, &cells),
+                };
+                return Some(
+                    map.map(|map| (line, map)).map_err(|problem| Misread { line, problem }),
+                );
+            }
+        })
+    }
+
+    fn may_group_with_points(&self) -> bool {
+        self.separator == b';'
+    }
+}
+
+/// Returns whether a stray quote has made one cell of the following rows.
+fn has_open_quote(row: &StringRecord, raw: &[u8]) -> bool {
+    row.as_slice().contains('\n') && raw.iter().filter(|byte| **byte == b'"').count() % 2 == 1
 }

@@ -1,9 +1,11 @@
 //! Decodes text that an editor, a shell or a terminal may have changed.
 
+use super::table::Table;
 use std::borrow::Cow;
 
 /// Decodes UTF-8 or UTF-16, with or without a byte order mark. It accepts any line endings and
-/// removes colour codes. Other encodings are read byte by byte, which is enough to compare values.
+/// removes colour codes around the values. Other encodings are read byte by byte, which is enough to
+/// compare values.
 pub fn decode(bytes: Vec<u8>) -> String {
     let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
@@ -21,7 +23,8 @@ pub fn decode(bytes: Vec<u8>) -> String {
     if plain.contains('\r') && !plain.contains('\n') {
         plain = Cow::Owned(plain.replace('\r', "\n"));
     }
-    if plain.contains("\u{1b}[") {
+    // The cells of a table are data even without quotes.
+    if plain.contains("\u{1b}[") && Table::find(&plain).is_none() {
         plain = Cow::Owned(colourless(&plain));
     }
     match plain {
@@ -30,15 +33,52 @@ pub fn decode(bytes: Vec<u8>) -> String {
     }
 }
 
-/// Removes ANSI escape sequences such as `ESC [ 3 2 m`, which end at the first letter.
+/// Removes ANSI escape sequences such as `ESC [ 3 2 m`, except in quoted strings, which are data.
 fn colourless(text: &str) -> String {
-    let mut pieces = text.split("\u{1b}[");
-    let first = pieces.next().unwrap_or_default().to_owned();
-    pieces.fold(first, |mut text, piece| {
-        let end = piece.find(|c: char| c.is_ascii_alphabetic()).map_or(0, |at| at + 1);
-        text.push_str(&piece[end..]);
-        text
-    })
+    let mut plain = String::with_capacity(text.len());
+    for mut rest in text.split_inclusive('\n') {
+        // Once a quote is not closed, no later one on that line is.
+        let mut strings = true;
+        while let Some(at) = rest.find(['"', '\u{1b}']) {
+            let (before, from) = rest.split_at(at);
+            plain.push_str(before);
+            let (length, keep) = if from.starts_with('"') {
+                let length = strings.then(|| string_length(from)).flatten();
+                strings = length.is_some();
+                (length.unwrap_or(1), true)
+            } else {
+                sequence_length(from).map_or((1, true), |length| (length, false))
+            };
+            if keep {
+                plain.push_str(&from[..length]);
+            }
+            rest = &from[length..];
+        }
+        plain.push_str(rest);
+    }
+    plain
+}
+
+/// Returns the length of the quoted string at the start of a text, if it is closed.
+fn string_length(text: &str) -> Option<usize> {
+    let mut escaped = false;
+    let closes = |byte| {
+        let closes = byte == b'"' && !escaped;
+        escaped = byte == b'\\' && !escaped;
+        closes
+    };
+    Some(text.bytes().skip(1).position(closes)? + 2)
+}
+
+/// Returns the length of the control sequence at the start of a text, if there is one.
+fn sequence_length(text: &str) -> Option<usize> {
+    // `tput sgr0` also resets the character set.
+    if text.starts_with("\u{1b}(B") {
+        return Some(3);
+    }
+    let rest = text.strip_prefix("\u{1b}[")?.as_bytes();
+    let parameters = rest.iter().take_while(|byte| (b'0'..=b'?').contains(byte)).count();
+    rest.get(parameters)?.is_ascii_alphabetic().then_some(parameters + 3)
 }
 
 #[cfg(test)]

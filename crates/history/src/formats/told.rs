@@ -62,8 +62,8 @@ struct Pairing<'a> {
     lines: Vec<u32>,
     operations: u32,
     processes: Vec<Doing<'a>>,
-    /// Open operations without a process, oldest first.
-    unnamed: VecDeque<Open<'a>>,
+    /// Open operations without a process, by function, oldest first.
+    unnamed: BTreeMap<Cow<'a, str>, VecDeque<Open<'a>>>,
     numbered: BTreeMap<i64, u32>,
     named: BTreeMap<String, u32>,
 }
@@ -115,8 +115,11 @@ impl<'a> Pairing<'a> {
                 }
             }
             None => {
-                let same = self.unnamed.iter().position(|open| *open.f == *recorded.f);
-                self.unnamed.remove(same.unwrap_or_default())
+                self.unnamed.get_mut(&*recorded.f).and_then(VecDeque::pop_front).or_else(|| {
+                    // No operation has this function, so the error below names the oldest one.
+                    let open = self.unnamed.values_mut().filter_map(VecDeque::pop_front);
+                    open.min_by_key(|open| open.event)
+                })
             }
         };
         let Some(open) = open else {
@@ -151,7 +154,7 @@ impl<'a> Pairing<'a> {
             let open = Open { op, process: number, event, f: recorded.f.clone() };
             match process {
                 Some(process) => self.processes[process as usize] = Doing::Running(open),
-                None => self.unnamed.push_back(open),
+                None => self.unnamed.entry(open.f.clone()).or_default().push_back(open),
             }
             self.operations += 1;
             let actor = client(&recorded.process, number);

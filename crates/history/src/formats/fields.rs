@@ -1,0 +1,278 @@
+//! Sorts the fields of an operation map, or the columns of a table, by what they mean.
+
+use crate::recorded::{Assumptions, Problem, start_of};
+use crate::value::Value;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The meaning of a field. The roles up to [`Role::Index`] have a standard name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Role {
+    Type,
+    Function,
+    Process,
+    Value,
+    Key,
+    Time,
+    Error,
+    Final,
+    Index,
+    /// The value of an invocation.
+    Argument,
+    /// The value of a completion.
+    Result,
+    /// The time of an invocation.
+    Start,
+    /// The time of a completion.
+    End,
+    /// A date, which may belong to a time of day in another field.
+    Date,
+    /// A flag that repeats or contradicts the type.
+    Success,
+    /// Some time or duration, but not necessarily the time of the event.
+    OtherTime,
+    /// A field that is known not to affect a verdict.
+    Metadata,
+    Unknown,
+}
+
+const STANDARD_FIELDS: usize = Role::Index as usize + 1;
+
+/// The maximum number of notes about fields, so that a file with many names cannot flood the output.
+const MAX_NOTES: usize = 32;
+
+impl Role {
+    /// Looks up one of Jepsen's own names.
+    fn standard(name: &str) -> Option<Self> {
+        Some(match name {
+            "type" => Self::Type,
+            "f" => Self::Function,
+            "process" => Self::Process,
+            "value" => Self::Value,
+            "key" => Self::Key,
+            "time" => Self::Time,
+            "error" => Self::Error,
+            "final?" | "final" => Self::Final,
+            "index" => Self::Index,
+            _ => return None,
+        })
+    }
+
+    /// Returns the role of a name, and whether it is the standard name. Letter case, punctuation
+    /// and a namespace do not matter.
+    pub(crate) fn of(name: &str) -> (Self, bool) {
+        let (namespace, name) = name.rsplit_once('/').unwrap_or(("", name));
+        let letters = name.chars().filter(|c| c.is_alphanumeric());
+        let name: String = letters.flat_map(char::to_lowercase).collect();
+        match Self::standard(&name) {
+            Some(role) => (role, namespace.is_empty()),
+            None => (Self::alias(&name), false),
+        }
+    }
+
+    fn alias(name: &str) -> Self {
+        const PROCESSES: &str = "process proc client thread worker session actor goroutine p t";
+        const UNITS: &str = "s sec secs seconds ms millis milliseconds us µs micros microseconds \
+                             ns nano nanos nanoseconds utc";
+        const TIMES: &str = "time timestamp ts t at datetime clock wall walltime wallclock \
+                             eventtime unixtime unix epoch nanotime";
+        const STARTS: &str = "start started begin began invoke invoked invocation call called";
+        const ENDS: &str = "end ended finish finished stop complete completed completion return \
+                            returned";
+        let is_in = |list: &str, name: &str| list.split(' ').any(|word| word == name);
+        // Whether `name` is one of the stems followed by one of the suffixes.
+        let has = |stems: &str, suffixes: &str, name: &str| {
+            let mut rests = stems.split(' ').filter_map(|stem| name.strip_prefix(stem));
+            rests.any(|rest| is_in(suffixes, rest))
+        };
+        // Whether `test` accepts the name with or without a unit.
+        let timed = |test: &dyn Fn(&str) -> bool| {
+            test(name) || UNITS.split(' ').filter_map(|unit| name.strip_suffix(unit)).any(test)
+        };
+        let bound = |stems| timed(&|name| has(stems, " time timestamp ts at", name));
+        match name {
+            "kind" | "event" | "eventtype" | "status" | "phase" | "outcome" => Self::Type,
+            "op" | "operation" | "function" | "func" | "fn" | "method" | "action" | "command"
+            | "cmd" => Self::Function,
+            "val" | "v" | "txn" => Self::Value,
+            "arg" | "argument" | "input" => Self::Argument,
+            "result" | "output" | "ret" | "return" | "returned" | "returnvalue" | "response" => {
+                Self::Result
+            }
+            "k" | "register" | "reg" | "object" | "obj" | "variable" | "var" => Self::Key,
+            "err" | "errormessage" => Self::Error,
+            "isfinal" => Self::Final,
+            "date" | "day" => Self::Date,
+            "ok" | "success" | "succeeded" => Self::Success,
+            "" | "exception" | "opindex" | "node" | "latency" | "unnamed0" => Self::Metadata,
+            _ if timed(&|name| is_in(TIMES, name)) => Self::Time,
+            _ if has(PROCESSES, " id name no num number", name) => Self::Process,
+            _ if bound(STARTS) => Self::Start,
+            _ if bound(ENDS) => Self::End,
+            _ if is_in(UNITS, name) || name.contains("time") && !name.contains("timeout") => {
+                Self::OtherTime
+            }
+            _ if name.ends_with("edat") => Self::OtherTime,
+            _ => Self::Unknown,
+        }
+    }
+
+    /// Describes what a field of this role does, to follow its name in a note.
+    fn purpose(self) -> &'static str {
+        match self {
+            Self::Type => "is the type of event",
+            Self::Function => "names the function",
+            Self::Process => "names the process",
+            Self::Key => "names the key",
+            Self::Error => "is the error",
+            Self::Final => "marks final reads",
+            Self::Argument => "is the argument",
+            Self::Result => "is the result",
+            Self::Start => "is the time of an invocation",
+            Self::End => "is the time of a completion",
+            Self::Time | Self::Date => "is the time",
+            Self::Index => "is the index",
+            _ => "is the value",
+        }
+    }
+}
+
+/// A field that does not have a standard name.
+pub(crate) struct Field<'a> {
+    pub(crate) role: Role,
+    pub(crate) name: Cow<'a, str>,
+    pub(crate) value: Value<'a>,
+}
+
+/// The fields of one operation.
+#[derive(Default)]
+pub(crate) struct Fields<'a> {
+    standard: [Option<Value<'a>>; STANDARD_FIELDS],
+    /// The other fields that have not been used yet.
+    pub(crate) others: Vec<Field<'a>>,
+}
+
+impl<'a> Fields<'a> {
+    /// Removes the field with the standard name of `role`.
+    pub(crate) fn take_standard(&mut self, role: Role) -> Option<Value<'a>> {
+        self.standard.get_mut(role as usize)?.take()
+    }
+
+    /// Returns the first unused field of `role` that is not nil.
+    pub(crate) fn other(&self, role: Role) -> Option<&Field<'a>> {
+        self.others.iter().find(|field| field.role == role && field.value != Value::Nil)
+    }
+}
+
+/// The field names of one file, and the notes that were made about them.
+pub(crate) struct Names {
+    roles: BTreeMap<String, (Role, bool)>,
+    used: BTreeSet<String>,
+    ignored: BTreeSet<String>,
+    assumptions: Assumptions,
+}
+
+impl Names {
+    pub(crate) fn new(assumptions: Assumptions) -> Self {
+        let (used, ignored) = Default::default();
+        Self { roles: BTreeMap::new(), used, ignored, assumptions }
+    }
+
+    /// Sorts a map's entries by role. A standard field may be repeated only with the same value.
+    pub(crate) fn sort<'a>(
+        &mut self,
+        map: Vec<(Value<'a>, Value<'a>)>,
+        fields: &mut Fields<'a>,
+    ) -> Result<(), Problem> {
+        for (name, value) in map {
+            let name = match name {
+                Value::Word(name) | Value::Text(name) => name,
+                name => Cow::Owned(name.to_string()),
+            };
+            let (role, standard) = match Role::standard(&name) {
+                Some(role) => (role, true),
+                None => self.role(&name),
+            };
+            if standard {
+                match &mut fields.standard[role as usize] {
+                    Some(first) if *first != value => {
+                        let found = format!("`{}` twice", start_of(&name));
+                        return Err(Problem::Text { found, expected: "each field once" });
+                    }
+                    slot => *slot = Some(value),
+                }
+            } else if role != Role::Metadata {
+                fields.others.push(Field { role, name, value });
+            }
+        }
+        Ok(())
+    }
+
+    fn role(&mut self, name: &str) -> (Role, bool) {
+        if let Some(known) = self.roles.get(name) {
+            return *known;
+        }
+        *self.roles.entry(name.to_owned()).or_insert(Role::of(name))
+    }
+
+    /// Removes the field of `role`: the standard one unless it is nil, or else an alias.
+    pub(crate) fn take<'a>(
+        &mut self,
+        fields: &mut Fields<'a>,
+        role: Role,
+    ) -> Result<Value<'a>, Problem> {
+        match fields.take_standard(role) {
+            None | Some(Value::Nil) => {
+                Ok(self.take_alias(fields, role)?.map_or(Value::Nil, |field| field.value))
+            }
+            Some(value) => Ok(value),
+        }
+    }
+
+    /// Removes the aliases of `role`, which must agree, and notes the one that is used.
+    pub(crate) fn take_alias<'a>(
+        &mut self,
+        fields: &mut Fields<'a>,
+        role: Role,
+    ) -> Result<Option<Field<'a>>, Problem> {
+        let mut found: Option<Field<'a>> = None;
+        for field in fields.others.extract_if(.., |field| field.role == role) {
+            match &found {
+                Some(first) if first.value != Value::Nil => {
+                    if field.value != Value::Nil && field.value != first.value {
+                        return Err(conflict(&first.name, &field.name));
+                    }
+                }
+                _ => found = Some(field),
+            }
+        }
+        if let Some(Field { name, value, .. }) = &found
+            && *value != Value::Nil
+            && is_new(&mut self.used, name)
+        {
+            self.assumptions.note(format!("`{}` {}", start_of(name), role.purpose()));
+        }
+        Ok(found)
+    }
+
+    /// Notes that a field is ignored.
+    pub(crate) fn ignore(&mut self, name: &str) {
+        if !self.used.contains(name) && is_new(&mut self.ignored, name) {
+            self.assumptions.note(match self.ignored.len() {
+                MAX_NOTES => "further unknown fields do not affect the verdict".to_owned(),
+                _ => format!("`{}` does not affect the verdict", start_of(name)),
+            });
+        }
+    }
+}
+
+/// Adds a name to a set of limited size, and returns whether it was added.
+fn is_new(names: &mut BTreeSet<String>, name: &str) -> bool {
+    names.len() < MAX_NOTES && !names.contains(name) && names.insert(name.to_owned())
+}
+
+/// Creates an error for two fields that give different answers to one question.
+pub(crate) fn conflict(first: &str, second: &str) -> Problem {
+    let found = format!("`{}` and `{}` disagree", start_of(first), start_of(second));
+    Problem::Text { found, expected: "only one of them" }
+}
