@@ -1,17 +1,19 @@
 //! A history held against isolation levels.
 
 mod bracket;
+mod search;
 
 use super::cycle::{kinds, shortest};
 use super::facts::{Edge, Facts};
 use super::graph::{Graph, Shape};
-use super::solve::{STEPS, Solution, Solver};
-use super::table::{Fate, NONE, Table};
+use super::solve::STEPS;
+use super::table::{Fate, Table};
 use super::txn::{ListHistory, RwHistory};
 use super::witness::{Witness, of_cycle, of_flaw};
-use super::{Guarantee, Isolation, Level, Order, Phenomenon, list, register};
-use crate::{Anomaly, Verdict};
+use super::{Guarantee, Isolation, Level, Phenomenon, list, register, weak};
+use crate::{Anomaly, Cite, Verdict, by_call};
 use rustc_hash::FxHashMap;
+use search::{SESSION_SNAPSHOT, Searches};
 use serde::{Deserialize, Serialize};
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
@@ -23,7 +25,11 @@ pub struct Analysis<'h, K, V> {
     /// For each group of writes whose order is open, the order that was recorded.
     recorded: Vec<Vec<usize>>,
     steps: u64,
+    searches: Searches,
 }
+
+/// In a history of more transactions, a guarantee is first tried through a stronger level.
+const LONG: u32 = 1_000;
 
 /// What a history is to a level.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -87,7 +93,7 @@ pub fn list_append<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
 ) -> Analysis<'_, K, V> {
     let table = Table::new(history);
     let facts = list::facts(&table);
-    Analysis { table, facts, recorded: Vec::new(), steps: STEPS }
+    Analysis { table, facts, recorded: Vec::new(), steps: STEPS, searches: Searches::default() }
 }
 
 /// Analyses transactions on registers, the values written to each of which differ.
@@ -96,13 +102,7 @@ pub fn rw_register<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
 ) -> Analysis<'_, K, V> {
     let table = Table::new(history);
     let facts = register::facts(&table);
-    Analysis { table, facts, recorded: Vec::new(), steps: STEPS }
-}
-
-/// Returns the verdict that `witness` refutes `criterion`.
-fn violation(criterion: impl Display, witness: &Witness) -> Verdict {
-    let message = format!("not {criterion}.\n{witness}");
-    Verdict::Violated(Anomaly::new("isolation", witness.phenomenon.to_string(), message))
+    Analysis { table, facts, recorded: Vec::new(), steps: STEPS, searches: Searches::default() }
 }
 
 impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
@@ -135,6 +135,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
             group.writers.iter().map(|writer| position[writer.write as usize]).collect()
         };
         self.recorded = groups.map(order).collect();
+        self.searches = Searches::default();
         self
     }
 
@@ -142,6 +143,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
     #[must_use]
     pub fn within(mut self, steps: u64) -> Self {
         self.steps = steps;
+        self.searches = Searches::default();
         self
     }
 
@@ -157,21 +159,54 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
 
     /// The verdict on one level; its message explains the worst witness.
     pub fn check(&self, level: Level) -> Verdict {
+        self.check_citing(level, &by_call)
+    }
+
+    fn check_citing(&self, level: Level, cite: Cite<'_>) -> Verdict {
         match self.judge(level) {
             Judgement::Holds(_) => Verdict::Holds,
             Judgement::Unknown(reason) => Verdict::Unknown(format!("{level}: {reason}")),
-            Judgement::Violated(witnesses) => violation(level, &witnesses[0]),
+            Judgement::Violated(witnesses) => self.violation(level, &witnesses[0], cite),
         }
+    }
+
+    /// Returns the verdict that `witness` refutes `criterion`.
+    fn violation(&self, criterion: impl Display, witness: &Witness, cite: Cite<'_>) -> Verdict {
+        let mut witness = witness.clone();
+        for named in &mut witness.transactions {
+            let txn = &self.table.txns[named.op as usize];
+            named.by = cite(txn.actor, txn.call);
+        }
+        let message = format!("not {criterion}.\n{witness}");
+        Verdict::Violated(Anomaly::new("isolation", witness.phenomenon.to_string(), message))
     }
 
     /// The verdict on a guarantee that is weaker than snapshot isolation.
     pub fn guarantees(&self, guarantee: Guarantee) -> Verdict {
-        self.guarantees_citing(guarantee, &crate::by_call)
+        self.guarantees_citing(guarantee, &by_call)
     }
 
     /// Like [`guarantees`](Self::guarantees), with your own way to name transactions.
-    pub fn guarantees_citing(&self, guarantee: Guarantee, cite: crate::Cite<'_>) -> Verdict {
-        super::weak::check(&self.table, &self.facts, guarantee, cite)
+    pub fn guarantees_citing(&self, guarantee: Guarantee, cite: Cite<'_>) -> Verdict {
+        // The direct check takes time proportional to the number of processes, and each timeout
+        // adds one.
+        if self.facts.txns() > LONG
+            && self.flaws(SESSION_SNAPSHOT).is_empty()
+            && self.doubt(SESSION_SNAPSHOT).is_none()
+            && self.quick_order(SESSION_SNAPSHOT).is_some()
+        {
+            return Verdict::Holds;
+        }
+        let check = |guarantee| weak::check(&self.table, &self.facts, guarantee, cite);
+        match check(guarantee) {
+            Verdict::Unknown(_) if self.check(SESSION_SNAPSHOT).holds() => Verdict::Holds,
+            Verdict::Unknown(reason) if guarantee == Guarantee::Causal => {
+                // Causal consistency implies all other guarantees, which need less memory.
+                let others = Guarantee::ALL.into_iter().filter(|other| *other != guarantee);
+                others.map(check).find(Verdict::is_violated).unwrap_or(Verdict::Unknown(reason))
+            }
+            verdict => verdict,
+        }
     }
 
     /// Holds the history against one level.
@@ -280,90 +315,6 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
                 groups.iter().flat_map(|group| &group.writers).any(|w| !w.readers.is_empty())
             }
         }
-    }
-
-    fn solve(&self, level: Level) -> Judgement {
-        match self.search(level, self.steps) {
-            Solution::Order(order) => Judgement::Holds(self.certificate(level, &order)),
-            Solution::Cycle(derived) => Judgement::Violated(vec![self.derived(level, derived)]),
-            Solution::Exhausted(derived, tried) => {
-                let mut witness = self.witness(level, &derived);
-                witness.phenomenon = Phenomenon::NoVersionOrder(level.order);
-                witness.message = format!(
-                    "This is the last of the orders of the writes that were tried; after {tried} \
-                     choices, a cycle follows with each of them"
-                );
-                Judgement::Violated(vec![witness])
-            }
-            Solution::Bound(reason) => {
-                Judgement::Unknown(format!("{reason}; a recorded version order would help"))
-            }
-        }
-    }
-
-    fn search(&self, level: Level, steps: u64) -> Solution {
-        let rank = |txn: &super::table::Txn| {
-            if txn.completed == NONE { txn.invoked } else { txn.completed }
-        };
-        let ranks: Vec<u32> = self.table.txns.iter().map(rank).collect();
-        let solver = Solver {
-            shape: self.shape(level),
-            kinds: kinds(level),
-            known: &self.facts.edges,
-            groups: &self.facts.groups,
-            recorded: &self.recorded,
-            ranks: &ranks,
-            steps,
-            places: self.places(),
-        };
-        solver.run()
-    }
-
-    /// The witness of a cycle with edges that follow from `level`: named after the weakest level
-    /// from which a cycle follows, as far as that is found in a fraction of the time.
-    fn derived(&self, level: Level, derived: Vec<Edge>) -> Witness {
-        let isolations = [Isolation::SnapshotIsolation, level.isolation];
-        let weaker = isolations
-            .into_iter()
-            .flat_map(|isolation| Order::ALL.map(|order| Level { isolation, order }))
-            .filter(|other| *other != level && level.implies(*other));
-        let found =
-            weaker.into_iter().find_map(|other| match self.search(other, self.steps / 16) {
-                Solution::Cycle(derived) => Some((other, derived)),
-                _ => None,
-            });
-        let (level, derived) = found.unwrap_or((level, derived));
-        let mut witness = self.witness(level, &derived);
-        let order = level.order;
-        witness.phenomenon = match (level.isolation, witness.phenomenon) {
-            (Isolation::SnapshotIsolation, Phenomenon::LongFork(_)) => Phenomenon::LongFork(order),
-            (Isolation::SnapshotIsolation, Phenomenon::GNonadjacent(_)) => {
-                Phenomenon::GNonadjacent(order)
-            }
-            (Isolation::SnapshotIsolation, Phenomenon::GSingle(_)) => Phenomenon::GSingle(order),
-            (Isolation::SnapshotIsolation, _) => Phenomenon::NoVersionOrder(order),
-            _ => Phenomenon::G2Item(order),
-        };
-        witness
-    }
-
-    /// Of the cycles with derived edges, one with few anti-dependencies.
-    fn witness(&self, level: Level, derived: &[Edge]) -> Witness {
-        let mut cycles = self.cycles(level, derived);
-        let flows = |witness: &Witness| {
-            matches!(witness.phenomenon, Phenomenon::G0(_) | Phenomenon::G1c(_))
-        };
-        let at = cycles.iter().position(|witness| !flows(witness)).unwrap_or(0);
-        cycles.swap_remove(at)
-    }
-
-    fn places(&self) -> FxHashMap<u32, (usize, usize)> {
-        let groups = self.facts.groups.iter().enumerate();
-        let places = groups.flat_map(|(number, group)| {
-            let writers = group.writers.iter().enumerate();
-            writers.map(move |(at, writer)| (writer.write, (number, at)))
-        });
-        places.collect()
     }
 
     fn certificate(&self, level: Level, order: &[u32]) -> Certificate {

@@ -99,6 +99,25 @@ impl Graph {
         Self { rows, targets, edges }
     }
 
+    /// Returns the graph of `known` with every edge reversed.
+    pub(super) fn reversed(shape: Shape, kinds: u8, known: &[Edge]) -> Self {
+        let forward = Self::new(shape, kinds, known, &[]);
+        let mut rows = forward.indegrees();
+        rows.push(0);
+        for node in 1..rows.len() {
+            rows[node] += rows[node - 1];
+        }
+        let (mut targets, mut edges) = (vec![0; forward.edges()], vec![NONE; forward.edges()]);
+        for from in (0..forward.nodes()).rev() {
+            for (to, edge) in forward.out(from) {
+                let row = &mut rows[to as usize];
+                *row -= 1;
+                (targets[*row as usize], edges[*row as usize]) = (from, edge);
+            }
+        }
+        Self { rows, targets, edges }
+    }
+
     pub(super) fn nodes(&self) -> u32 {
         self.rows.len() as u32 - 1
     }

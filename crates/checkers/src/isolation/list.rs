@@ -4,6 +4,7 @@ use super::facts::{Facts, Group, Kind, Writer};
 use super::table::{Fate, NONE, Table, Write};
 use super::txn::Access;
 use super::{Order, Phenomenon};
+use rustc_hash::FxHashSet;
 use std::fmt::Debug;
 use std::hash::Hash;
 
@@ -112,13 +113,7 @@ fn arrange<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
                 None
             }
             Some(write) if placed[write as usize] => {
-                facts.flaw(Phenomenon::Duplicate, || {
-                    let writer = table.writes[write as usize].txn;
-                    let message = format!(
-                        "T1 read {value:?} more than once in {name:?}, and T2 appends it only once"
-                    );
-                    (vec![reader, writer], message)
-                });
+                duplicate(table, reader, write, facts);
                 None
             }
             Some(write) => {
@@ -214,25 +209,29 @@ fn read<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
             if !fits {
                 misfit(table, mop.key, txn, list, versions, facts);
             }
-            if own.append != NONE {
-                if !own_appends(table, mop.key, txn, own.append, list, facts) && fits {
-                    aborted(table, mop.key, txn, list.len(), versions, facts);
-                }
-            } else if fits {
+            // A read that ends with the transaction's own appends adds nothing to their ww edges.
+            let ends_with_own =
+                own.append != NONE && own_appends(table, mop.key, txn, own.append, list, facts);
+            if !fits {
+                continue;
+            }
+            facts.constraining += u32::from(tried[mop.key as usize].by_another(txn));
+            if own.append == NONE {
                 own.read = Some(list.len() as u32);
-                facts.constraining += u32::from(tried[mop.key as usize].by_another(txn));
-                external(table, mop.key, txn, list, versions, facts);
+            }
+            if !ends_with_own {
+                external(table, mop.key, *own, list, versions, facts);
             }
         }
     }
     lost_updates(table, updates, facts);
 }
 
-/// Edges and flaws of a read before the transaction's own appends.
+/// Adds the edges and flaws of a read that does not end with the transaction's latest append.
 fn external<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     key: u32,
-    txn: u32,
+    Own { txn, append, .. }: Own,
     list: &[V],
     versions: &mut Versions<'_, V>,
     facts: &mut Facts,
@@ -245,12 +244,12 @@ fn external<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         let write = &table.writes[last as usize];
         facts.edge(Kind::Wr, write.txn, txn, last, last);
         let value = table.value(last);
-        if write.txn == txn {
+        if write.txn == txn && (append == NONE || append < last) {
             facts.flaw(Phenomenon::G1c(Order::Any), || {
                 let message = format!("T1 read {value:?} in {name:?} before it appended it");
                 (vec![txn], message)
             });
-        } else if !write.last && list.last() == Some(value) {
+        } else if write.txn != txn && !write.last && list.last() == Some(value) {
             facts.flaw(Phenomenon::G1b, || {
                 let message = format!(
                     "T1 read {name:?} as it was after T2's append of {value:?}, and T2 appended \
@@ -333,13 +332,34 @@ fn misfit<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         );
         (vec![txn, versions.reader], message)
     });
+    let mut seen = FxHashSet::default();
     for value in list {
-        if table.writer(key, value).is_none() {
-            facts.flaw(Phenomenon::Phantom, || {
+        match table.writer(key, value) {
+            None => facts.flaw(Phenomenon::Phantom, || {
                 (vec![txn], format!("T1 read {value:?} in {name:?}, and nobody appends it"))
-            });
+            }),
+            Some(write) if !table.writes[write as usize].ambiguous && !seen.insert(write) => {
+                duplicate(table, txn, write, facts);
+            }
+            Some(_) => {}
         }
     }
+}
+
+/// Reports that `reader` saw an element twice that was appended once.
+fn duplicate<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
+    table: &Table<'_, K, V>,
+    reader: u32,
+    write: u32,
+    facts: &mut Facts,
+) {
+    facts.flaw(Phenomenon::Duplicate, || {
+        let Write { txn, key, .. } = table.writes[write as usize];
+        let (value, name) = (table.value(write), &table.keys[key as usize]);
+        let message =
+            format!("T1 read {value:?} more than once in {name:?}, and T2 appends it only once");
+        (vec![reader, txn], message)
+    });
 }
 
 /// Two transactions that read the same version of a key and then wrote to it; triples are a key,

@@ -118,12 +118,6 @@ fn external<'h, K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
         });
         return None;
     }
-    if !write.last {
-        facts.flaw(Phenomenon::G1b, || {
-            let message = format!("T1 read {value:?} in {name:?}, which T2 then overwrote itself");
-            (vec![txn, write.txn], message)
-        });
-    }
     facts.edge(Kind::Wr, write.txn, txn, number, number);
     let readers = &mut reads.of[table.last(number) as usize];
     if readers.last() != Some(&txn) {
@@ -159,6 +153,12 @@ fn written<'h, K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
             (vec![txn, write.txn], message)
         });
         return None;
+    }
+    if write.txn != txn && !write.last {
+        facts.flaw(Phenomenon::G1b, || {
+            let message = format!("T1 read {value:?} in {name:?}, which T2 then overwrote itself");
+            (vec![txn, write.txn], message)
+        });
     }
     Some(mop.write)
 }

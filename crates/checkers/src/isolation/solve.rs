@@ -4,7 +4,9 @@
 //! the second. This is the polygraph of Papadimitriou (1979) and Cobra (OSDI 2020). What is forced,
 //! since the opposite would close a cycle, is found in rounds over the transitive closure; then the
 //! rest is guessed after the order of time, and only where the guess makes a cycle does a bounded
-//! search branch.
+//! search branch. The closure is quadratic, so [`schedule`] is tried first.
+
+mod schedule;
 
 use super::facts::{Edge, Group, Kind};
 use super::graph::{Graph, Shape};
@@ -46,12 +48,13 @@ pub(super) struct Solver<'a> {
     /// When each transaction ran: what runs earlier is placed earlier where nothing decides.
     pub(super) ranks: &'a [u32],
     pub(super) steps: u64,
-    /// The group of each write whose order is open, and its place there.
-    pub(super) places: FxHashMap<u32, (usize, usize)>,
 }
 
 /// A group, and two of its writers in some order.
 type Pair = (usize, usize, usize);
+
+/// The group of each write whose order is open, and its index there.
+type Places = FxHashMap<u32, (usize, usize)>;
 
 /// A choice of the search, and everything that it takes to go back before it.
 struct Choice {
@@ -95,11 +98,15 @@ enum Saturated {
 }
 
 impl Solver<'_> {
+    /// Tries the recorded order of the writes, or else the order in which they completed.
+    pub(super) fn first_guess(&self) -> Option<Solution> {
+        self.guess(&mut Vec::new(), true).map(Solution::Order)
+    }
+
+    /// Searches with the transitive closure.
     pub(super) fn run(mut self) -> Solution {
         let mut derived: Vec<Edge> = Vec::new();
-        if let Some(order) = self.guess(&mut derived, true) {
-            return Solution::Order(order);
-        }
+        let places = self.places();
         let mut choices: Vec<Choice> = Vec::new();
         let (mut tried, mut one_by_one) = (0, false);
         loop {
@@ -121,7 +128,7 @@ impl Solver<'_> {
             if let Some(order) = self.guess(&mut derived, false) {
                 return Solution::Order(order);
             }
-            let mut open = self.open_pairs(&mut derived, &closure);
+            let mut open = self.open_pairs(&mut derived, &closure, &places);
             if open.is_empty() {
                 return self.bound("no pair of writes was left to order", Some(&closure));
             }
@@ -143,6 +150,14 @@ impl Solver<'_> {
                 self.put(group, b, a, &mut derived);
             }
         }
+    }
+
+    fn places(&self) -> Places {
+        let places = self.groups.iter().enumerate().flat_map(|(number, group)| {
+            let writers = group.writers.iter().enumerate();
+            writers.map(move |(at, writer)| (writer.write, (number, at)))
+        });
+        places.collect()
     }
 
     fn spend(&mut self, steps: usize) {
@@ -223,7 +238,7 @@ impl Solver<'_> {
 
     /// Pairs of writers that a wrong guess put in an order: one for each part of the graph in which
     /// that makes a cycle.
-    fn open_pairs(&self, derived: &mut Vec<Edge>, closure: &Closure) -> Vec<Pair> {
+    fn open_pairs(&self, derived: &mut Vec<Edge>, closure: &Closure, places: &Places) -> Vec<Pair> {
         let certain = derived.len();
         if self.add_guess(derived, false).is_none() {
             return Vec::new();
@@ -237,7 +252,7 @@ impl Solver<'_> {
                 inside[node as usize] = number;
             }
         }
-        let place = |write: u32| self.places.get(&write).copied();
+        let place = |write: u32| places.get(&write).copied();
         let mut open = vec![None; components.len()];
         for edge in &guesses {
             let (from, to) = self.shape.ends(edge);

@@ -49,6 +49,8 @@ pub(super) struct Words {
     optional: usize,
     /// How many words the optional operations have: the others begin with a word of their own.
     base: usize,
+    /// The words from this index on are all zero.
+    end: usize,
 }
 
 impl Taken for Words {
@@ -56,7 +58,7 @@ impl Taken for Words {
 
     fn new(optional: usize, all: usize) -> Self {
         let base = optional.div_ceil(64);
-        Self { words: vec![0; base + (all - optional).div_ceil(64)], optional, base }
+        Self { words: vec![0; base + (all - optional).div_ceil(64)], optional, base, end: base }
     }
 
     fn flip(&mut self, operation: usize) {
@@ -65,17 +67,20 @@ impl Taken for Words {
             Some(nth) => self.base * 64 + nth,
         };
         self.words[bit / 64] ^= 1 << (bit % 64);
+        self.end = self.end.max(bit / 64 + 1);
+        while self.end > self.base && self.words[self.end - 1] == 0 {
+            self.end -= 1;
+        }
     }
 
     fn key(&self, first: usize) -> Box<[u64]> {
-        let (optional, others) = self.words.split_at(self.base);
+        let (optional, others) = self.words[..self.end].split_at(self.base);
         let full = (first - self.optional) / 64;
         let window = &others[full..];
-        let end = window.iter().rposition(|&word| word != 0).map_or(0, |last| last + 1);
-        let mut key = Vec::with_capacity(1 + optional.len() + end);
+        let mut key = Vec::with_capacity(1 + optional.len() + window.len());
         key.push(full as u64);
         key.extend_from_slice(optional);
-        key.extend_from_slice(&window[..end]);
+        key.extend_from_slice(window);
         key.into_boxed_slice()
     }
 

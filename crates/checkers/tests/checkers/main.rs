@@ -21,6 +21,7 @@ mod truth;
 mod txn;
 
 mod brute_force;
+mod criteria;
 mod families;
 mod golden;
 mod guarantees;

@@ -1,33 +1,38 @@
 //! Decides a [`Bracketed`] model through the criteria above and below it.
 
-use super::{Analysis, Judgement, violation};
-use crate::Verdict;
+use super::{Analysis, Judgement};
 use crate::isolation::facts::Flaw;
 use crate::isolation::table::{Fate, NONE};
 use crate::isolation::txn::Access;
 use crate::isolation::witness::{Witness, of_flaw};
 use crate::isolation::{Bracketed, Criterion, Level, Phenomenon};
+use crate::{Cite, Verdict, by_call};
 use std::fmt::Debug;
 use std::hash::Hash;
 
 impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
     /// Checks the history against a level, a guarantee or any other of Elle's models.
     pub fn satisfies(&self, criterion: Criterion) -> Verdict {
+        self.satisfies_citing(criterion, &by_call)
+    }
+
+    /// Like [`satisfies`](Self::satisfies), with your own way to name transactions.
+    pub fn satisfies_citing(&self, criterion: Criterion, cite: Cite<'_>) -> Verdict {
         match criterion {
-            Criterion::Level(level) => self.check(level),
-            Criterion::Guarantee(guarantee) => self.guarantees(guarantee),
-            Criterion::Bracketed(model) => self.bracket(model),
+            Criterion::Level(level) => self.check_citing(level, cite),
+            Criterion::Guarantee(guarantee) => self.guarantees_citing(guarantee, cite),
+            Criterion::Bracketed(model) => self.bracket(model, cite),
         }
     }
 
-    fn bracket(&self, model: Bracketed) -> Verdict {
+    fn bracket(&self, model: Bracketed, cite: Cite<'_>) -> Verdict {
         let single = self.table.txns.iter().all(|txn| txn.mops.len() <= 1);
         let weaker = model.0.on_single_operations.filter(|_| single).or(model.0.weaker);
         if let Some(Judgement::Violated(witnesses)) = weaker.map(|level| self.judge(level)) {
-            return violation(model, &witnesses[0]);
+            return self.violation(model, &witnesses[0], cite);
         }
         if let Some(witness) = self.proscribed(model.0.proscribes) {
-            return violation(model, &witness);
+            return self.violation(model, &witness, cite);
         }
         let mut reasons = Vec::new();
         for &stronger in model.0.stronger {
