@@ -11,12 +11,14 @@ pub(crate) mod fetch_and_add;
 pub(crate) mod flips;
 pub(crate) mod items;
 pub(crate) mod lock;
+pub(crate) mod log;
 pub(crate) mod observers;
 pub(crate) mod queue;
 pub(crate) mod register;
 pub(crate) mod sequence;
 pub(crate) mod stack;
 pub(crate) mod texts;
+pub(crate) mod transactions;
 pub(crate) mod trees;
 
 use crate::{Conflict, Decision};

@@ -4,6 +4,8 @@
 //! - A very long one through just-in-time linearization, as long as it keeps few configurations:
 //!   then it needs hardly any memory beside the history.
 //! - The model's own procedure, where it has one for these operations.
+//! - If many outcomes are unknown, a depth-first search that assumes that those operations took
+//!   effect soon or never. It can only find an order.
 //! - Just-in-time linearization, whose cost follows how many operations overlap. With operations
 //!   of unknown outcome it may have to leave configurations out. Then an order that it finds is an
 //!   order; that it finds none proves nothing until it finds none either with any number of them.
@@ -13,7 +15,7 @@
 
 use super::frontier::Stop;
 use super::options::{Method, Options};
-use super::part::Part;
+use super::part::{OPEN, Part};
 use super::search::{End, Search};
 use super::sweep::Sweep;
 use super::taken::{Taken, Words};
@@ -112,6 +114,14 @@ const SHORT_TURN_EACH: u64 = 256;
 /// unknown.
 const LATE_TRY: u64 = 16;
 
+/// With at least so many operations of unknown outcome, the search first assumes that each took
+/// effect within a horizon or never. Otherwise every dead end would try all that have accumulated.
+const MANY_UNKNOWN: usize = 8;
+
+/// Those horizons, in events, and the steps that each has per operation.
+const HORIZONS: [usize; 2] = [256, 2048];
+const HORIZON_EACH: u64 = 64;
+
 /// How many configurations are kept that differ in nothing but the operations of unknown outcome
 /// that they used: one at first, and more if too many were left out.
 const VARIANTS: [usize; 4] = [1, 2, 16, 128];
@@ -185,6 +195,9 @@ impl<M: Model> Work<'_, '_, M> {
         if let Some(found) = self.decide() {
             return found;
         }
+        if let Some(found) = self.within_horizon() {
+            return found;
+        }
         if FIRST_TRIES.iter().all(|(most, _)| length > *most) {
             let found = self.depth_first((LATE_TRY * length as u64).min(self.left / 2));
             if !matches!(found, Found::GaveUp(_)) {
@@ -208,9 +221,12 @@ impl<M: Model> Work<'_, '_, M> {
         let (model, key) = (self.part.model, &self.part.spans[0].0);
         if self.part.len() > 16 * PROBE {
             let beginning = Part { spans: &self.part.spans[..PROBE], ..self.part };
-            model.decide(key, beginning.operations())?;
+            // An operation that is still running may have seen one that is not in the prefix.
+            let cut = self.part.spans[PROBE].1.invoked as usize;
+            let probe = |end| model.decide(key, beginning.operations_until(end));
+            probe(usize::MAX).or_else(|| probe(cut))?;
         }
-        let decision = model.decide(key, self.part.operations())?;
+        let decision = model.decide(key, self.part.operations_until(usize::MAX))?;
         self.methods.push(Method::Decision);
         Some(match decision {
             Decision::Order(order) => {
@@ -284,16 +300,31 @@ impl<M: Model> Work<'_, '_, M> {
     fn depth_first(&mut self, steps: u64) -> Found {
         self.methods.push(Method::DepthFirst);
         if self.part.len() <= u128::BITS as usize {
-            self.search::<u128>(steps)
+            self.search::<u128>(steps, None)
         } else {
-            self.search::<Words>(steps)
+            self.search::<Words>(steps, None)
         }
     }
 
-    fn search<T: Taken>(&mut self, steps: u64) -> Found {
+    /// Looks for an order in which operations of unknown outcome take effect soon or never.
+    fn within_horizon(&mut self) -> Option<Found> {
+        let unknown = self.part.spans.iter().filter(|(_, span)| span.completed == OPEN).count();
+        if unknown < MANY_UNKNOWN || self.part.len() < HORIZONS[0] {
+            return None;
+        }
+        self.methods.push(Method::DepthFirst);
+        HORIZONS.into_iter().find_map(|horizon| {
+            let steps = (HORIZON_EACH * self.part.len() as u64).min(self.left / 4);
+            let found = self.search::<Words>(steps, Some(horizon));
+            matches!(found, Found::Order(_)).then_some(found)
+        })
+    }
+
+    fn search<T: Taken>(&mut self, steps: u64, horizon: Option<usize>) -> Found {
         let Part { model, .. } = self.part;
         let mut search = Search::<M, T>::new(model, self.part.initial(), self.part.calls());
         search.memory = self.options.budget.memory;
+        search.horizon = horizon;
         let mut left = steps;
         let end = search.run(&mut left);
         self.left -= steps - left;

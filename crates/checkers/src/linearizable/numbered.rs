@@ -87,7 +87,7 @@ impl<M: Model> Object for Typed<'_, M> {
 
     fn decide(&self, operations: usize) -> Option<Decision> {
         let part = Part { spans: &self.part.spans[..operations], ..self.part };
-        part.model.decide(&part.spans[0].0, part.operations())
+        part.model.decide(&part.spans[0].0, part.operations_until(usize::MAX))
     }
 
     fn show(&self, state: u32) -> String {

@@ -93,9 +93,16 @@ impl<'a, M: Model> Part<'a, M> {
         self.events[self.spans[nth].1.invoked as usize].op
     }
 
-    /// Operations as [`Model::decide`] takes them.
-    pub fn operations(self) -> impl ExactSizeIterator<Item = Operation<'a, M::Op, M::Ret>> + Clone {
-        let operation = move |call: Call<'a, M>| {
+    /// Returns the operations as [`Model::decide`] takes them. Those that complete after the event
+    /// `end` have an unknown outcome.
+    pub fn operations_until(
+        self,
+        end: usize,
+    ) -> impl ExactSizeIterator<Item = Operation<'a, M::Op, M::Ret>> + Clone {
+        let operation = move |mut call: Call<'a, M>| {
+            if call.span.completed as usize > end {
+                (call.ret, call.span.completed) = (None, OPEN);
+            }
             let Event { op: id, actor, call: number, .. } = self.events[call.span.invoked as usize];
             Operation {
                 id,

@@ -84,6 +84,9 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
     steps: u64,
     /// How many more bytes may be remembered, about.
     pub memory: usize,
+    /// If set, an operation of unknown outcome takes effect within so many events or never. The
+    /// search is then incomplete, so [`End::Impossible`] proves nothing.
+    pub horizon: Option<usize>,
     watched: Option<usize>,
     most: usize,
     refusals: Vec<M::State>,
@@ -128,6 +131,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
             furthest: 0,
             steps: 0,
             memory: usize::MAX,
+            horizon: None,
             watched: None,
             most: 0,
             refusals: Vec::new(),
@@ -147,9 +151,13 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         self.links[last].next = end;
     }
 
-    /// The first operation still to be placed that is optional, or the end of these.
-    fn first_optional(&self) -> usize {
-        self.links[self.entries.len()].next
+    /// Returns the first optional operation that is not placed and is within the horizon of the
+    /// event `now`, or the end of their list.
+    fn first_optional(&self, now: usize) -> usize {
+        let end = self.entries.len();
+        let Some(horizon) = self.horizon else { return self.links[end].next };
+        let old = self.entries[..self.optional].partition_point(|it| it.invoked + horizon < now);
+        (old..self.optional).find(|&i| !self.taken.has(i)).unwrap_or(end)
     }
 
     /// The first operation still to be placed that must be, or the end of these.
@@ -243,7 +251,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
                 return true;
             }
             self.furthest = self.furthest.max(bound);
-            i = self.first_optional();
+            i = self.first_optional(bound);
         }
         self.place_one_from(i, &mut bound)
     }

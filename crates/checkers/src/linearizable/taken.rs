@@ -14,6 +14,9 @@ pub(super) trait Taken {
     /// Puts an operation in, or takes it out.
     fn flip(&mut self, operation: usize);
 
+    /// Returns whether an optional operation is in the set.
+    fn has(&self, optional: usize) -> bool;
+
     /// The set, if `first` is the first operation that is not optional and not in it.
     fn key(&self, first: usize) -> Self::Key;
 
@@ -30,6 +33,10 @@ impl Taken for u128 {
 
     fn flip(&mut self, operation: usize) {
         *self ^= 1 << operation;
+    }
+
+    fn has(&self, optional: usize) -> bool {
+        *self >> optional & 1 != 0
     }
 
     fn key(&self, _first: usize) -> u128 {
@@ -71,6 +78,10 @@ impl Taken for Words {
         while self.end > self.base && self.words[self.end - 1] == 0 {
             self.end -= 1;
         }
+    }
+
+    fn has(&self, optional: usize) -> bool {
+        self.words[optional / 64] >> (optional % 64) & 1 != 0
     }
 
     fn key(&self, first: usize) -> Box<[u64]> {

@@ -12,6 +12,8 @@ pub(super) struct Chain<V>(Option<Arc<Node<V>>>);
 struct Node<V> {
     item: V,
     rest: Chain<V>,
+    /// A shorter tail to skip to, if the node was added by [`Chain::push_indexed`].
+    jump: Option<Arc<Node<V>>>,
     length: usize,
     hash: u64,
 }
@@ -56,6 +58,17 @@ impl<V> Chain<V> {
             .map(|node| &node.item)
     }
 
+    /// Returns the item that has `back` newer ones.
+    pub fn get(&self, back: usize) -> Option<&V> {
+        let length = self.len().checked_sub(back)?;
+        let mut node = self.0.as_deref()?;
+        while node.length > length {
+            let jump = node.jump.as_deref().filter(|jump| jump.length >= length);
+            node = jump.or(node.rest.0.as_deref())?;
+        }
+        Some(&node.item)
+    }
+
     fn hash(&self) -> u64 {
         self.0.as_ref().map_or(0, |node| node.hash)
     }
@@ -64,8 +77,24 @@ impl<V> Chain<V> {
 impl<V: Hash> Chain<V> {
     #[must_use]
     pub fn push(&self, item: V) -> Self {
+        self.push_with(item, None)
+    }
+
+    /// Like [`push`](Self::push), but keeps [`get`](Self::get) logarithmic. The jumps have the
+    /// lengths of a skew binary number's digits.
+    #[must_use]
+    pub fn push_indexed(&self, item: V) -> Self {
+        let merged = self.0.as_ref().and_then(|top| {
+            let first = top.jump.as_ref()?;
+            let second = first.jump.as_ref()?;
+            (top.length - first.length == first.length - second.length).then_some(second)
+        });
+        self.push_with(item, merged.or(self.0.as_ref()).cloned())
+    }
+
+    fn push_with(&self, item: V, jump: Option<Arc<Node<V>>>) -> Self {
         let hash = self.hash().wrapping_add(hash_of(&item)).wrapping_mul(BASE);
-        Self(Some(Arc::new(Node { item, rest: self.clone(), length: self.len() + 1, hash })))
+        Self(Some(Arc::new(Node { item, rest: self.clone(), jump, length: self.len() + 1, hash })))
     }
 }
 
@@ -261,8 +290,11 @@ mod tests {
     }
 
     #[test]
-    fn a_long_chain_can_be_dropped() {
-        let chain = (0..1_000_000).fold(Chain::new(), |chain, item| chain.push(item));
+    fn a_long_chain_can_be_indexed_and_dropped() {
+        let chain = (0..1_000_000).fold(Chain::new(), |chain, item| chain.push_indexed(item));
         assert_eq!(chain.len(), 1_000_000);
+        for back in (0..=1_000_000).step_by(125) {
+            assert_eq!(chain.get(back).copied(), 999_999_usize.checked_sub(back));
+        }
     }
 }

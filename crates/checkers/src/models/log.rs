@@ -1,7 +1,10 @@
 //! A log: what is appended gets the next offset and stays there.
 
 use super::chain::Chain;
-use crate::Model;
+use crate::polynomial::log::{self, Entry};
+use crate::polynomial::{Span, Values, answer};
+use crate::{Decision, Model};
+use history::Operation;
 use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -68,13 +71,13 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Log<V> {
             (_, None) => true,
             (Append(_), Some(Offset(offset))) => *offset == end,
             (Read(offset), Some(Value(seen))) => {
-                back(offset).and_then(|nth| log.iter().nth(nth as usize)) == Some(seen)
+                back(offset).and_then(|nth| log.get(nth as usize)) == Some(seen)
             }
             (Read(offset), Some(End)) => *offset >= end,
             (Append(_), Some(Value(_) | End)) | (Read(_), Some(Offset(_))) => false,
         };
         fits.then(|| match op {
-            Append(value) => LogState(log.push(value.clone())),
+            Append(value) => LogState(log.push_indexed(value.clone())),
             Read(_) => LogState(log.clone()),
         })
     }
@@ -85,5 +88,29 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Log<V> {
 
     fn show(&self, LogState(log): &LogState<V>) -> String {
         format!("{log:?}")
+    }
+
+    /// Decides every history.
+    fn decide<'a>(
+        &self,
+        (): &(),
+        operations: impl ExactSizeIterator<Item = Operation<'a, Self::Op, Self::Ret>> + Clone,
+    ) -> Option<Decision> {
+        use {LogOp::*, LogRet::*};
+        let mut values = Values::with_capacity(operations.len() / 2);
+        let mut entries = Vec::with_capacity(operations.len());
+        for (place, operation) in operations.enumerate() {
+            let entry = match (operation.op, answer(&operation)) {
+                (Read(_), None) => continue,
+                (Append(value), None) => Entry::Append(None, values.number(value)),
+                (Append(value), Some(Offset(at))) => Entry::Append(Some(*at), values.number(value)),
+                (Read(at), Some(Value(value))) => Entry::Read(*at, values.number(value)),
+                (Read(at), Some(End)) => Entry::End(*at),
+                // The search reports a result of the wrong kind.
+                _ => return None,
+            };
+            entries.push((Span::of(place, &operation)?, entry));
+        }
+        Some(log::decide(&entries, |value| format!("{:?}", values.get(value))))
     }
 }

@@ -1,6 +1,9 @@
 //! Several registers that one operation reads and writes at one moment.
 
-use crate::Model;
+use crate::isolation::RwOp;
+use crate::polynomial::{Span, Values, answer, transactions};
+use crate::{Decision, Model};
+use history::Operation;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -70,5 +73,39 @@ where
 
     fn alike(&self, a: &Vec<Access<K, V>>, b: &Vec<Access<K, V>>) -> bool {
         a == b
+    }
+
+    /// Finds orders where each value that is read was written once, or is the initial one.
+    fn decide<'a>(
+        &self,
+        (): &(),
+        operations: impl ExactSizeIterator<Item = Operation<'a, Self::Op, Self::Ret>> + Clone,
+    ) -> Option<Decision> {
+        let (mut keys, mut values) = (Values::with_capacity(0), Values::with_capacity(0));
+        let mut all = Vec::with_capacity(operations.len());
+        for (place, operation) in operations.enumerate() {
+            let results = answer(&operation);
+            if results.is_some_and(|results| results.len() != operation.op.len()) {
+                return None;
+            }
+            let mut accesses = Vec::with_capacity(operation.op.len());
+            for (nth, access) in operation.op.iter().enumerate() {
+                // The initial value has no number.
+                let mut number =
+                    |key, value| (self.0.get(key) != Some(value)).then(|| values.number(value));
+                accesses.push(match (access, results.and_then(|results| results[nth].as_ref())) {
+                    (Access::Read(_), None) => continue,
+                    (Access::Read(key), Some(read)) => {
+                        RwOp::Read(keys.number(key), number(key, read))
+                    }
+                    (Access::Write(key, value), None) => {
+                        RwOp::Write(keys.number(key), number(key, value)?)
+                    }
+                    (Access::Write(..), Some(_)) => return None,
+                });
+            }
+            all.push((Span::of(place, &operation)?, accesses));
+        }
+        transactions::order(all)
     }
 }

@@ -15,13 +15,18 @@
 //! Each step takes O(log n) with three trees, but for the search for the lowest value, which may
 //! pass pushes that overlap the beginning of the run in vain: O(k log n) for k clients at worst.
 //!
-//! A pop of unknown outcome is left out if that does no harm, and gives no answer if it does.
+//! Pops of unknown outcome are left out if that does no harm. Otherwise they take the values that
+//! nobody popped, the most urgent first. That is a guess, so it can only yield an order.
 
 use super::blocks::pack;
 use super::items::{self, Item, Items, Move, Presence, Words};
 use super::trees::{Alive, Depths, Reach};
 use super::{FAR, OPEN, Span, conflict};
 use crate::Decision;
+use std::collections::BTreeSet;
+
+/// How many times pops of unknown outcome are assigned to values.
+const GUESSES: usize = 32;
 
 /// Judges operations in the order of invocation; those that found nothing are completed ones.
 /// `values` is how many values there are, `name` how a person knows them. `None` if a value is
@@ -41,12 +46,28 @@ pub(crate) fn decide(
         item.leave = (FAR, OPEN);
     }
     let certain = lost.is_empty() || items.iter().all(|item| item.leave.0 != FAR);
+    match arrange(items.clone(), &empties) {
+        Ok(order) => Some(Decision::Order(order)),
+        Err(_) if !certain => guess(&items, &empties, &lost).map(Decision::Order),
+        Err(Stuck::Empty(empty)) => Some(items::never_empty(&items, &empty, "stack", &name)),
+        Err(Stuck::Run(run)) => Some(no_bottom(&run, name)),
+    }
+}
+
+/// Why there is no order.
+enum Stuck {
+    /// This pop found nothing, but the stack cannot have been empty.
+    Empty(Span),
+    /// None of these values can be the lowest.
+    Run(Vec<Item>),
+}
+
+/// Orders the pushes and pops of `items`, and the pops that found nothing.
+fn arrange(mut items: Vec<Item>, empties: &[Span]) -> Result<Vec<u32>, Stuck> {
     let presence = Presence::new(&items);
     let mut moments: Vec<(u32, u32, u32)> = Vec::new();
-    for empty in &empties {
-        let Some(gap) = presence.gap(empty) else {
-            return certain.then(|| items::never_empty(&items, empty, "stack", &name));
-        };
+    for empty in empties {
+        let gap = presence.gap(empty).ok_or(Stuck::Empty(*empty))?;
         moments.push((gap, empty.place, super::NONE));
     }
     let passing = items.iter().filter(|item| !item.stays());
@@ -54,10 +75,68 @@ pub(crate) fn decide(
     moments.sort_unstable();
     items.retain(Item::stays);
     items.sort_unstable_by_key(|item| item.enter.1);
-    match Layers::new(&items).peel() {
-        Ok(steps) => Some(Decision::Order(merge(&steps, &moments))),
-        Err(run) => certain.then(|| no_bottom(&run, name)),
+    let steps = Layers::new(&items).peel().map_err(Stuck::Run)?;
+    Ok(merge(&steps, &moments))
+}
+
+/// Looks for an order in which the `lost` pops take values that nobody else popped. The value with
+/// the earliest deadline gets the earliest pop. If that fails, the values at fault move up.
+fn guess(items: &[Item], empties: &[Span], lost: &[Span]) -> Option<Vec<u32>> {
+    let mut unpopped = deadlines(items, empties);
+    for _ in 0..GUESSES {
+        unpopped.sort_by_key(|&(deadline, _)| deadline);
+        let mut guessed = items.to_vec();
+        for (&(_, index), pop) in unpopped.iter().zip(lost) {
+            let item = &mut guessed[index];
+            (item.leave.0, item.places.1) = (pop.invoked.max(item.enter.0), pop.place);
+        }
+        let culprits = match arrange(guessed.clone(), empties) {
+            Ok(order) => return Some(order),
+            Err(Stuck::Run(run)) => run,
+            Err(Stuck::Empty(empty)) => {
+                items::cover(guessed.into_iter(), empty.invoked, empty.completed)
+            }
+        };
+        let culprits: BTreeSet<u32> = culprits.iter().map(|item| item.value).collect();
+        let mut moved = false;
+        for (deadline, index) in &mut unpopped {
+            let item = &items[*index];
+            if culprits.contains(&item.value) && *deadline > item.enter.1 {
+                (*deadline, moved) = (item.enter.1, true);
+            }
+        }
+        if !moved {
+            break;
+        }
     }
+    None
+}
+
+/// Returns the index of each value that nobody popped, with the event by which it must be gone: the
+/// end of a pop that found nothing, or that took a value from below it.
+fn deadlines(items: &[Item], empties: &[Span]) -> Vec<(u32, usize)> {
+    let (mut unpopped, mut popped): (Vec<usize>, Vec<usize>) =
+        (0..items.len()).partition(|&index| items[index].leave.0 == FAR);
+    unpopped.sort_unstable_by_key(|&index| items[index].enter.0);
+    popped.sort_unstable_by_key(|&index| items[index].enter.1);
+    let mut popped = popped.into_iter().map(|index| &items[index]).peekable();
+    let mut below: BTreeSet<(u32, u32)> =
+        empties.iter().map(|empty| (empty.invoked, empty.completed)).collect();
+    let deadline = |index: usize| {
+        let (invoked, pushed) = items[index].enter;
+        while let Some(lower) = popped.next_if(|lower| lower.enter.1 < invoked) {
+            below.insert(lower.leave);
+        }
+        let mut deadline = OPEN;
+        for &(begins, ends) in below.range((pushed, 0)..) {
+            if begins > deadline {
+                break;
+            }
+            deadline = deadline.min(ends);
+        }
+        (deadline, index)
+    };
+    unpopped.into_iter().map(deadline).collect()
 }
 
 /// A push or a pop, right after an event; at one moment pops come before pushes.

@@ -2,9 +2,9 @@
 
 use crate::common::{Call, history};
 use crate::objects;
-use crate::truth::{Object, Tally, differ};
+use crate::truth::{self, Dice, Object, Shape, Tally, differ};
 use checkers::models::{Mutex, MutexOp, MutexRet, Register, RegisterOp, RegisterRet};
-use checkers::{Conflict, Decision, Model};
+use checkers::{Conflict, Decision, Model, Options};
 use history::What;
 
 const HISTORIES: u64 = 20_000;
@@ -36,6 +36,37 @@ fn queues() {
 #[test]
 fn stacks() {
     check(&objects::stack(), [40, 10, 5]);
+}
+
+#[test]
+fn logs() {
+    check(&objects::log(), [40, 10, 0]);
+}
+
+#[test]
+fn multi_registers() {
+    check(&objects::multi_register(), [40, 0, 60]);
+}
+
+/// Unknown outcomes accumulate in a long history. They must not make each step more expensive.
+#[test]
+fn long_histories_with_timeouts_take_linear_steps() {
+    fn holds<M>(object: &Object<M>, operations: u64)
+    where
+        M: Model<Op: Clone + Sync, Ret: Clone + Sync, Key: Sync> + Sync,
+    {
+        let shape = Shape { operations, clients: 4, unknown: 2, wrong: 0 };
+        let history = truth::history(object, shape, &mut Dice(1));
+        let mut options = Options { orders: true, ..Options::default() };
+        options.budget.steps = Some(256 * operations);
+        let report = checkers::check(&object.model, &history, &options);
+        assert!(report.verdict.holds(), "{}", report.verdict);
+    }
+    holds(&objects::stack(), 2000);
+    holds(&objects::log(), 2000);
+    holds(&objects::multi_register(), 1200);
+    holds(&objects::bounded_counter(), 1200);
+    holds(&objects::fetch_and_add(), 1200);
 }
 
 #[test]

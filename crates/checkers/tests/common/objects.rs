@@ -2,9 +2,10 @@
 
 use crate::truth::{Dice, Object};
 use checkers::models::{
-    Counter, CounterOp, CounterRet, FencedMutex, FencedOp, FencedRet, FetchAndAdd, FetchAndAddOp,
-    Fetched, KeyValue, KeyValueOp, KeyValueRet, Mutex, MutexOp, MutexRet, Queue, QueueOp, QueueRet,
-    Register, RegisterOp, RegisterRet, Set, SetOp, SetRet, Stack, StackOp, StackRet,
+    Access, Accessed, Counter, CounterOp, CounterRet, FencedMutex, FencedOp, FencedRet,
+    FetchAndAdd, FetchAndAddOp, Fetched, KeyValue, KeyValueOp, KeyValueRet, Log, LogOp, LogRet,
+    MultiRegister, Mutex, MutexOp, MutexRet, Queue, QueueOp, QueueRet, Register, RegisterOp,
+    RegisterRet, Set, SetOp, SetRet, Stack, StackOp, StackRet,
 };
 
 /// Unique writes and compare-and-sets, reads.
@@ -63,6 +64,36 @@ pub fn stack() -> Object<Stack> {
         }
     }
     Object { model: Stack::new(), op, rets }
+}
+
+/// A log whose values may repeat.
+pub fn log() -> Object<Log> {
+    fn op(dice: &mut Dice, _: u64, _: u64) -> LogOp {
+        if dice.below(2) == 0 { LogOp::Append(dice.below(3)) } else { LogOp::Read(dice.below(3)) }
+    }
+    fn rets(op: &LogOp, values: u64) -> Vec<LogRet> {
+        match op {
+            LogOp::Append(_) => (0..values).map(LogRet::Offset).collect(),
+            LogOp::Read(_) => (0..3).map(LogRet::Value).chain([LogRet::End]).collect(),
+        }
+    }
+    Object { model: Log::new(), op, rets }
+}
+
+/// Two registers. A transaction has up to one read and two writes, in any order.
+pub fn multi_register() -> Object<MultiRegister> {
+    fn op(dice: &mut Dice, _: u64, new: u64) -> Vec<Access> {
+        let mut op: Vec<_> =
+            (0..dice.below(3)).map(|_| Access::Write(dice.below(2), new)).collect();
+        op.dedup();
+        op.insert(dice.below(op.len() as u64 + 1) as usize, Access::Read(dice.below(2)));
+        op
+    }
+    let rets = |op: &Vec<Access>, values: u64| -> Vec<Accessed> {
+        let read = |value| op.iter().map(move |it| matches!(it, Access::Read(_)).then_some(value));
+        (0..=values).map(|value| read(value).collect()).collect()
+    };
+    Object { model: MultiRegister([(0, 0), (1, 0)].into()), op, rets }
 }
 
 /// Owners that are the clients, or a few more.

@@ -13,6 +13,8 @@ fn every_model() {
     both("r/w register", &objects::plain_register());
     both("queue", &objects::queue());
     both("stack", &objects::stack());
+    both("log", &objects::log());
+    both("multi-register", &objects::multi_register());
     both("mutex", &objects::mutex());
     both("fenced mutex", &objects::fenced_mutex());
     both("set", &objects::set());

@@ -105,6 +105,21 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         None
     }
 
+    /// Returns a strict-serializable order of the transactions, if one is found in linear time.
+    pub(crate) fn linearization(&self) -> Option<Vec<u32>> {
+        if !self.facts.flaws.is_empty() || self.facts.ambiguous > 0 {
+            return None;
+        }
+        let (_, order) = self.quick_order(Level::STRICT_SERIALIZABLE)?;
+        Some(self.serial(order).collect())
+    }
+
+    /// Returns the transactions that took effect, from an order with one node for each.
+    fn serial(&self, order: &[u32]) -> impl Iterator<Item = u32> {
+        let took_effect = |node: &u32| self.facts.took_effect.get(*node as usize) == Some(&true);
+        order.iter().copied().filter(took_effect)
+    }
+
     /// Finds a violated guarantee, which rules out [`SESSION_SNAPSHOT`].
     fn broken_guarantee(&self) -> Option<Witness> {
         // An internal anomaly breaks a guarantee, but repeatable read allows it.
@@ -126,10 +141,8 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         if self.shape(found).split == self.shape(level).split {
             return self.certificate(level, order);
         }
-        let txns =
-            order.iter().filter(|node| self.facts.took_effect.get(**node as usize) == Some(&true));
-        let moments = txns.flat_map(|txn| [(*txn, Moment::Start), (*txn, Moment::Commit)]);
-        Certificate::Snapshots(moments.collect())
+        let moments = |txn| [(txn, Moment::Start), (txn, Moment::Commit)];
+        Certificate::Snapshots(self.serial(order).flat_map(moments).collect())
     }
 
     /// Runs the searches that take linear time.
