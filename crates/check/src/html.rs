@@ -1,7 +1,7 @@
 //! Collects the data for the HTML page of a recorded history: its events, and the evidence of a
 //! violation.
 
-use crate::Checked;
+use crate::plan::Checked;
 use crate::recorded::{Evidence, Opinion, Shown};
 use checkers::isolation::{Level, Standing, Witness};
 use checkers::{Explanation, Told, Verdict};
@@ -21,7 +21,7 @@ const QUERIES: [&str; 4] = ["read", "txn", "dequeue", "get"];
 const WITNESSES: usize = 3;
 
 /// Returns the page's data, in the format that the `page` crate reads.
-pub(super) fn data(checked: &Checked<'_>, opinion: &Opinion, command: &str, text: &str) -> Value {
+pub(super) fn data(checked: &Checked, opinion: &Opinion, command: &str, text: &str) -> Value {
     let (verdict, message) = match &opinion.verdict {
         Verdict::Holds => ("holds", format!("no violation of {}", checked.against)),
         Verdict::Unknown(why) => ("unknown", why.clone()),
@@ -35,17 +35,17 @@ pub(super) fn data(checked: &Checked<'_>, opinion: &Opinion, command: &str, text
     });
     let Opinion { operations, unknown, .. } = opinion;
     let size = format!("{operations} ({unknown} with unknown outcome)");
+    let mut facts = vec![("operations", size), ("checked with", checked.against.clone())];
+    facts.extend(checked.assumptions.iter().map(|assumption| ("assumed", assumption.clone())));
+    facts.extend(checked.ignored.iter().map(|flag| ("ignored", (*flag).to_owned())));
+    facts.push(("method", opinion.method.clone()));
     json!({
         "kind": "history",
         "title": checked.file,
         "verdict": verdict,
         "message": message,
         "command": command,
-        "facts": [
-            ["operations", size],
-            ["checked with", checked.against.clone()],
-            ["method", opinion.method.clone()],
-        ],
+        "facts": facts,
         "names": timeline.names,
         "servers": 0,
         "events": timeline.events,

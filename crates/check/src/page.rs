@@ -1,6 +1,6 @@
 //! Prints the verdict on a history, as text or JSON. Operations are named by their line numbers.
 
-use super::Checked;
+use crate::plan::Checked;
 use crate::recorded::{Evidence, Opinion, Shown};
 use checkers::isolation::{Level, Standing, Witness};
 use checkers::{Anomaly, Explanation, Told, Verdict};
@@ -16,8 +16,8 @@ const OPERATIONS: usize = 16;
 const WITNESSES: usize = 3;
 
 /// Formats the text report: the verdict, its evidence and the method.
-pub(super) fn page(checked: &Checked<'_>, opinion: &Opinion) -> String {
-    let Checked { file, format, sniffed, against, .. } = checked;
+pub(super) fn page(checked: &Checked, opinion: &Opinion) -> String {
+    let Checked { file, format, sniffed, against, assumptions, ignored, .. } = checked;
     let Opinion { verdict, method, operations, unknown, constrained, evidence } = opinion;
     let mut text = match (verdict, evidence) {
         (Verdict::Violated(anomaly), Some(evidence)) => {
@@ -34,33 +34,58 @@ pub(super) fn page(checked: &Checked<'_>, opinion: &Opinion) -> String {
         }
         _ => format!("{file}   {verdict}\n"),
     };
-    let found = if *sniffed { " (found by its content)" } else { "" };
+    let found = if *sniffed { " (detected)" } else { "" };
     let plural = |count: &usize| if *count == 1 { "" } else { "s" };
     let (s, of_answers) = (plural(operations), plural(constrained));
     text.push_str(&format!(
         "  read     {operations} operation{s}, {unknown} of unknown outcome, {constrained} \
-         answer{of_answers} that could have been wrong\n"
+         result{of_answers} that could have been wrong\n"
     ));
     text.push_str(&format!("  as       --format {}{found} {against}\n", format.name()));
+    for assumption in assumptions {
+        text.push_str(&format!("  assumed  {assumption}\n"));
+    }
+    for flag in ignored {
+        text.push_str(&format!("  ignored  {flag}, which does not apply to {against}\n"));
+    }
     text.push_str(&format!("  method   {method}\n"));
     if matches!(verdict, Verdict::Unknown(reason) if reason.contains("ended at its bound")) {
-        text.push_str(
-            "  try      fewer clients at a time, values that are written once, more keys;\n",
-        );
+        text.push_str("  try      fewer concurrent clients, unique values or more keys;\n");
         text.push_str("           or a longer search: --steps N, --memory MIB\n");
     }
     text
+}
+
+/// Formats the report of a check that was stopped, as text or JSON.
+pub(super) fn unchecked(file: &str, reason: &str, as_json: bool) -> String {
+    if !as_json {
+        return format!("{file}   UNKNOWN   {reason}\n");
+    }
+    let (version, verdict) = (JSON_VERSION, "unknown");
+    let report = json!({
+        "version": version, "kind": "check", "file": file, "verdict": verdict, "reason": reason,
+    });
+    format!("{report}\n")
 }
 
 /// Formats an operation with its line numbers.
 fn told(told: &Told, evidence: &Evidence) -> String {
     let Told { op, ret, actor, invoked, completed, .. } = told;
     let answer = match (ret, completed) {
-        (Some(ret), Some(_)) => format!("-> {ret}"),
+        (Some(ret), Some(_)) => format!("-> {}", shortened(ret)),
         _ => "-> unknown".to_owned(),
     };
     let lines = lines(evidence.line(*invoked), completed.map(|event| evidence.line(event)));
-    format!("{lines:<16} {actor:<10}  {op} {answer}")
+    format!("{lines:<16} {actor:<10}  {} {answer}", shortened(op))
+}
+
+/// Cuts a long value, such as a read of a large set. JSON has all of it.
+fn shortened(value: &str) -> String {
+    const SHOWN: usize = 200;
+    match value.char_indices().nth(SHOWN) {
+        Some((end, _)) => format!("{}…", &value[..end]),
+        None => value.to_owned(),
+    }
 }
 
 fn lines(begin: u32, end: Option<u32>) -> String {
@@ -99,7 +124,7 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
     }
     // The prefix counts events: the next one is the culprit's completion.
     let end = evidence.line(*prefix as u32);
-    text.push_str(&format!("  Before line {end} the history is right.\n"));
+    text.push_str(&format!("  The history is valid before line {end}.\n"));
     // A core that has only the culprit adds nothing.
     if let [_, _, ..] = core.as_slice() {
         if *core_from > 0 {
@@ -163,7 +188,7 @@ fn levels(levels: &[Level]) -> String {
 }
 
 /// Returns the report as JSON.
-pub(super) fn json(checked: &Checked<'_>, opinion: &Opinion) -> Value {
+pub(super) fn json(checked: &Checked, opinion: &Opinion) -> Value {
     let (verdict, reason, anomaly) = match &opinion.verdict {
         Verdict::Holds => ("holds", None, None),
         Verdict::Unknown(reason) => ("unknown", Some(reason), None),
@@ -180,6 +205,8 @@ pub(super) fn json(checked: &Checked<'_>, opinion: &Opinion) -> Value {
         "signature": anomaly.map(Anomaly::signature),
         "message": anomaly.map(|anomaly| &anomaly.message),
         "method": opinion.method,
+        "assumptions": checked.assumptions,
+        "ignored": checked.ignored,
         "operations": opinion.operations,
         "unknown_outcomes": opinion.unknown,
         "constrained": opinion.constrained,

@@ -19,33 +19,37 @@
 
 mod any;
 mod counters;
+mod doubts;
+mod judges;
 mod linearized;
 mod locks;
+mod maelstrom;
+mod members;
 mod names;
+mod normalize;
+mod parse;
 mod queues;
 mod registers;
 mod rules;
 mod sessions;
 mod sets;
-mod settle;
 mod source;
+mod symbolic;
 mod transactions;
+mod unnamed;
 mod workloads;
 
-use checkers::conservation::{Bank, counter};
-use checkers::delivery::{TotalQueue, causal_reverse};
-use checkers::isolation::{Guarantee, Level, Standing, Witness, long_fork};
-use checkers::models::{Counter, FencedMutex, FetchAndAdd, KeyValue, Log, Mutex};
-use checkers::models::{Queue, ReentrantMutex, Register, Stack, UnownedMutex};
-use checkers::{Explanation, Options, Verdict, delivery};
-use history::recorded::{Format, Misread, Problem, Recorded, read};
+pub use judges::{CHECKERS, MODELS, TXNS, checker, model, txn};
+
+use checkers::conservation::Bank;
+use checkers::isolation::{Criterion, Guarantee, Level, Standing, Witness};
+use checkers::{Explanation, Options, Verdict};
+use history::recorded::{Assumptions, Format, Kind, Misread, Problem, Recorded, read};
 use history::value::{Scalar, Value};
 use history::{Answer, History, Outcome, What};
-use linearized::object;
-use rules::{banks, rule};
-use source::{Lines, Source};
+use source::Lines;
 use std::borrow::Cow;
-use std::cell::Cell;
+pub(crate) use {counters::bank as check_bank, source::Source};
 
 /// A recording tool's conventions for what its histories leave implicit.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,15 +64,10 @@ pub struct Dialect {
 }
 
 impl Dialect {
-    /// Returns the conventions of the tools that write `format`. Registers start as nil, as in
-    /// Jepsen. In Jepsen's logs, `nil` means that a key is absent. Elsewhere, as in Knossos' files,
-    /// a read of `nil` has an unknown result.
-    pub fn of(format: Format) -> Self {
-        Self {
-            initial: Scalar::Nil,
-            nil_is_absent: format == Format::JepsenLog,
-            refusal_observes: false,
-        }
+    /// Returns Knossos' conventions: registers start as nil, and a read of nil has an unknown
+    /// result. They are the same for every format, so that the files of one run get one verdict.
+    pub fn of(_format: Format) -> Self {
+        Self { initial: Scalar::Nil, nil_is_absent: false, refusal_observes: false }
     }
 }
 
@@ -118,6 +117,15 @@ pub trait Recording: Sized {
 
     /// Whether `:ok` repeats the whole request as a list, so that the invocation may be empty.
     const RETOLD: bool = false;
+
+    /// Whether `:ok` repeats the argument, so that it can supply one that the invocation lacks.
+    const ECHOES: bool = true;
+
+    /// What a result of nil stands for, such as "the empty set", if the report should say so.
+    const NIL: &'static str = "";
+
+    /// What to append to the report of results that were skipped because they are nil.
+    const NIL_HINT: &'static str = "";
 
     /// Returns whether this line's pair is a `[key value]`, as in Jepsen's independent tests.
     /// Returns `false` if there is only one object, or if a pair would be ambiguous.
@@ -299,162 +307,24 @@ impl Judge {
     ) -> Result<Opinion, Misread> {
         noted(Lines::Text(format, text.into()), |source| (self.judge)(terms, source))
     }
-}
 
-/// The models for `--model`, which checks linearizability.
-pub static MODELS: &[Judge] = &[
-    Judge {
-        name: "cas-register",
-        about: "read, write, cas: a register with compare-and-set",
-        judge: |terms, lines| object(terms, lines, |_| Register(terms.dialect.initial.clone())),
-    },
-    Judge {
-        name: "multi-register",
-        about: "txn of [:read k v] and [:write k v]: registers that are used together",
-        judge: |terms, lines| object(terms, lines, |asked| registers::all(asked, &terms.dialect)),
-    },
-    Judge {
-        name: "kv",
-        about: "get, put, append: strings under keys",
-        judge: |terms, lines| object(terms, lines, |_| KeyValue),
-    },
-    Judge {
-        name: "counter",
-        about: "add, read: a total",
-        judge: |terms, lines| object(terms, lines, |_| Counter(terms.number())),
-    },
-    Judge {
-        name: "fetch-and-add",
-        about: "fetch-and-add, read: a counter whose additions return the previous total",
-        judge: |terms, lines| object(terms, lines, |_| FetchAndAdd(terms.number())),
-    },
-    Judge {
-        name: "mutex",
-        about: "acquire, release: a lock that anybody may release",
-        judge: |terms, lines| object(terms, lines, |_| UnownedMutex),
-    },
-    Judge {
-        name: "owner-mutex",
-        about: "acquire, release: a lock that only its holder may release",
-        judge: |terms, lines| object(terms, lines, |_| Mutex),
-    },
-    Judge {
-        name: "reentrant-mutex",
-        about: "acquire, release: a lock that its holder may acquire twice",
-        judge: |terms, lines| object(terms, lines, |_| ReentrantMutex::default()),
-    },
-    Judge {
-        name: "fenced-mutex",
-        about: "acquire, release, with a fence: a lock whose grants have growing numbers",
-        judge: |terms, lines| object(terms, lines, |_| FencedMutex),
-    },
-    Judge {
-        name: "reentrant-fenced-mutex",
-        about: "acquire, with or without a fence, release: a reentrant lock with fences",
-        judge: locks::reentrant_fenced,
-    },
-    Judge { name: "set", about: "add, remove, contains, read: a set", judge: sets::judge_lines },
-    Judge {
-        name: "queue",
-        about: "enqueue, dequeue (enq, deq; add, remove): first in, first out",
-        judge: |terms, lines| object(terms, lines, |_| Queue::<Scalar>::new()),
-    },
-    Judge {
-        name: "stack",
-        about: "push, pop: last in, first out",
-        judge: |terms, lines| object(terms, lines, |_| Stack::<Scalar>::new()),
-    },
-    Judge {
-        name: "log",
-        about: "append, read of an offset: values in the order of their offsets",
-        judge: |terms, lines| object(terms, lines, |_| Log::<Scalar>::new()),
-    },
-];
+    /// Checks a source, which collects the assumptions.
+    pub(crate) fn run(&self, terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+        (self.judge)(terms, source)
+    }
 
-/// The workload checkers for `--checker`. Each checks only its own invariant.
-pub static CHECKERS: &[Judge] = &[
-    Judge {
-        name: "bank",
-        about: "transfer, read: every read of all accounts sees the same sum, none below 0",
-        judge: |terms, lines| banks(terms, lines, &Bank::default(), &[]),
-    },
-    Judge {
-        name: "counter",
-        about: "add, read: a read lies between what must have been added and what may",
-        judge: |terms, lines| {
-            rule(terms, lines, "conservation", |history| counter(terms.number(), history))
-        },
-    },
-    Judge {
-        name: "set",
-        about: "add, read: what was added is in the last read, and nothing else",
-        judge: |terms, lines| {
-            rule(terms, lines, "delivery", |set| delivery::Set::default().check::<Scalar>(set))
-        },
-    },
-    Judge {
-        name: "set-full",
-        about: "add, read: the same, and what became of each element",
-        judge: workloads::set_full,
-    },
-    Judge {
-        name: "total-queue",
-        about: "enqueue, dequeue, drain: what goes in comes out, in whatever order",
-        judge: |terms, lines| {
-            let check = |queue: &History<_, _>| TotalQueue::default().check::<Scalar>(queue);
-            rule(terms, lines, "delivery", check)
-        },
-    },
-    Judge {
-        name: "unique-ids",
-        about: "generate, or whatever answers with an identifier: none is given twice",
-        judge: workloads::identifiers,
-    },
-    Judge {
-        name: "monotonic",
-        about: "add, read of rows: values grow with the times that a database gives them",
-        judge: workloads::growing,
-    },
-    Judge {
-        name: "causal-reverse",
-        about: "write, read: a read that sees a write sees all writes that ended before that one \
-             began",
-        judge: |terms, lines| rule(terms, lines, "delivery", causal_reverse::<Scalar>),
-    },
-    Judge {
-        name: "long-fork",
-        about: "txn, read of [:r k v]: no two readers see two writes in different orders",
-        judge: |terms, lines| rule(terms, lines, "long fork", long_fork),
-    },
-];
-
-/// The kinds of transactions for `--txn`. They are checked against [`Terms::level`].
-pub static TXNS: &[Judge] = &[
-    Judge {
-        name: "list-append",
-        about: "[:append k v], [:r k vs]: lists, each of whose values is appended once",
-        judge: |terms, lines| transactions::lists(terms, lines),
-    },
-    Judge {
-        name: "rw-register",
-        about: "[:w k v], [:r k v]: registers, each of whose values is written once",
-        judge: |terms, lines| transactions::registers(terms, lines),
-    },
-];
-
-/// Looks up a kind of transactions by name.
-pub fn txn(name: &str) -> Option<&'static Judge> {
-    TXNS.iter().find(|txn| txn.name == name)
-}
-
-/// Looks up a model by name.
-pub fn model(name: &str) -> Option<&'static Judge> {
-    MODELS.iter().find(|model| model.name == name)
-}
-
-/// Looks up a workload checker by name.
-pub fn checker(name: &str) -> Option<&'static Judge> {
-    CHECKERS.iter().find(|checker| checker.name == name)
+    /// Checks transactions of this kind against any criterion.
+    pub(crate) fn isolation(
+        &self,
+        criterion: Criterion,
+        initial: &Scalar,
+        source: Source<'_>,
+    ) -> Result<Opinion, Misread> {
+        match self.name {
+            "list-append" => transactions::lists(criterion, source),
+            _ => transactions::registers(criterion, initial, source),
+        }
+    }
 }
 
 /// The number of lines that [`readers`] examines.
@@ -467,9 +337,12 @@ pub fn readers(format: Format, text: &str) -> Vec<String> {
     terms.options.budget.steps = Some(0);
     let all = [("--model", MODELS), ("--txn", TXNS), ("--checker", CHECKERS)];
     let all = all.into_iter().flat_map(|(flag, judges)| judges.iter().map(move |it| (flag, it)));
-    let lines = || Box::new(read(format, text).take(FIRST_LINES));
-    let mut readers: Vec<_> =
-        all.filter(|(_, judge)| judge.judge(&terms, lines()).is_ok()).collect();
+    let lines: Vec<_> = read(format, text).take(FIRST_LINES).map_while(Result::ok).collect();
+    let fits = |judge: &Judge| {
+        let opinion = judge.judge(&terms, Box::new(lines.iter().cloned().map(Ok)));
+        opinion.is_ok() && !lines.is_empty()
+    };
+    let mut readers: Vec<_> = all.filter(|(_, judge)| fits(judge)).collect();
     if readers.len() > 1 {
         // `unique-ids` accepts any result, so it would always match.
         readers.retain(|(_, judge)| judge.name != "unique-ids");
@@ -490,7 +363,7 @@ pub fn bank<'a>(
     format: Format,
     text: impl Into<Cow<'a, str>>,
 ) -> Result<Opinion, Misread> {
-    noted(Lines::Text(format, text.into()), |source| banks(terms, source, bank, accounts))
+    noted(Lines::Text(format, text.into()), |source| counters::bank(terms, source, bank, accounts))
 }
 
 /// Checks list or register transactions against a guarantee that is weaker than an isolation level.
@@ -504,21 +377,21 @@ pub fn guarantee<'a>(
     format: Format,
     text: impl Into<Cow<'a, str>>,
 ) -> Result<Opinion, Misread> {
-    let lists = txn.name == "list-append";
-    let judge = |source: Source<'_>| transactions::guaranteed(lists, guarantee, source);
+    let criterion = Criterion::Guarantee(guarantee);
+    let judge = |source: Source<'_>| txn.isolation(criterion, &Scalar::Nil, source);
     noted(Lines::Text(format, text.into()), judge)
 }
 
-/// Runs `judge`, and appends any note on how the lines were interpreted to the result's method.
+/// Runs `judge`, and appends its assumptions to the result's method.
 fn noted(
     lines: Lines<'_>,
     judge: impl FnOnce(Source<'_>) -> Result<Opinion, Misread>,
 ) -> Result<Opinion, Misread> {
-    let note = Cell::new(None);
-    let mut opinion = judge(Source { lines, note: &note })?;
-    if let Some(note) = note.get() {
+    let assumptions = Assumptions::default();
+    let mut opinion = judge(Source { lines, assumptions: assumptions.clone() })?;
+    for note in assumptions.take() {
         opinion.method.push_str("; ");
-        opinion.method.push_str(note);
+        opinion.method.push_str(&note);
     }
     Ok(opinion)
 }
@@ -538,20 +411,20 @@ fn tally<Op, Ret>(
         }
     }
     let verdict = Verdict::Unknown(match operations {
-        0 => "the history is empty: it has no operation".to_owned(),
+        0 => "the history is empty".to_owned(),
         _ => format!(
-            "nothing in this history can be wrong: of its {operations} operations none completed \
-             with an answer that depends on another"
+            "nothing in this history can be wrong: of its {operations} operations, none returned a \
+             result that depends on another"
         ),
     });
     let method = "counting what could be wrong".to_owned();
     Opinion { verdict, method, operations, unknown, constrained, evidence: None }
 }
 
-/// Parses a value that is not a collection.
-fn scalar(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Scalar, Problem> {
-    let expected = "a single value, not a collection";
-    value.scalar().ok_or_else(|| Problem::shape(recorded, expected))
+/// Returns whether a completion says that nothing happened: `:fail`, or `:ok` with `false`.
+fn declined(recorded: &Recorded<'_>, value: &Value<'_>, argument: Option<&Scalar>) -> bool {
+    recorded.kind == Kind::Fail
+        || *value == Value::Bool(false) && !matches!(argument, Some(Scalar::Bool(_)))
 }
 
 /// Parses an integer.

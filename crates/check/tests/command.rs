@@ -156,7 +156,7 @@ fn usage() {
         ("overwritten.edn --model mutex --isolation serializable", &["--txn"]),
         ("overwritten.edn --model mutex --checker bank", &["cannot be used with"]),
         ("overwritten.edn --model mutex --format ednn", &["\"edn\"", "porcupine-kv"]),
-        ("overwritten.edn --model cas-register --initial [1]", &["one value, such as 0"]),
+        ("overwritten.edn --model cas-register --initial [1", &["one value, such as 0"]),
         ("--model mutex", &["FILE", "Usage"]),
     ] {
         let said = check(&arguments.replace("overwritten.edn", &own("overwritten.edn")), 64);
@@ -177,7 +177,7 @@ fn bad_histories() {
         (OK.to_owned(), "", "line 1: process 0 ends an operation, expected its invocation"),
         (WRITE.repeat(2), "", "line 2: process 0 begins an operation, but the one of line 1"),
         (WRITE.replace("write", "wrote"), "", "line 1: :f \"wrote\": expected read, write or"),
-        (WRITE.replace('4', "[[1] 2]"), "", "line 1: write of [[1] 2]: expected a single value"),
+        (WRITE.replace("write", "cas"), "", "line 1: cas of 4: expected the value that is"),
         (WRITE.to_owned() + "{\"type\":\"ok\"}", "", "line 2: "),
         ([WRITE, &info, WRITE].concat(), "", "line 3: process 0 goes on"),
         (WRITE.to_owned() + &OK.replace("write", "read"), "", "line 2: process 0 ends read"),

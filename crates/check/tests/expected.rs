@@ -55,7 +55,7 @@ fn hold(folder: &Path) {
 }
 
 fn main() -> ExitCode {
-    let trials = ["histories", "found"].map(|name| {
+    let trials = ["histories", "found", "found-2"].map(|name| {
         let folder = shared().map(|shared| shared.join(name));
         let missing = folder.is_none();
         let run = || {

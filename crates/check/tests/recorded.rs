@@ -237,8 +237,8 @@ const ROWS: &[Row] = &[
             "1 ok dequeue 2",
         ],
         (
-            &["0 invoke dequeue", "0 ok dequeue"],
-            "line 2: dequeue of nil: expected what was taken, or empty",
+            &["0 invoke enqueue :empty"],
+            "line 1: enqueue of :empty: expected an element other than nil and empty",
         ),
     ),
     (
@@ -359,6 +359,74 @@ const ROWS: &[Row] = &[
         (&["0 invoke read 4"], "line 1: read of 4: expected a list of [:w k v] and [:r k v]"),
     ),
     (
+        CHECKERS,
+        "broadcast",
+        &["0 invoke broadcast 1", "0 ok broadcast 1", "1 invoke read", "1 ok read [1 1]"],
+        &["0 invoke broadcast 1", "0 ok broadcast 1", "1 invoke read", "1 ok read nil"],
+        (&["0 invoke read", "0 ok read 1"], "line 2: read of 1: expected a set or a list"),
+    ),
+    (
+        CHECKERS,
+        "g-set",
+        &[
+            "0 invoke add 1",
+            "0 ok add 1",
+            "1 invoke read",
+            "1 ok read []",
+            "1 invoke read",
+            "1 ok read [1]",
+        ],
+        &[
+            "0 invoke add 1",
+            "0 ok add 1",
+            "1 invoke read",
+            "1 ok read [1]",
+            "1 invoke read",
+            "1 ok read []",
+        ],
+        (&["0 invoke remove 1"], "line 1: :f \"remove\": expected add or read"),
+    ),
+    (
+        CHECKERS,
+        "g-counter",
+        &[
+            "0 invoke add 2",
+            "0 ok add 2",
+            "1 invoke read",
+            "1 ok read 0",
+            "1 invoke final-read",
+            "1 ok final-read 2",
+        ],
+        &["0 invoke add 2", "0 ok add 2", "1 invoke final-read", "1 ok final-read 0"],
+        (&["0 invoke add 1.5"], "line 1: add of 1.5: expected an integer"),
+    ),
+    (
+        CHECKERS,
+        "pn-counter",
+        &[
+            "0 invoke add -2",
+            "2 invoke add 5",
+            "2 info add 5",
+            "1 invoke final-read",
+            "1 ok final-read 3",
+        ],
+        &[
+            "0 invoke add -2",
+            "2 invoke add 5",
+            "2 info add 5",
+            "1 invoke final-read",
+            "1 ok final-read 1",
+        ],
+        (&["0 invoke decrement 1"], "line 1: :f \"decrement\": expected add or read"),
+    ),
+    (
+        CHECKERS,
+        "echo",
+        &["0 invoke echo \"a\"", "0 ok echo {:type \"echo_ok\", :echo \"a\"}"],
+        &["0 invoke echo \"a\"", "0 ok echo {:type \"echo_ok\", :echo \"b\"}"],
+        (&["0 invoke read"], "line 1: :f \"read\": expected echo"),
+    ),
+    (
         TXNS,
         "list-append",
         &[
@@ -471,9 +539,9 @@ fn objects_of_many_keys_are_told_apart() {
     assert!(verdict(&(written + &operation("read", ":z", "nil", "1"))).is_violated());
 }
 
-/// The same lines mean one thing in etcd's logs and another in Knossos' files.
+/// Logs follow Knossos' conventions too, unless the terms say otherwise.
 #[test]
-fn dialects_differ() {
+fn the_dialect_decides_what_nil_and_failures_mean() {
     let register = named(MODELS, "cas-register");
     let log = |text: &str| {
         let opinion = register.judge(&Terms::of(Format::JepsenLog), read(Format::JepsenLog, text));
@@ -481,9 +549,8 @@ fn dialects_differ() {
     };
     let line = |rest: &str| format!("INFO  jepsen.util - 0\t{rest}\n");
     let read_nil = line(":invoke\t:read\tnil") + &line(":ok\t:read\tnil");
-    assert_eq!(log(&read_nil), Verdict::Holds, "absent, as it was at first");
     let write = line(":invoke\t:write\t4") + &line(":ok\t:write\t4");
-    assert!(log(&(write.clone() + &read_nil)).is_violated(), "it was written");
+    assert_eq!(log(&(write.clone() + &read_nil)), Verdict::Holds, "nil is no observation");
     let refused = line(":invoke\t:cas\t[4 2]") + &line(":fail\t:cas\t[4 2]");
     assert_eq!(log(&(write.clone() + &refused)), Verdict::Holds, "nobody knows why it failed");
     let why = refused.trim_end().to_owned() + "\t:precondition-failed\n";

@@ -1,11 +1,11 @@
 //! One type for all models, so that the checking code is compiled only once.
 
 use super::Recording;
-use super::source::Of;
+use super::members::Members;
+use super::parse::Of;
+use super::symbolic::Open;
 use checkers::models::UnownedMutex;
-use checkers::models::{
-    Counter, FencedMutex, FetchAndAdd, KeyValue, ListedSet, Log, MultiRegister,
-};
+use checkers::models::{Counter, FencedMutex, FetchAndAdd, KeyValue, Log, MultiRegister};
 use checkers::models::{Mutex, Queue, ReentrantFencedMutex, ReentrantMutex, Register, Set, Stack};
 use checkers::{Decision, Model};
 use history::value::Scalar;
@@ -171,10 +171,18 @@ models! {
     FencedMutex(FencedMutex),
     ReentrantFencedMutex(ReentrantFencedMutex),
     Set(Set<Scalar>),
-    ListedSet(ListedSet<Scalar>),
+    Members(Members),
     Queue(Queue<Scalar>),
     Stack(Stack<Scalar>),
     Log(Log<Scalar>),
+    OpenRegister(Open<Register<Scalar>>),
+    OpenMultiRegister(Open<MultiRegister<Scalar, Scalar>>),
+    OpenKeyValue(Open<KeyValue>),
+    OpenCounter(Open<Counter>),
+    OpenFetchAndAdd(Open<FetchAndAdd>),
+    OpenQueue(Open<Queue<Scalar>>),
+    OpenStack(Open<Stack<Scalar>>),
+    OpenLog(Open<Log<Scalar>>),
 }
 
 /// The reason why a downcast cannot fail.

@@ -1,26 +1,109 @@
 //! Parses the operations of counters and bank accounts.
 
-use super::{Dialect, Recording, int};
-use checkers::conservation::{BankOp, BankRet};
+use super::parse::{Parsed, Reading, parse};
+use super::rules::{checked, each, rule_parsed};
+use super::source::Source;
+use super::unnamed::{Unnamed, insert};
+use super::{Dialect, Opinion, Recording, Terms, int};
+use checkers::Verdict;
+use checkers::conservation::{Bank, BankOp, BankRet, counter_citing};
 use checkers::models::{CounterOp, CounterRet, FetchAndAddOp, Fetched};
-use history::Answer;
-use history::recorded::{Kind, Problem, Recorded};
+use history::recorded::{Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
+use history::{Answer, What};
+use rustc_hash::FxHashSet;
+
+/// Checks that each read of a counter lies within its bounds.
+pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    let Parsed { told, unnamed, mut doubts } =
+        parse::<CounterOp>(&terms.dialect, source, Reading::WORKLOAD)?;
+    let stray = unnamed.iter().find(|one| one.object.is_none());
+    doubts.omitted = doubts.omitted.or(stray.map(Unnamed::describe));
+    // An unknown amount removes one bound. It is positive, unless the history has negative ones.
+    let subtracts = told.history.events.iter().any(
+        |event| matches!(&event.what, What::Invoke(of) if matches!(of.op, CounterOp::Add(..0))),
+    );
+    let mut seen = FxHashSet::default();
+    let amounts = unnamed.iter().map(|one| match !seen.insert(&one.object) && subtracts {
+        true => Some(CounterOp::Add(-i64::MAX)),
+        false => Some(CounterOp::Add(i64::MAX)),
+    });
+    let told = insert(told, &unnamed, amounts.collect());
+    Ok(each(told, &doubts, |told| {
+        let check = |told: &_| {
+            checked(told, "conservation", |history, cite| {
+                counter_citing(terms.number(), history, cite)
+            })
+        };
+        let opinion = check(told);
+        if !opinion.verdict.is_violated() || !subtracts || unnamed.is_empty() {
+            return opinion;
+        }
+        for event in &mut told.history.events {
+            if let What::Invoke(CounterOp::Add(amount)) = &mut event.what
+                && amount.unsigned_abs() == i64::MAX.unsigned_abs()
+            {
+                *amount = -*amount;
+            }
+        }
+        Some(check(told)).filter(|flipped| flipped.verdict.holds()).unwrap_or(opinion)
+    }))
+}
+
+/// Checks a bank's reads. If `accounts` is empty, the accounts are those that are read.
+pub(crate) fn bank(
+    terms: &Terms,
+    source: Source<'_>,
+    bank: &Bank,
+    accounts: &[Scalar],
+) -> Result<Opinion, Misread> {
+    if bank.total.is_none() {
+        source.assumptions.note("the total is that of the first read; --total sets it");
+    }
+    let accounts: Vec<Scalar> = accounts.iter().cloned().map(account).collect();
+    let mut parsed = parse::<BankOp<Scalar>>(&terms.dialect, source, Reading::WORKLOAD)?;
+    // The checker ignores transfers.
+    parsed.unnamed.clear();
+    Ok(rule_parsed(parsed, "conservation", |history, cite| {
+        let found = history.events.iter().any(
+            |event| matches!(&event.what, What::Ok(BankRet::Balances(all)) if !all.is_empty()),
+        );
+        let accounts = Some(&accounts[..]).filter(|accounts| !accounts.is_empty());
+        match bank.check_citing(accounts, history, cite) {
+            Verdict::Holds if !found && bank.total.is_none() => {
+                Verdict::Unknown("conservation: no read found an account".to_owned())
+            }
+            verdict => verdict,
+        }
+    }))
+}
+
+/// Returns the one spelling of an account's name, whether it is a keyword, a string or a number.
+fn account(name: Scalar) -> Scalar {
+    match name {
+        Scalar::Word(name) | Scalar::Text(name) => {
+            name.parse().map_or(Scalar::Text(name), Scalar::Int)
+        }
+        name => name,
+    }
+}
 
 impl Recording for CounterOp {
     type Ret = CounterRet;
+
+    const NIL: &'static str = "a total of 0";
 
     fn is_keyed(_: &Recorded<'_>) -> bool {
         true
     }
 
     fn takes_value(f: &str) -> bool {
-        f != "read"
+        !matches!(f, "read" | "final-read")
     }
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
-            "read" => Ok(Self::Read),
+            "read" | "final-read" => Ok(Self::Read),
             "add" => Ok(Self::Add(int(recorded, value)?)),
             _ => Err(Problem::function(recorded, "add or read")),
         }
@@ -34,8 +117,9 @@ impl Recording for CounterOp {
     ) -> Result<Answer<CounterRet>, Problem> {
         Ok(match (self, recorded.kind, value) {
             (_, Kind::Fail, _) => Answer::Fail,
+            (Self::Add(_), _, Value::Bool(false)) => Answer::Fail,
             (Self::Add(_), ..) => Answer::Ok(CounterRet::Done),
-            (Self::Read, _, Value::Nil) => Answer::Nothing,
+            (Self::Read, _, Value::Nil) => Answer::Ok(CounterRet::Total(0)),
             (Self::Read, ..) => Answer::Ok(CounterRet::Total(int(recorded, value)?)),
         })
     }
@@ -48,17 +132,20 @@ impl Recording for CounterOp {
 impl Recording for FetchAndAddOp {
     type Ret = Fetched;
 
+    const ECHOES: bool = false;
+    const NIL: &'static str = CounterOp::NIL;
+
     fn is_keyed(_: &Recorded<'_>) -> bool {
         true
     }
 
     fn takes_value(f: &str) -> bool {
-        f != "read"
+        !matches!(f, "read" | "final-read")
     }
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
-            "read" => Ok(Self::Read),
+            "read" | "final-read" => Ok(Self::Read),
             "fetch-and-add" | "add" => Ok(Self::FetchAndAdd(int(recorded, value)?)),
             _ => Err(Problem::function(recorded, "fetch-and-add or read")),
         }
@@ -72,6 +159,7 @@ impl Recording for FetchAndAddOp {
     ) -> Result<Answer<Fetched>, Problem> {
         Ok(match (recorded.kind, value) {
             (Kind::Fail, _) => Answer::Fail,
+            (_, Value::Nil) if *self == Self::Read => Answer::Ok(Fetched(0)),
             (_, Value::Nil) => Answer::Nothing,
             _ => Answer::Ok(Fetched(int(recorded, value)?)),
         })
@@ -79,26 +167,29 @@ impl Recording for FetchAndAddOp {
 }
 
 const TRANSFER: &str = "{:from a, :to b, :amount n}";
-const BALANCES: &str = "every account with its balance, {0 100, 1 20}";
+const BALANCES: &str = "every account with its balance, {0 100, 1 20} or [100 20]";
 
 impl Recording for BankOp<Scalar> {
     type Ret = BankRet<Scalar>;
 
-    fn is_keyed(_: &Recorded<'_>) -> bool {
-        true
+    const NIL: &'static str = "that there are no accounts";
+
+    /// A pair of numbers is two balances.
+    fn is_keyed(recorded: &Recorded<'_>) -> bool {
+        !matches!(recorded.value.pair(), Some((_, Value::Int(_))))
     }
 
     fn takes_value(f: &str) -> bool {
-        f != "read"
+        f == "transfer"
     }
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         let wrong = || Problem::shape(recorded, TRANSFER);
         match &*recorded.f {
-            "read" => Ok(Self::Read),
+            "read" | "final-read" => Ok(Self::Read),
             "transfer" => {
                 let of = |name| value.get(name).ok_or_else(wrong);
-                let account = |name| of(name)?.scalar().ok_or_else(wrong);
+                let account = |name| of(name).map(|name| account(name.canonical()));
                 let amount = of("amount")?.int().ok_or_else(wrong)?;
                 Ok(Self::Transfer { from: account("from")?, to: account("to")?, amount })
             }
@@ -113,22 +204,32 @@ impl Recording for BankOp<Scalar> {
         value: &Value<'_>,
     ) -> Result<Answer<BankRet<Scalar>>, Problem> {
         let wrong = || Problem::shape(recorded, BALANCES);
-        let balance = |(account, balance): &(Value<'_>, Value<'_>)| -> Result<_, Problem> {
-            let account = account.scalar().ok_or_else(wrong)?;
-            match balance {
-                Value::Nil => Ok((account, None)),
-                balance => Ok((account, Some(balance.int().ok_or_else(wrong)?))),
-            }
+        let balance = |name: Scalar, balance: &Value<'_>| match balance {
+            Value::Nil => Ok((account(name), None)),
+            balance => Ok((account(name), Some(balance.int().ok_or_else(wrong)?))),
         };
-        Ok(match (self, recorded.kind, value) {
-            (_, Kind::Fail, _) => Answer::Fail,
-            (Self::Transfer { .. }, ..) => Answer::Ok(BankRet::Done),
-            (Self::Read, _, Value::Nil) => Answer::Nothing,
+        let balances: Result<Vec<_>, Problem> = match (self, recorded.kind, value) {
+            (_, Kind::Fail, _) => return Ok(Answer::Fail),
+            (Self::Transfer { .. }, ..) => return Ok(Answer::Ok(BankRet::Done)),
+            (Self::Read, _, Value::Nil) => Ok(Vec::new()),
             (Self::Read, _, Value::Map(all)) => {
-                Answer::Ok(BankRet::Balances(all.iter().map(balance).collect::<Result<_, _>>()?))
+                all.iter().map(|(name, amount)| balance(name.canonical(), amount)).collect()
             }
-            (Self::Read, ..) => return Err(wrong()),
-        })
+            (Self::Read, _, Value::List(all)) => {
+                let row = |(index, row): (i64, &Value<'_>)| match row.pair() {
+                    Some((name, amount)) => balance(name.canonical(), amount),
+                    None => balance(index.into(), row),
+                };
+                (0..).zip(all).map(row).collect()
+            }
+            (Self::Read, ..) => Err(wrong()),
+        };
+        let balances = balances?;
+        let mut names = FxHashSet::default();
+        if !balances.iter().all(|(name, _)| names.insert(name)) {
+            return Err(Problem::shape(recorded, "each account once"));
+        }
+        Ok(Answer::Ok(BankRet::Balances(balances)))
     }
 
     fn constrained_by(&self, _: &BankRet<Scalar>) -> bool {

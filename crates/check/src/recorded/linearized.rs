@@ -1,9 +1,13 @@
 //! Checks a history against a model, and reports the verdict and how far the check got.
 
 use super::any::{AnyModel, AnyOp, AnyRet, Known, Sayings};
-use super::source::{Of, Source, told};
+use super::doubts::{across_ties, unless};
+use super::parse::{Doubts, Of, Parsed, Reading, parse};
+use super::source::Source;
+use super::symbolic::{Arg, Open, Symbolic};
+use super::unnamed::{Unnamed, assign, insert};
 use super::{Evidence, Opinion, Recording, Shown, Terms, tally};
-use checkers::{Method, Options, PartReport, Report, Verdict, check};
+use checkers::{Method, Model, Options, PartReport, Report, Verdict, check};
 use history::recorded::Misread;
 use history::value::Scalar;
 use history::{History, Outcome, Told, What};
@@ -12,32 +16,112 @@ use std::collections::BTreeMap;
 /// A type-erased history of the objects of one model.
 type Asked = History<Of<AnyOp>, AnyRet>;
 
-/// Checks lines against a model, which `begin` builds from the parsed history.
+/// Checks lines against a model whose operations have no arguments to leave out.
 pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     terms: &Terms,
     source: Source<'_>,
-    begin: impl FnOnce(&History<Of<M::Op>, M::Ret>) -> M,
+    model: M,
 ) -> Result<Opinion, Misread> {
-    let told = told::<M::Op>(&terms.dialect, source, true)?;
-    Ok(objects(terms, begin(&told.history), told, Sayings::of::<M>()))
+    let Parsed { told, doubts, .. } = parse::<M::Op>(&terms.dialect, source, Reading::MODEL)?;
+    Ok(objects(terms, model, told, &doubts, Sayings::of::<M>()))
 }
 
-/// Like [`object`], for a history that is already parsed.
+/// Checks lines against a model with symbolic semantics.
+pub(super) fn open<M>(terms: &Terms, source: Source<'_>, model: M) -> Result<Opinion, Misread>
+where
+    M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
+    Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
+{
+    Ok(open_parsed(terms, model, parse(&terms.dialect, source, Reading::MODEL)?))
+}
+
+/// Like [`open`], for a history that is already parsed.
+pub(super) fn open_parsed<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Opinion
+where
+    M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
+    Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
+{
+    let exact =
+        |told, doubts: &Doubts| objects(terms, model.clone(), told, doubts, Sayings::of::<M>());
+    with_unnamed(terms, parsed, exact, |parsed| symbolically(terms, model.clone(), parsed))
+}
+
+/// Checks a history that may have unnamed operations. `exact` gets it with the likeliest arguments
+/// filled in, which lets the fast algorithms prove that it holds. If it does not, `symbolic`
+/// considers all arguments.
+pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
+    terms: &Terms,
+    mut parsed: Parsed<Op, Op::Ret>,
+    exact: impl FnOnce(Told<Of<Op>, Op::Ret>, &Doubts) -> Opinion,
+    symbolic: impl FnOnce(Parsed<Op, Op::Ret>) -> Opinion,
+) -> Opinion {
+    if parsed.unnamed.is_empty() {
+        return exact(parsed.told, &parsed.doubts);
+    }
+    let stray = parsed.unnamed.iter().find(|one| one.object.is_none());
+    parsed.doubts.omitted = stray.map(Unnamed::describe);
+    let all = tally(&parsed.told.history, |_, _| false);
+    let count = parsed.unnamed.len();
+    let assignment = assign(&parsed.told.history, &parsed.unnamed, Some(&terms.dialect.initial));
+    let likeliest = insert(parsed.told.clone(), &parsed.unnamed, assignment.operations);
+    let first = exact(likeliest, &parsed.doubts);
+    let opinion = match (!first.verdict.holds()).then(|| symbolic(parsed)) {
+        Some(second) if !matches!(second.verdict, Verdict::Unknown(_)) => second,
+        Some(second) if !assignment.insufficient => second,
+        _ => first,
+    };
+    Opinion { operations: all.operations + count, unknown: all.unknown + count, ..opinion }
+}
+
+/// Checks a history against a model's symbolic semantics.
+pub(super) fn symbolically<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Opinion
+where
+    M: Model<Op: Recording<Ret = M::Ret>> + Symbolic,
+    Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
+{
+    let Parsed { told: Told { history, lines }, unnamed, doubts } = parsed;
+    let history = history.map(|Of { object, op }| Of { object, op: Arg::Known(op) }, |ret| ret);
+    let placeholder = |one: &Unnamed| one.with(&Scalar::Int(0)).or_else(M::any_operation);
+    let operations = unnamed.iter().map(|one| placeholder(one).map(Arg::Unknown)).collect();
+    let told = insert(Told { history, lines }, &unnamed, operations);
+    let constrained_by = |op: &AnyOp, ret: &AnyRet| {
+        let typed = Open::<M>::asked(op).zip(Open::<M>::answered(ret));
+        typed.is_some_and(|(op, ret)| op.op().constrained_by(ret))
+    };
+    let model = Open(model, terms.dialect.initial.clone());
+    objects(terms, model, told, &doubts, Sayings { constrained_by, ..Sayings::NONE })
+}
+
+/// Checks a typed history against a model.
 pub(super) fn objects<M: Known>(
     terms: &Terms,
     model: M,
     Told { history, lines }: Told<Of<M::Op>, M::Ret>,
+    doubts: &Doubts,
     sayings: Sayings,
 ) -> Opinion {
     let history = history.map(|Of { object, op }| Of { object, op: M::op(op) }, M::ret);
-    judge(&model.model(), terms, &history, lines, sayings)
+    erased(terms, &model.model(), Told { history, lines }, doubts, sayings)
+}
+
+fn erased(
+    terms: &Terms,
+    model: &AnyModel,
+    told: Told<Of<AnyOp>, AnyRet>,
+    doubts: &Doubts,
+    sayings: Sayings,
+) -> Opinion {
+    let opinion = across_ties(doubts.ties, told, |Told { history, lines }| {
+        judge(model, terms, history, lines, sayings)
+    });
+    unless(doubts.omitted.as_deref(), opinion)
 }
 
 fn judge(
     model: &AnyModel,
     terms: &Terms,
     history: &Asked,
-    lines: Vec<u32>,
+    lines: &[u32],
     sayings: Sayings,
 ) -> Opinion {
     let opinion = tally(history, |of, ret| (sayings.constrained_by)(&of.op, ret));
@@ -51,17 +135,16 @@ fn judge(
             Some((begun, _)) if begun.verdict.is_violated() => begun,
             begun => {
                 let line = begun.and_then(|(_, events)| lines.get(events.checked_sub(1)?));
-                let far = line
-                    .map_or("not even a small part of it was judged".to_owned(), |line| {
-                        format!("up to line {line} the history is right")
-                    });
+                let far = line.map_or("no prefix could be checked either".to_owned(), |line| {
+                    format!("the history is valid up to line {line}")
+                });
                 Report { verdict: Verdict::Unknown(format!("{reason}; {far}")), ..report }
             }
         };
     }
-    let mut evidence = report
-        .explanation
-        .map(|explanation| Evidence::new(Shown::NoOrder(Box::new(explanation)), history, lines));
+    let mut evidence = report.explanation.map(|explanation| {
+        Evidence::new(Shown::NoOrder(Box::new(explanation)), history, lines.to_vec())
+    });
     if let (Verdict::Violated(anomaly), Some(evidence)) = (&mut report.verdict, &mut evidence)
         && let Some(why) = never_there(history, evidence, &terms.dialect.initial, sayings)
         && let Shown::NoOrder(explanation) = &mut evidence.shown

@@ -2,10 +2,11 @@
 
 use super::any::Sayings;
 use super::linearized::objects;
-use super::source::{Of, Source, told};
-use super::{Dialect, Opinion, Recording, Terms, int};
+use super::parse::{Of, Parsed, Reading, parse};
+use super::source::Source;
+use super::{Dialect, Opinion, Recording, Terms, declined, int};
 use checkers::models::{FencedOp, FencedRet, MutexOp, MutexRet, ReentrantFencedMutex};
-use history::recorded::{Kind, Misread, Problem, Process, Recorded};
+use history::recorded::{Misread, Problem, Process, Recorded};
 use history::value::Value;
 use history::{Answer, Told};
 use rustc_hash::FxBuildHasher;
@@ -47,10 +48,9 @@ impl Recording for MutexOp {
         &self,
         _: &Dialect,
         recorded: &Recorded<'_>,
-        _: &Value<'_>,
+        value: &Value<'_>,
     ) -> Result<Answer<MutexRet>, Problem> {
-        let ok = recorded.kind == Kind::Ok;
-        Ok(if ok { Answer::Ok(MutexRet::Done) } else { Answer::Fail })
+        Ok(if declined(recorded, value, None) { Answer::Fail } else { Answer::Ok(MutexRet::Done) })
     }
 }
 
@@ -82,10 +82,10 @@ impl Recording for FencedOp {
         recorded: &Recorded<'_>,
         value: &Value<'_>,
     ) -> Result<Answer<FencedRet>, Problem> {
-        Ok(match (self, recorded.kind) {
-            (_, Kind::Fail) => Answer::Fail,
-            (Self::Acquire { .. }, _) => Answer::Ok(FencedRet::Granted(fence(recorded, value)?)),
-            (Self::Release { .. }, _) => Answer::Ok(FencedRet::Released),
+        Ok(match self {
+            _ if declined(recorded, value, None) => Answer::Fail,
+            Self::Acquire { .. } => Answer::Ok(FencedRet::Granted(fence(recorded, value)?)),
+            Self::Release { .. } => Answer::Ok(FencedRet::Released),
         })
     }
 }
@@ -112,21 +112,22 @@ impl Recording for MayFence {
         value: &Value<'_>,
     ) -> Result<Answer<FencedRet>, Problem> {
         let fenced = *value != Value::Nil && value.get("fence") != Some(&Value::Nil);
-        Ok(match (self.0, recorded.kind) {
-            (_, Kind::Fail) => Answer::Fail,
-            (MutexOp::Acquire(_), _) if fenced => {
+        Ok(match self.0 {
+            _ if declined(recorded, value, None) => Answer::Fail,
+            MutexOp::Acquire(_) if fenced => {
                 Answer::Ok(FencedRet::Granted(fence(recorded, value)?))
             }
-            (MutexOp::Acquire(_), _) => Answer::Ok(FencedRet::Granted(0)),
-            (MutexOp::Release(_), _) => Answer::Ok(FencedRet::Released),
+            MutexOp::Acquire(_) => Answer::Ok(FencedRet::Granted(0)),
+            MutexOp::Release(_) => Answer::Ok(FencedRet::Released),
         })
     }
 }
 
 /// Checks lines against a lock that its holder may acquire twice, with the same fencing token.
 pub(super) fn reentrant_fenced(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
-    let Told { history, lines } = told::<MayFence>(&terms.dialect, source, true)?;
+    let Parsed { told: Told { history, lines }, doubts, .. } =
+        parse::<MayFence>(&terms.dialect, source, Reading::MODEL)?;
     let history = history.map(|Of { object, op }| Of { object, op: op.0 }, |ret| ret);
     let model = ReentrantFencedMutex::default();
-    Ok(objects(terms, model, Told { history, lines }, Sayings::NONE))
+    Ok(objects(terms, model, Told { history, lines }, &doubts, Sayings::NONE))
 }

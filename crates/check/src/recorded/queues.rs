@@ -1,24 +1,65 @@
 //! Parses the operations of queues, stacks and logs.
 
-use super::{Dialect, Recording, int, scalar};
+use super::parse::{Reading, parse};
+use super::rules::rule_parsed;
+use super::source::Source;
+use super::{Dialect, Opinion, Recording, Terms, declined, int};
+use checkers::delivery::TotalQueue;
 use checkers::models::{LogOp, LogRet, QueueOp, QueueRet, StackOp, StackRet};
 use history::Answer;
-use history::recorded::{Kind, Problem, Recorded};
+use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
 
-/// Parses the removed element, or `None` if the container was empty.
-fn taken(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Option<Scalar>, Problem> {
-    match value {
-        Value::Word(word) if word == "empty" => Ok(None),
-        Value::Nil => Err(Problem::shape(recorded, "what was taken, or empty")),
-        value => scalar(recorded, value).map(Some),
+/// Checks that whatever is enqueued is dequeued, in any order.
+pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    let reading = Reading { rewrite: Some(found_empty), ..Reading::WORKLOAD };
+    let parsed = parse::<QueueOp<Scalar>>(&terms.dialect, source, reading)?;
+    let check = TotalQueue::default();
+    Ok(rule_parsed(parsed, "delivery", |history, cite| check.check_citing(history, cite)))
+}
+
+/// Turns a dequeue that failed because the queue was empty into one that succeeded. Jepsen's clients
+/// give that reason as the error or as the value, or give none.
+fn found_empty(entry: &mut Entry<'_>, notes: &Assumptions) {
+    let Entry { recorded, error, .. } = entry;
+    if recorded.kind != Kind::Fail || !matches!(&*recorded.f, "dequeue" | "deq" | "remove") {
+        return;
     }
+    let value = match &mut recorded.value {
+        Value::List(pair) if pair.len() == 2 => &mut pair[1],
+        value => value,
+    };
+    let reason = if *error == Value::Nil { &*value } else { &*error };
+    let text = reason.to_string().to_ascii_lowercase();
+    let mut words = text.split(|c: char| !c.is_alphabetic());
+    if *reason == Value::Nil || words.any(|word| matches!(word, "empty" | "exhausted")) {
+        notes.note("a dequeue that fails with :empty, or without an error, found the queue empty");
+        (recorded.kind, *value) = (Kind::Ok, Value::Word("empty".into()));
+    }
+}
+
+const NOTHING: &str = "that there was no element";
+
+/// Parses the removed element, or `None` if the container was empty.
+fn taken(value: &Value<'_>) -> Option<Scalar> {
+    match value {
+        Value::Nil => None,
+        // JSON and CSV have no keywords.
+        value if value.word() == Some("empty") => None,
+        value => Some(value.canonical()),
+    }
+}
+
+/// Parses an element to insert. It must differ from the results that mean that there was none.
+fn element(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Scalar, Problem> {
+    taken(value).ok_or_else(|| Problem::shape(recorded, "an element other than nil and empty"))
 }
 
 impl Recording for QueueOp<Scalar> {
     type Ret = QueueRet<Scalar>;
 
     const DRAINS: bool = true;
+    const NIL: &'static str = NOTHING;
 
     fn is_keyed(_: &Recorded<'_>) -> bool {
         true
@@ -30,7 +71,7 @@ impl Recording for QueueOp<Scalar> {
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
-            "enqueue" | "enq" | "add" => Ok(Self::Enqueue(scalar(recorded, value)?)),
+            "enqueue" | "enq" | "add" => Ok(Self::Enqueue(element(recorded, value)?)),
             "dequeue" | "deq" | "remove" => Ok(Self::Dequeue),
             _ => Err(Problem::function(recorded, "enqueue or dequeue (enq, deq; add, remove)")),
         }
@@ -44,9 +85,10 @@ impl Recording for QueueOp<Scalar> {
     ) -> Result<Answer<QueueRet<Scalar>>, Problem> {
         Ok(match (self, recorded.kind) {
             (_, Kind::Fail) => Answer::Fail,
+            (Self::Enqueue(it), _) if declined(recorded, value, Some(it)) => Answer::Fail,
             (Self::Enqueue(_), _) => Answer::Ok(QueueRet::Done),
             (Self::Dequeue, _) => {
-                let taken = taken(recorded, value)?;
+                let taken = taken(value);
                 Answer::Ok(taken.map_or(QueueRet::Empty, QueueRet::Value))
             }
         })
@@ -68,6 +110,8 @@ impl Recording for QueueOp<Scalar> {
 impl Recording for StackOp<Scalar> {
     type Ret = StackRet<Scalar>;
 
+    const NIL: &'static str = NOTHING;
+
     fn is_keyed(_: &Recorded<'_>) -> bool {
         true
     }
@@ -78,7 +122,7 @@ impl Recording for StackOp<Scalar> {
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
-            "push" | "add" => Ok(Self::Push(scalar(recorded, value)?)),
+            "push" | "add" => Ok(Self::Push(element(recorded, value)?)),
             "pop" | "remove" => Ok(Self::Pop),
             _ => Err(Problem::function(recorded, "push or pop (add, remove)")),
         }
@@ -92,9 +136,10 @@ impl Recording for StackOp<Scalar> {
     ) -> Result<Answer<StackRet<Scalar>>, Problem> {
         Ok(match (self, recorded.kind) {
             (_, Kind::Fail) => Answer::Fail,
+            (Self::Push(it), _) if declined(recorded, value, Some(it)) => Answer::Fail,
             (Self::Push(_), _) => Answer::Ok(StackRet::Done),
             (Self::Pop, _) => {
-                let taken = taken(recorded, value)?;
+                let taken = taken(value);
                 Answer::Ok(taken.map_or(StackRet::Empty, StackRet::Value))
             }
         })
@@ -122,6 +167,9 @@ fn offset(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
 impl Recording for LogOp<Scalar> {
     type Ret = LogRet<Scalar>;
 
+    const ECHOES: bool = false;
+    const NIL: &'static str = "that the log ends before that offset";
+
     fn is_keyed(_: &Recorded<'_>) -> bool {
         true
     }
@@ -132,7 +180,7 @@ impl Recording for LogOp<Scalar> {
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
-            "append" => Ok(Self::Append(scalar(recorded, value)?)),
+            "append" => Ok(Self::Append(value.canonical())),
             "read" => Ok(Self::Read(offset(recorded, value)?)),
             _ => Err(Problem::function(recorded, "append or read")),
         }
@@ -148,8 +196,9 @@ impl Recording for LogOp<Scalar> {
             (_, Kind::Fail, _) => Answer::Fail,
             (Self::Append(_), _, Value::Nil) => Answer::Nothing,
             (Self::Append(_), ..) => Answer::Ok(LogRet::Offset(offset(recorded, value)?)),
+            (Self::Read(_), _, Value::Nil) => Answer::Ok(LogRet::End),
             (Self::Read(_), _, Value::Word(word)) if word == "end" => Answer::Ok(LogRet::End),
-            (Self::Read(_), ..) => Answer::Ok(LogRet::Value(scalar(recorded, value)?)),
+            (Self::Read(_), ..) => Answer::Ok(LogRet::Value(value.canonical())),
         })
     }
 }

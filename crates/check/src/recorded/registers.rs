@@ -1,15 +1,61 @@
 //! Parses the operations of registers, multi-registers and string key-value stores.
 
-use super::source::Of;
-use super::{Dialect, Recording, scalar};
-use checkers::models::{Access, Accessed, KeyValueOp, KeyValueRet, MultiRegister};
-use checkers::models::{RegisterOp, RegisterRet};
-use history::recorded::{Kind, Problem, Recorded};
+use super::linearized::{open, open_parsed, symbolically};
+use super::parse::{Of, Reading, parse};
+use super::source::{Occurrences, Source};
+use super::{Dialect, Opinion, Recording, Terms, declined};
+use checkers::models::{Access, Accessed, KeyValue, KeyValueOp, KeyValueRet, MultiRegister};
+use checkers::models::{Register, RegisterOp, RegisterRet};
+use history::recorded::{Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, History, What};
+use history::{Answer, History, Outcome, What};
+
+const CHECK_NIL: &str = ", as Knossos does; --initial nil checks reads of nil";
+
+/// Checks a register with compare-and-set.
+pub(super) fn register(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    open(terms, source, Register(terms.dialect.initial.clone()))
+}
+
+/// Checks registers that transactions use together.
+pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    let notes = source.assumptions.clone();
+    let parsed = parse::<Accesses>(&terms.dialect, source, Reading::MODEL)?;
+    let mut skipped = Occurrences::default();
+    for operation in parsed.told.history.operations() {
+        let Outcome::Ok(results) = operation.outcome else { continue };
+        for (access, result) in operation.op.op.iter().zip(results) {
+            if let (Access::Read(_), None) = (access, result) {
+                skipped.add(parsed.told.lines[operation.completed] as usize);
+            }
+        }
+    }
+    skipped
+        .note(&notes, "read", |some| format!("nil is no observation: skipped {some}{CHECK_NIL}"));
+    let initial = match &terms.dialect.initial {
+        Scalar::Nil if !terms.dialect.nil_is_absent => {
+            notes.note("registers start at 0, as in Knossos; --initial sets another value");
+            Scalar::Int(0)
+        }
+        initial => initial.clone(),
+    };
+    Ok(open_parsed(terms, all(&parsed.told.history, &initial), parsed))
+}
+
+/// Checks strings under keys.
+pub(super) fn key_value(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    let parsed = parse::<KeyValueOp>(&terms.dialect, source, Reading::MODEL)?;
+    // Only the symbolic model can start with another string than the empty one.
+    Ok(match text(&terms.dialect.initial).is_empty() {
+        true => open_parsed(terms, KeyValue, parsed),
+        false => symbolically(terms, KeyValue, parsed),
+    })
+}
 
 impl Recording for RegisterOp<Scalar> {
     type Ret = RegisterRet<Scalar>;
+
+    const NIL_HINT: &'static str = CHECK_NIL;
 
     fn is_keyed(recorded: &Recorded<'_>) -> bool {
         let Some((_, value)) = recorded.value.pair() else { return false };
@@ -24,11 +70,11 @@ impl Recording for RegisterOp<Scalar> {
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
             "read" => Ok(Self::Read),
-            "write" => Ok(Self::Write(scalar(recorded, value)?)),
+            "write" => Ok(Self::Write(value.canonical())),
             "cas" => {
                 let expected = "the value that is expected and the new one, [4 2]";
                 let (old, new) = value.pair().ok_or_else(|| Problem::shape(recorded, expected))?;
-                Ok(Self::CompareAndSet(scalar(recorded, old)?, scalar(recorded, new)?))
+                Ok(Self::CompareAndSet(old.canonical(), new.canonical()))
             }
             _ => Err(Problem::function(recorded, "read, write or cas")),
         }
@@ -41,12 +87,16 @@ impl Recording for RegisterOp<Scalar> {
         value: &Value<'_>,
     ) -> Result<Answer<RegisterRet<Scalar>>, Problem> {
         let ok = recorded.kind == Kind::Ok;
-        let refused = if ok { *value == Value::Bool(false) } else { dialect.refusal_observes };
+        let refused = if ok { is_false(value) } else { dialect.refusal_observes };
         Ok(match self {
             Self::CompareAndSet(..) if refused => Answer::Ok(RegisterRet::Refused),
             _ if !ok => Answer::Fail,
+            Self::Write(written) if declined(recorded, value, Some(written)) => Answer::Fail,
+            Self::CompareAndSet(old, new) if !is_success(value, old, new) => {
+                return Err(Problem::shape(recorded, "true, false, or the arguments again"));
+            }
             Self::Read if *value == Value::Nil && !dialect.nil_is_absent => Answer::Nothing,
-            Self::Read => Answer::Ok(RegisterRet::Value(scalar(recorded, value)?)),
+            Self::Read => Answer::Ok(RegisterRet::Value(value.canonical())),
             Self::Write(_) | Self::CompareAndSet(..) => Answer::Ok(RegisterRet::Done),
         })
     }
@@ -67,6 +117,27 @@ impl Recording for RegisterOp<Scalar> {
     }
 }
 
+fn is_false(value: &Value<'_>) -> bool {
+    *value == Value::Bool(false) || value.word().is_some_and(|it| it.eq_ignore_ascii_case("false"))
+}
+
+/// Returns whether the value of a compare-and-set's `:ok` is compatible with its success.
+fn is_success(value: &Value<'_>, old: &Scalar, new: &Scalar) -> bool {
+    const WORDS: [&str; 6] = ["ok", "true", "success", "done", "applied", "swapped"];
+    match (value, value.pair()) {
+        (Value::Nil | Value::Bool(true), _) => true,
+        // It may stand for `false`.
+        (Value::Int(0), _) => false,
+        (_, Some((first, second))) if first.canonical() == *old && second.canonical() == *new => {
+            true
+        }
+        _ => {
+            let is_word = |word: &str| WORDS.iter().any(|it| it.eq_ignore_ascii_case(word));
+            value.word().is_some_and(is_word) || [old, new].contains(&&value.canonical())
+        }
+    }
+}
+
 type Accesses = Vec<Access<Scalar, Scalar>>;
 
 const ACCESSES: &str = "a list of [:read k v] and [:write k v]";
@@ -83,7 +154,7 @@ fn access<'r, 'a>(
         Some("w" | "write") => true,
         _ => return Err(wrong()),
     };
-    Ok((key.scalar().ok_or_else(wrong)?, write, value))
+    Ok((key.canonical(), write, value))
 }
 
 impl Recording for Accesses {
@@ -98,13 +169,13 @@ impl Recording for Accesses {
     }
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
-        if recorded.f != "txn" {
+        if !matches!(&*recorded.f, "txn" | "read" | "write") {
             return Err(Problem::function(recorded, "txn"));
         }
         let all = value.list().ok_or_else(|| Problem::shape(recorded, ACCESSES))?;
         let one = |value| {
             let (key, write, value) = access(recorded, value)?;
-            Ok(if write { Access::Write(key, scalar(recorded, value)?) } else { Access::Read(key) })
+            Ok(if write { Access::Write(key, value.canonical()) } else { Access::Read(key) })
         };
         all.iter().map(one).collect()
     }
@@ -125,13 +196,13 @@ impl Recording for Accesses {
             let (key, write, value) = access(recorded, value)?;
             let same = match asked {
                 Access::Read(asked) => !write && *asked == key,
-                Access::Write(asked, _) => write && *asked == key,
+                Access::Write(asked, new) => write && *asked == key && *new == value.canonical(),
             };
             if !same {
                 return Err(Problem::shape(recorded, expected));
             }
             let tells = !write && (dialect.nil_is_absent || *value != Value::Nil);
-            if tells { scalar(recorded, value).map(Some) } else { Ok(None) }
+            Ok(tells.then(|| value.canonical()))
         };
         Ok(Answer::Ok(all.iter().zip(self).map(one).collect::<Result<_, _>>()?))
     }
@@ -141,16 +212,11 @@ impl Recording for Accesses {
     }
 }
 
-/// Returns a model with every register that a history uses. As in Knossos they start at 0, unless
-/// the dialect has an initial value or treats nil as one.
-pub(super) fn all<Ret>(
+/// Returns a model with every register that a history uses.
+fn all<Ret>(
     history: &History<Of<Accesses>, Ret>,
-    dialect: &Dialect,
+    initial: &Scalar,
 ) -> MultiRegister<Scalar, Scalar> {
-    let initial = match &dialect.initial {
-        Scalar::Nil if !dialect.nil_is_absent => Scalar::Int(0),
-        initial => initial.clone(),
-    };
     let accesses = history.events.iter().filter_map(|event| match &event.what {
         What::Invoke(of) => Some(&of.op),
         _ => None,
@@ -161,15 +227,12 @@ pub(super) fn all<Ret>(
     MultiRegister(accesses.flatten().map(|access| (key(access), initial.clone())).collect())
 }
 
-/// Parses a string. Nil is the empty string.
-fn string(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<String, Problem> {
+/// Converts a value to a string. Nil is the empty string.
+pub(super) fn text(value: &Scalar) -> String {
     match value {
-        Value::Text(text) => Ok(text.clone().into_owned()),
-        Value::Nil => Ok(String::new()),
-        other => other
-            .scalar()
-            .map(|scalar| scalar.to_string())
-            .ok_or_else(|| Problem::shape(recorded, "a string")),
+        Scalar::Text(text) | Scalar::Word(text) => text.to_string(),
+        Scalar::Nil => String::new(),
+        other => other.to_string(),
     }
 }
 
@@ -177,6 +240,7 @@ impl Recording for KeyValueOp {
     type Ret = KeyValueRet;
 
     const OWN_KEYS: bool = true;
+    const NIL: &'static str = "that the key is absent";
 
     fn takes_value(f: &str) -> bool {
         matches!(f, "put" | "write" | "append")
@@ -189,29 +253,35 @@ impl Recording for KeyValueOp {
                 Problem::shape(recorded, "a :key beside the :value, or [key value]")
             })?,
         };
-        let key = string(recorded, key)?;
+        let key = text(&key.canonical());
         match &*recorded.f {
             "get" | "read" => Ok(Self::Get(key)),
-            "put" | "write" => Ok(Self::Put(key, string(recorded, value)?)),
-            "append" => Ok(Self::Append(key, string(recorded, value)?)),
+            "put" | "write" => Ok(Self::Put(key, text(&value.canonical()))),
+            "append" => Ok(Self::Append(key, text(&value.canonical()))),
             _ => Err(Problem::function(recorded, "get, put or append")),
         }
     }
 
     fn answer(
         &self,
-        _: &Dialect,
+        dialect: &Dialect,
         recorded: &Recorded<'_>,
         value: &Value<'_>,
     ) -> Result<Answer<KeyValueRet>, Problem> {
+        let (Self::Get(asked) | Self::Put(asked, _) | Self::Append(asked, _)) = self;
         let value = match (&recorded.key, value.pair()) {
+            (Some(key), _) | (None, Some((key, _)))
+                if recorded.kind == Kind::Ok && text(&key.canonical()) != *asked =>
+            {
+                return Err(Problem::shape(recorded, "the key of its invocation"));
+            }
             (None, Some((_, value))) => value,
             _ => value,
         };
         Ok(match (self, recorded.kind, value) {
             (_, Kind::Fail, _) => Answer::Fail,
-            (Self::Get(_), _, Value::Nil) => Answer::Nothing,
-            (Self::Get(_), ..) => Answer::Ok(KeyValueRet::Value(string(recorded, value)?)),
+            (Self::Get(_), _, Value::Nil) => Answer::Ok(KeyValueRet::Value(text(&dialect.initial))),
+            (Self::Get(_), ..) => Answer::Ok(KeyValueRet::Value(text(&value.canonical()))),
             (Self::Put(..) | Self::Append(..), ..) => Answer::Ok(KeyValueRet::Done),
         })
     }

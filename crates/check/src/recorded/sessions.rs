@@ -1,7 +1,7 @@
 //! Builds transactions directly from session files, which are long and unambiguous.
 
 use super::names::{Name, Names};
-use super::source::Of;
+use super::parse::Of;
 use checkers::isolation::{Level, Order, RwOp, Standing};
 use history::recorded::{Format, Misread, Problem};
 use history::sessions::{ABORTED, accesses};

@@ -1,46 +1,172 @@
 //! Parses the operations of linearizable sets, and of Jepsen's grow-only set.
 
 use super::any::{Known as _, Sayings};
-use super::linearized::objects;
-use super::source::{Of, Source, told};
-use super::{Dialect, Opinion, Recording, Terms, scalar};
-use checkers::delivery;
-use checkers::models::{ListedSet, ListedSetOp, ListedSetRet, Set, SetOp, SetRet};
+use super::linearized::{objects, with_unnamed};
+use super::members::{MemberOp, Members};
+use super::parse::{Doubts, Of, Parsed, Reading, parse};
+use super::rules::{checked, explained};
+use super::source::{Occurrences, Source};
+use super::unnamed::{Unnamed, insert};
+use super::{Dialect, Opinion, Recording, Terms, tally};
+use checkers::Verdict;
+use checkers::delivery::{self, SetTally};
+use checkers::models::{ListedSetOp, ListedSetRet, Set, SetOp, SetRet};
 use history::recorded::{Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, Event, History, Told, What};
+use history::{Answer, Event, History, Outcome, Told, What};
+use rustc_hash::FxHashSet;
 
 type Op = ListedSetOp<Scalar>;
 type Ret = ListedSetRet<Scalar>;
 
-/// Checks lines against the set model. If no operation lists the set, each element is independent.
-pub(super) fn judge_lines(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
-    let told = told::<Op>(&terms.dialect, source, true)?;
-    let lists =
-        |event: &Event<Of<Op>, Ret>| matches!(&event.what, What::Invoke(of) if of.op == Op::List);
-    if told.history.events.iter().any(lists) {
-        return Ok(objects(terms, ListedSet::new(), told, Sayings::of::<ListedSet<Scalar>>()));
-    }
+const EMPTY: &str = "the empty set";
+
+/// Checks lines against the set model.
+pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    let parsed = parse::<Op>(&terms.dialect, source, Reading::MODEL)?;
+    let exact = |told: Told<Of<Op>, Ret>, doubts: &Doubts| {
+        let lists = |event: &Event<Of<Op>, Ret>| matches!(&event.what, What::Invoke(of) if of.op == Op::List);
+        match told.history.events.iter().any(lists) {
+            true => as_one_object(terms, told, &[], doubts),
+            false => by_element(terms, told, doubts),
+        }
+    };
+    let symbolic = |Parsed { told, unnamed, doubts }| as_one_object(terms, told, &unnamed, &doubts);
+    Ok(with_unnamed(terms, parsed, exact, symbolic))
+}
+
+/// Checks a history in which nothing lists the set, so that each element is independent.
+fn by_element(terms: &Terms, told: Told<Of<Op>, Ret>, doubts: &Doubts) -> Opinion {
     let Told { history, lines } = told;
-    let events = history.events.into_iter().filter_map(|event| {
-        let Event { at, op, actor, process, call, what } = event;
-        let what = match what {
-            What::Invoke(Of { object, op: Op::One(op) }) => What::Invoke(Of { object, op }),
-            What::Ok(Ret::One(ret)) => What::Ok(ret),
-            What::Fail(why) => What::Fail(why),
-            What::Info => What::Info,
-            What::Invoke(_) | What::Ok(_) => return None,
-        };
-        Some(Event { at, op, actor, process, call, what })
-    });
-    let history = History { events: events.collect() };
+    let history = history.map(
+        |Of { object, op }| match op {
+            Op::One(op) => Of { object, op },
+            Op::List => unreachable!("the caller found no such operation"),
+        },
+        |ret| if let Ret::One(ret) = ret { ret } else { SetRet::Done },
+    );
     let constrained_by = |_: &_, ret: &_| Set::<Scalar>::answered(ret) != Some(&SetRet::Done);
     let sayings = Sayings { constrained_by, ..Sayings::NONE };
-    Ok(objects(terms, Set::new(), Told { history, lines }, sayings))
+    objects(terms, Set::new(), Told { history, lines }, doubts, sayings)
+}
+
+/// Checks a history against [`Members`].
+fn as_one_object(
+    terms: &Terms,
+    Told { history, lines }: Told<Of<Op>, Ret>,
+    unnamed: &[Unnamed],
+    doubts: &Doubts,
+) -> Opinion {
+    let counts = tally(&history, |of, ret| of.op.constrained_by(ret));
+    let mut added = FxHashSet::default();
+    let grows = history.operations().iter().all(|it| match (&it.op.op, &it.outcome) {
+        (Op::List, _) | (_, Outcome::Fail) => true,
+        (_, Outcome::Ok(Ret::One(SetRet::No))) => false,
+        (Op::One(SetOp::Add(element)), _) => added.insert((&it.op.object, element)),
+        (Op::One(_), _) => false,
+    });
+    let tokens = !unnamed.is_empty() || !grows && counts.unknown > 0;
+    let mentioned = history.events.iter().flat_map(|event| {
+        let (one, many) = match &event.what {
+            What::Invoke(Of { op: Op::One(op), .. }) => {
+                let (SetOp::Add(one) | SetOp::Remove(one) | SetOp::Contains(one)) = op;
+                (Some(one), None)
+            }
+            What::Ok(Ret::Members(many)) => (None, Some(many)),
+            _ => (None, None),
+        };
+        one.into_iter().chain(many.into_iter().flatten())
+    });
+    let model = Members::new(mentioned, tokens);
+    let history = history.map(|Of { object, op }| Of { object, op: MemberOp::Known(op) }, |it| it);
+    let any = unnamed.iter().map(|one| match &*one.line.f {
+        "contains" => None,
+        f => Some(MemberOp::Token(f == "add", None)),
+    });
+    let told = insert(Told { history, lines }, unnamed, any.collect());
+    let told = if tokens { with_tokens(told) } else { told };
+    let opinion = objects(terms, model, told, doubts, Sayings::NONE);
+    let Opinion { operations, unknown, constrained, .. } = counts;
+    Opinion { operations, unknown, constrained, ..opinion }
+}
+
+/// Replaces each change of unknown outcome with a token that is granted at its invocation.
+fn with_tokens(told: Told<Of<MemberOp>, Ret>) -> Told<Of<MemberOp>, Ret> {
+    let open = told.history.operations().into_iter().map(|it| matches!(it.outcome, Outcome::Info));
+    let open: Vec<bool> = open.collect();
+    let mut events = Vec::with_capacity(told.lines.len());
+    for (mut event, line) in told.history.events.into_iter().zip(told.lines) {
+        let granted = match &mut event.what {
+            What::Info => continue,
+            What::Invoke(Of { op, .. }) if open[event.op as usize] => {
+                if let MemberOp::Known(Op::One(SetOp::Add(it))) = op {
+                    *op = MemberOp::Token(true, Some(it.clone()));
+                } else if let MemberOp::Known(Op::One(SetOp::Remove(it))) = op {
+                    *op = MemberOp::Token(false, Some(it.clone()));
+                }
+                matches!(op, MemberOp::Token(..))
+            }
+            _ => false,
+        };
+        let done =
+            granted.then(|| Event { what: What::Ok(Ret::One(SetRet::Done)), ..event.clone() });
+        events.extend([Some(event), done].into_iter().flatten().map(|event| (event, line)));
+    }
+    let (events, lines) = events.into_iter().unzip();
+    Told { history: History { events }, lines }
+}
+
+type Growing = delivery::SetOp<Scalar>;
+
+/// Checks that the last read has every element that was known before it began. With `repeats`, a
+/// read may list an element twice.
+pub(super) fn last_read(
+    terms: &Terms,
+    source: Source<'_>,
+    repeats: bool,
+) -> Result<Opinion, Misread> {
+    let notes = source.assumptions.clone();
+    let mut parsed = parse::<Growing>(&terms.dialect, source, Reading::WORKLOAD)?;
+    let mut repeated = Occurrences::default();
+    for (event, line) in parsed.told.history.events.iter_mut().zip(&parsed.told.lines) {
+        if let (true, What::Ok(delivery::SetRet::Elements(elements))) = (repeats, &mut event.what) {
+            let count = elements.len();
+            elements.sort_unstable();
+            elements.dedup();
+            if elements.len() < count {
+                repeated.add(*line as usize);
+            }
+        }
+    }
+    repeated.note(&notes, "read", |some| format!("an element may be listed twice, as in {some}"));
+    Ok(explained(parsed, |told| growing(told)))
+}
+
+/// Checks one set that only grows, and counts what became of its elements.
+fn growing(told: &Told<Growing, delivery::SetRet<Scalar>>) -> Opinion {
+    let SetTally { stable, lost, stale, never_read } = SetTally::of(&told.history);
+    let method = format!(
+        "delivery: of the elements, {} are stable ({} of them were missing from a read), {} are \
+         lost, {} were never read",
+        stable.len(),
+        stale.len(),
+        lost.len(),
+        never_read.len()
+    );
+    checked(told, &method, |history, cite| {
+        match delivery::Set::default().check_citing(history, cite) {
+            Verdict::Holds if stable.is_empty() => {
+                Verdict::Unknown("delivery: no element was ever read".to_owned())
+            }
+            verdict => verdict,
+        }
+    })
 }
 
 impl Recording for Op {
     type Ret = Ret;
+
+    const NIL: &'static str = EMPTY;
 
     fn is_keyed(_: &Recorded<'_>) -> bool {
         true
@@ -53,9 +179,9 @@ impl Recording for Op {
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
             "read" => Ok(Self::List),
-            "add" => Ok(Self::One(SetOp::Add(scalar(recorded, value)?))),
-            "remove" => Ok(Self::One(SetOp::Remove(scalar(recorded, value)?))),
-            "contains" => Ok(Self::One(SetOp::Contains(scalar(recorded, value)?))),
+            "add" => Ok(Self::One(SetOp::Add(value.canonical()))),
+            "remove" => Ok(Self::One(SetOp::Remove(value.canonical()))),
+            "contains" => Ok(Self::One(SetOp::Contains(value.canonical()))),
             _ => Err(Problem::function(recorded, "add, remove, contains or read")),
         }
     }
@@ -69,7 +195,6 @@ impl Recording for Op {
         let one = |ret| Answer::Ok(Ret::One(ret));
         Ok(match (self, recorded.kind, value) {
             (_, Kind::Fail, _) => Answer::Fail,
-            (Self::List, _, Value::Nil) => Answer::Nothing,
             (Self::List, ..) => {
                 Answer::Ok(Ret::Members(elements(recorded, value)?.into_iter().collect()))
             }
@@ -97,26 +222,29 @@ impl Recording for Op {
 }
 
 fn elements(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Vec<Scalar>, Problem> {
-    let all = value.elements().ok_or_else(|| Problem::shape(recorded, "a set or a list"))?;
-    all.iter().map(|value| scalar(recorded, value)).collect()
+    let all = value.elements().or((*value == Value::Nil).then_some(&[]));
+    let all = all.ok_or_else(|| Problem::shape(recorded, "a set or a list"))?;
+    Ok(all.iter().map(Value::canonical).collect())
 }
 
 impl Recording for delivery::SetOp<Scalar> {
     type Ret = delivery::SetRet<Scalar>;
+
+    const NIL: &'static str = EMPTY;
 
     fn is_keyed(_: &Recorded<'_>) -> bool {
         true
     }
 
     fn takes_value(f: &str) -> bool {
-        f != "read"
+        matches!(f, "add" | "write" | "broadcast")
     }
 
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
-            "read" => Ok(Self::Read),
-            // The causal-reverse workload calls this `write`.
-            "add" | "write" => Ok(Self::Add(scalar(recorded, value)?)),
+            "read" | "final-read" => Ok(Self::Read),
+            // The causal-reverse workload calls this `write`, and Maelstrom's `broadcast`.
+            "add" | "write" | "broadcast" => Ok(Self::Add(value.canonical())),
             _ => Err(Problem::function(recorded, "add or read")),
         }
     }
@@ -130,9 +258,16 @@ impl Recording for delivery::SetOp<Scalar> {
         Ok(match (self, recorded.kind, value) {
             (_, Kind::Fail, _) => Answer::Fail,
             (Self::Add(_), ..) => Answer::Ok(delivery::SetRet::Done),
-            (Self::Read, _, Value::Nil) => Answer::Nothing,
             (Self::Read, ..) => Answer::Ok(delivery::SetRet::Elements(elements(recorded, value)?)),
         })
+    }
+
+    fn puts(&self) -> Option<&Scalar> {
+        if let Self::Add(value) = self { Some(value) } else { None }
+    }
+
+    fn saw<'r>(&self, ret: &'r Self::Ret) -> Vec<&'r Scalar> {
+        if let delivery::SetRet::Elements(all) = ret { all.iter().collect() } else { Vec::new() }
     }
 
     fn constrained_by(&self, _: &Self::Ret) -> bool {

@@ -1,65 +1,131 @@
 //! Parses and checks Elle-style transactions, which are lists of micro-operations.
 
+use super::doubts::unless;
 use super::names::{Name, Names};
+use super::parse::{Doubts, Parsed, Reading, parse_with};
 use super::rules::{by_lines, each};
-use super::source::{Lines, Of, Source, told_by};
-use super::{Dialect, Evidence, Opinion, Recording, Shown, Terms, scalar, sessions, tally};
+use super::source::{Lines, Source};
+use super::unnamed::Unnamed;
+use super::{Dialect, Evidence, Opinion, Recording, Shown, sessions, tally};
 use checkers::isolation::{
-    Analysis, Guarantee, Judgement, Level, ListOp, RwOp, Witness, list_append, rw_register,
+    Analysis, Criterion, Judgement, Level, ListOp, Phenomenon, RwOp, Witness, list_append,
+    rw_register,
 };
 use checkers::{Anomaly, Verdict};
 use history::recorded::{Format, Kind, Misread, Problem, Recorded};
-use history::value::Value;
-use history::{Answer, History, Told};
+use history::value::{Scalar, Value};
+use history::{Answer, History, Told, What};
+use rustc_hash::FxHashSet;
 
 /// Checks list-append transactions.
-pub(super) fn lists(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
-    let told = transactions::<ListOp<Name, Name>>(source)?;
-    Ok(each(told, |history, lines| judged(terms.level, history, lines, list_append(history))))
+pub(super) fn lists(criterion: Criterion, source: Source<'_>) -> Result<Opinion, Misread> {
+    let Parsed { told, unnamed, doubts } = transactions::<ListOp<Name, Name>>(source)?;
+    let opinion = each(told, &doubts, |told| check(criterion, told, list_append(&told.history)));
+    Ok(unless_written_by(&unnamed, opinion))
 }
 
-/// Checks register transactions.
-pub(super) fn registers(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
-    let timeless = by_session(&source).is_some();
-    let told = of_registers(source)?;
-    let mut opinion =
-        each(told, |history, lines| judged(terms.level, history, lines, rw_register(history)));
-    if timeless
-        && let Some(Evidence { shown: Shown::Phenomena(_, standing), .. }) = &mut opinion.evidence
-    {
-        *standing = sessions::timeless(standing.clone());
-    }
-    Ok(opinion)
-}
-
-/// Checks transactions against a guarantee that is weaker than an isolation level.
-pub(super) fn guaranteed(
-    lists: bool,
-    guarantee: Guarantee,
+/// Checks transactions on registers that start at `initial`.
+pub(super) fn registers(
+    criterion: Criterion,
+    initial: &Scalar,
     source: Source<'_>,
 ) -> Result<Opinion, Misread> {
-    if lists {
-        let told = transactions::<ListOp<Name, Name>>(source)?;
-        return Ok(each(told, |history, lines| {
-            kept(guarantee, history, &lines, list_append(history))
-        }));
+    let check = |told: &Told<_, _>| check(criterion, told, rw_register(&told.history));
+    if let Lines::Text(format @ (Format::Sessions | Format::Plume), text) = &source.lines {
+        let told = sessions::told(*format, text)?;
+        drop(source);
+        let mut opinion = each(told, &Doubts::default(), |told| check(told));
+        if let Some(Evidence { shown: Shown::Phenomena(_, standing), .. }) = &mut opinion.evidence {
+            *standing = sessions::timeless(standing.clone());
+        }
+        return Ok(opinion);
     }
-    let told = of_registers(source)?;
-    Ok(each(told, |history, lines| kept(guarantee, history, &lines, rw_register(history))))
+    let Parsed { mut told, unnamed, doubts } = transactions::<RwOp<Name, Name>>(source)?;
+    if *initial == Scalar::Nil {
+        return Ok(unless_written_by(&unnamed, each(told, &doubts, |told| check(told))));
+    }
+    // No register starts as nil, so nil is a value like any other.
+    let nil = Name::new(Scalar::Nil);
+    for access in results(&mut told.history).flatten() {
+        if let RwOp::Read(_, value @ None) = access {
+            *value = Some(nil.clone());
+        }
+    }
+    let opinion = each(told, &doubts, |told| starting_at(initial, told, check));
+    Ok(unless_written_by(&unnamed, opinion))
 }
 
-fn kept<Op>(
-    guarantee: Guarantee,
-    history: &History<Op, Op>,
-    lines: &[u32],
+/// Returns the accesses of each committed transaction.
+fn results<Op>(history: &mut History<Op, OnRegisters>) -> impl Iterator<Item = &mut OnRegisters> {
+    history.events.iter_mut().filter_map(|event| match &mut event.what {
+        What::Ok(accesses) => Some(accesses),
+        _ => None,
+    })
+}
+
+/// Checks registers whose initial state reads as `initial`. If a transaction also writes that value,
+/// a read of it is ambiguous, so a violation counts only if it does not depend on such reads.
+fn starting_at(
+    initial: &Scalar,
+    told: &Told<OnRegisters, OnRegisters>,
+    check: impl Fn(&Told<OnRegisters, OnRegisters>) -> Opinion,
+) -> Opinion {
+    let accesses = told.history.events.iter().flat_map(|event| match &event.what {
+        What::Invoke(accesses) | What::Ok(accesses) => &accesses[..],
+        _ => &[],
+    });
+    let rewritten: FxHashSet<&Name> = accesses
+        .filter_map(|access| match access {
+            RwOp::Write(key, value) if **value == *initial => Some(key),
+            _ => None,
+        })
+        .collect();
+    let mut copy = told.clone();
+    for access in results(&mut copy.history).flatten() {
+        if let RwOp::Read(key, value) = access
+            && !rewritten.contains(key)
+        {
+            value.take_if(|value| **value == *initial);
+        }
+    }
+    let opinion = check(&copy);
+    if rewritten.is_empty() || !opinion.verdict.is_violated() {
+        return opinion;
+    }
+    for accesses in results(&mut copy.history) {
+        accesses.retain(|access| !matches!(access, RwOp::Read(_, Some(it)) if **it == *initial));
+    }
+    match check(&copy) {
+        certain if certain.verdict.is_violated() => certain,
+        _ => unless(Some("a read of the initial value, which is also written,"), opinion),
+    }
+}
+
+/// Makes a read of a value that nothing wrote unknown, if an unrecorded transaction may have
+/// written it.
+fn unless_written_by(unnamed: &[Unnamed], opinion: Opinion) -> Opinion {
+    let phantom = opinion.verdict.anomaly().map(|it| it.class == Phenomenon::Phantom.to_string());
+    let suspect = unnamed.first().filter(|_| phantom == Some(true));
+    unless(suspect.map(Unnamed::describe).as_deref(), opinion)
+}
+
+fn check<Op>(
+    criterion: Criterion,
+    told: &Told<Op, Op>,
     analysis: Analysis<'_, Name, Name>,
 ) -> Opinion {
-    let opinion = tally(history, |_, _| false);
+    if let Criterion::Level(level) = criterion {
+        return judged(level, &told.history, &told.lines, analysis);
+    }
+    let opinion = tally(&told.history, |_, _| false);
     if opinion.operations == 0 {
         return opinion;
     }
     let coverage = analysis.coverage();
-    let verdict = by_lines(analysis.guarantees(guarantee), history, lines);
+    let verdict = by_lines(told, |cite| match criterion {
+        Criterion::Guarantee(guarantee) => analysis.guarantees_citing(guarantee, cite),
+        _ => analysis.satisfies(criterion),
+    });
     let method = format!("isolation: an order of {} transactions", coverage.transactions);
     Opinion { verdict, method, constrained: coverage.constraining as usize, ..opinion }
 }
@@ -67,7 +133,7 @@ fn kept<Op>(
 fn judged<Op>(
     level: Level,
     history: &History<Op, Op>,
-    lines: Vec<u32>,
+    lines: &[u32],
     analysis: Analysis<'_, Name, Name>,
 ) -> Opinion {
     let opinion = tally(history, |_, _| false);
@@ -86,7 +152,7 @@ fn judged<Op>(
         Judgement::Violated(witnesses) => {
             let verdict = Verdict::Violated(anomaly(level, &witnesses));
             let shown = Shown::Phenomena(witnesses, analysis.standing());
-            (verdict, Some(Evidence::new(shown, history, lines)))
+            (verdict, Some(Evidence::new(shown, history, lines.to_vec())))
         }
     };
     Opinion { verdict, method, constrained, evidence, ..opinion }
@@ -107,12 +173,8 @@ trait Micro: Sized {
 
     /// Parses a micro-operation from its function, key and value. Returns `None` if they do not
     /// fit.
-    fn of(
-        f: &str,
-        key: Name,
-        value: &Value<'_>,
-        name: impl Fn(&Value<'_>) -> Result<Name, Problem>,
-    ) -> Result<Option<Self>, Problem>;
+    fn of(f: &str, key: Name, value: &Value<'_>, name: impl Fn(&Value<'_>) -> Name)
+    -> Option<Self>;
 }
 
 impl Micro for ListOp<Name, Name> {
@@ -122,14 +184,16 @@ impl Micro for ListOp<Name, Name> {
         f: &str,
         key: Name,
         value: &Value<'_>,
-        name: impl Fn(&Value<'_>) -> Result<Name, Problem>,
-    ) -> Result<Option<Self>, Problem> {
-        Ok(Some(match (f, value) {
-            ("append", value) => Self::Append(key, name(value)?),
-            ("r", Value::Nil) => Self::Read(key, None),
-            ("r", Value::List(list)) => Self::Read(key, Some(all(list, name)?)),
-            _ => return Ok(None),
-        }))
+        name: impl Fn(&Value<'_>) -> Name,
+    ) -> Option<Self> {
+        Some(match (f, value) {
+            ("append", value) => Self::Append(key, name(value)),
+            ("r" | "read", Value::Nil) => Self::Read(key, None),
+            ("r" | "read", Value::List(list)) => {
+                Self::Read(key, Some(list.iter().map(name).collect()))
+            }
+            _ => return None,
+        })
     }
 }
 
@@ -140,40 +204,25 @@ impl Micro for RwOp<Name, Name> {
         f: &str,
         key: Name,
         value: &Value<'_>,
-        name: impl Fn(&Value<'_>) -> Result<Name, Problem>,
-    ) -> Result<Option<Self>, Problem> {
-        Ok(Some(match (f, value) {
-            ("w", value) => Self::Write(key, name(value)?),
-            ("r", Value::Nil) => Self::Read(key, None),
-            ("r", value) => Self::Read(key, Some(name(value)?)),
-            _ => return Ok(None),
-        }))
+        name: impl Fn(&Value<'_>) -> Name,
+    ) -> Option<Self> {
+        Some(match (f, value) {
+            ("w" | "write", value) => Self::Write(key, name(value)),
+            ("r" | "read", Value::Nil) => Self::Read(key, None),
+            ("r" | "read", value) => Self::Read(key, Some(name(value))),
+            _ => return None,
+        })
     }
 }
 
 type OnRegisters = Vec<RwOp<Name, Name>>;
 
-fn of_registers(source: Source<'_>) -> Result<Told<Of<OnRegisters>, OnRegisters>, Misread> {
-    match by_session(&source) {
-        Some((format, text)) => sessions::told(format, text),
-        None => transactions(source),
-    }
-}
-
-/// Returns the format and text of a source that is a session file.
-fn by_session<'s>(source: &'s Source<'_>) -> Option<(Format, &'s str)> {
-    match &source.lines {
-        Lines::Text(format @ (Format::Sessions | Format::Plume), text) => Some((*format, text)),
-        _ => None,
-    }
-}
-
 /// Parses the transactions of a source.
-fn transactions<M: Micro>(source: Source<'_>) -> Result<Told<Of<Vec<M>>, Vec<M>>, Misread> {
+fn transactions<M: Micro>(source: Source<'_>) -> Result<Parsed<Vec<M>, Vec<M>>, Misread> {
     let names = Names::default();
-    told_by(
+    parse_with(
         source,
-        false,
+        Reading::default(),
         |recorded, value| transaction(recorded, value, &names),
         |_, recorded, value| committed(recorded, value, &names),
     )
@@ -193,9 +242,8 @@ fn transaction<M: Micro>(
     all(value.list().ok_or_else(wrong)?, |micro| {
         let Some([f, key, value]) = micro.list() else { return Err(wrong()) };
         let f = f.word().ok_or_else(wrong)?;
-        let key = names.of(key.scalar().ok_or_else(wrong)?);
-        let name = |value: &Value<'_>| scalar(recorded, value).map(|scalar| names.of(scalar));
-        M::of(f, key, value, name)?.ok_or_else(wrong)
+        let key = names.of(key.canonical());
+        M::of(f, key, value, |value| names.of(value.canonical())).ok_or_else(wrong)
     })
 }
 

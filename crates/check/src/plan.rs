@@ -1,0 +1,206 @@
+//! Turns the flags and a history's text into a check, and runs it.
+
+use crate::recorded::{self, Judge, Opinion, Source, Terms};
+use crate::{Against, Refused};
+use checkers::conservation::Bank;
+use checkers::isolation::{Criterion, Order};
+use history::recorded::{Assumptions, Format};
+use history::value::Scalar;
+use std::borrow::Cow;
+
+/// A description of the check, for the report.
+pub(crate) struct Checked {
+    pub(crate) file: String,
+    pub(crate) format: Format,
+    /// Whether the format was detected, not given.
+    pub(crate) sniffed: bool,
+    /// The flags that name the checked property.
+    pub(crate) against: String,
+    /// See [`Against::settings`].
+    pub(crate) settings: String,
+    /// What was assumed in order to read the history.
+    pub(crate) assumptions: Vec<String>,
+    /// The flags that had no effect.
+    pub(crate) ignored: Vec<&'static str>,
+}
+
+/// Returns the error in the flags, if there is one whatever the file holds.
+pub(crate) fn usage(arguments: &Against) -> Option<Refused> {
+    // For session files, `--isolation` alone suffices.
+    let decided = arguments.isolation.is_none() && !arguments.format.is_some_and(of_transactions);
+    against(arguments, None).err().filter(|_| decided)
+}
+
+/// Checks a history's text. An owned text is freed as soon as it has been parsed.
+pub(crate) fn check(
+    file: String,
+    text: Cow<'_, str>,
+    arguments: &Against,
+    assumed: Vec<String>,
+) -> Result<(Checked, Opinion), Refused> {
+    let format = arguments.format.map_or_else(|| sniffed(&file, &text), Ok)?;
+    let (flag, judge) = against(arguments, Some(format)).map_err(|refused| {
+        let named = arguments.is_named() || arguments.isolation.is_some();
+        if named { refused } else { unnamed(format, &text).unwrap_or(refused) }
+    })?;
+    let bank = Bank { total: arguments.total, floor: (!arguments.negative_balances).then_some(0) };
+    if judge.name != "bank" && (bank != Bank::default() || !arguments.accounts.is_empty()) {
+        return Err(Refused::usage(
+            "--total, --accounts and --negative-balances need --checker bank",
+        ));
+    }
+    let mut terms = terms(arguments, format);
+    let criterion = criterion(arguments, &terms, format)?;
+    let mut ignored = Vec::new();
+    match arguments.initial.as_ref().map(|value| initial(judge, value, format, &text)) {
+        Some(Some(initial)) => {
+            let initial = initial?;
+            // If nil is the initial value, a read of nil is a real observation.
+            terms.dialect.nil_is_absent |= initial == Scalar::Nil;
+            terms.dialect.initial = initial;
+        }
+        Some(None) => ignored.push("--initial"),
+        None => {}
+    }
+    ignored.extend(arguments.steps.filter(|_| flag != "--model").map(|_| "--steps"));
+    let assumptions = Assumptions::default();
+    assumed.into_iter().for_each(|note| assumptions.note(note));
+    let source = Source::text(format, text, &assumptions);
+    let (opinion, level) = match (flag, judge.name) {
+        ("--txn", _) => {
+            let opinion = judge.isolation(criterion, &terms.dialect.initial, source);
+            (opinion, format!(" --isolation {criterion}"))
+        }
+        (_, "bank") => {
+            (recorded::check_bank(&terms, source, &bank, &arguments.accounts), String::new())
+        }
+        _ => (judge.run(&terms, source), String::new()),
+    };
+    let opinion = opinion.map_err(|misread| Refused::bad_input(format!("{file}: {misread}")))?;
+    let checked = Checked {
+        file,
+        format,
+        sniffed: arguments.format.is_none(),
+        against: format!("{flag} {}{level}", judge.name),
+        settings: arguments.settings(),
+        assumptions: assumptions.take(),
+        ignored,
+    };
+    Ok((checked, opinion))
+}
+
+/// Returns what transactions must satisfy.
+fn criterion(arguments: &Against, terms: &Terms, format: Format) -> Result<Criterion, Refused> {
+    match arguments.isolation {
+        Some(criterion) if of_transactions(format) && criterion.uses_real_time() => {
+            Err(Refused::usage(format!(
+                "{criterion} needs times, and this format has none: use serializable, or another \
+                 level that ignores real time"
+            )))
+        }
+        Some(Criterion::Level(_)) | None => Ok(Criterion::Level(terms.level)),
+        Some(other) => Ok(other),
+    }
+}
+
+/// Returns `--initial` as the history would spell it, or `None` if the check has no use for it.
+fn initial(
+    judge: &Judge,
+    value: &Scalar,
+    format: Format,
+    text: &str,
+) -> Option<Result<Scalar, Refused>> {
+    match (judge.name, value) {
+        (_, Scalar::Nil) | ("rw-register", Scalar::Int(0)) if of_transactions(format) => {
+            Some(Ok(Scalar::Nil))
+        }
+        _ if of_transactions(format) => None,
+        ("counter" | "fetch-and-add" | "g-counter" | "pn-counter", value) => Some(match value {
+            Scalar::Nil | Scalar::Int(_) => Ok(value.clone()),
+            _ => Err(Refused::usage(format!("--initial {value}: a counter starts at an integer"))),
+        }),
+        ("cas-register" | "multi-register" | "kv" | "rw-register", value) => {
+            Some(Ok(match value {
+                // The shell removes the quotes of a string.
+                Scalar::Word(word)
+                    if word.starts_with(char::is_alphabetic)
+                        && (!text.contains(&format!(":{word}")) || format == Format::Json) =>
+                {
+                    Scalar::Text(word.clone())
+                }
+                value => value.clone(),
+            }))
+        }
+        _ => None,
+    }
+}
+
+/// Detects the format from the first operation.
+fn sniffed(name: &str, text: &str) -> Result<Format, Refused> {
+    let formats =
+        Format::ALL.map(|format| format!("\n  {:<13}{}", format.name(), format.example()));
+    Format::sniff(text).ok_or_else(|| match text.trim() {
+        "" => Refused::bad_input(format!(
+            "{name}: line 1: an empty file: expected a history, or --format for one without \
+             operations"
+        )),
+        _ => Refused::bad_input(format!(
+            "{name}: line 1: expected the first operation of a history:{}",
+            formats.concat()
+        )),
+    })
+}
+
+/// Returns an error that suggests flags for this history, or `None` if no checker can read it.
+fn unnamed(format: Format, text: &str) -> Option<Refused> {
+    let flags = recorded::readers(format, text).join(", ");
+    (!flags.is_empty()).then(|| {
+        Refused::usage(format!(
+            "say what to check. These flags fit the history's operations: {flags}."
+        ))
+    })
+}
+
+/// Returns whether a format holds only register transactions.
+fn of_transactions(format: Format) -> bool {
+    matches!(format, Format::Sessions | Format::Plume)
+}
+
+/// Returns the flag that selects a checker, and that checker.
+fn against(
+    arguments: &Against,
+    format: Option<Format>,
+) -> Result<(&'static str, &'static Judge), Refused> {
+    let Against { model, txn, checker, isolation, .. } = arguments;
+    let implied = format.filter(|format| of_transactions(*format));
+    let txn = txn.or_else(|| {
+        implied.filter(|_| model.or(*checker).is_none()).and_then(|_| recorded::txn("rw-register"))
+    });
+    if isolation.is_some() && txn.is_none() {
+        return Err(Refused::usage("--isolation applies to transactions: add --txn"));
+    }
+    let flags = [("--model", *model), ("--txn", txn), ("--checker", *checker)];
+    let named = flags.into_iter().find_map(|(flag, judge)| Some((flag, judge?)));
+    named
+        .ok_or_else(|| Refused::usage("say what to check: --model, --txn or --checker, see --help"))
+}
+
+fn terms(arguments: &Against, format: Format) -> Terms {
+    let mut terms = Terms::of(format);
+    if let Some(Criterion::Level(level)) = arguments.isolation {
+        terms.level = level;
+    }
+    if of_transactions(format) {
+        // Session files record the order within each session, but no times.
+        terms.level.order = Order::Session;
+    }
+    if let Some(steps) = arguments.steps {
+        terms.options.budget.steps = Some(steps);
+    }
+    if let Some(mebibytes) = arguments.memory {
+        // The rest is for the history, and for the searches on other cores.
+        terms.options.budget.memory = mebibytes.saturating_mul(1 << 19);
+    }
+    terms.options.threads = std::thread::available_parallelism().map_or(1, usize::from);
+    terms
+}

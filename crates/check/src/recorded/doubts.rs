@@ -1,0 +1,38 @@
+//! Withdraws violations that may be due to how a file was read.
+
+use super::Opinion;
+use checkers::Verdict;
+use history::{Told, What};
+
+/// Makes a violation unknown, because `suspect` may explain it.
+pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
+    match (suspect, &opinion.verdict) {
+        (Some(suspect), Verdict::Violated(anomaly)) => {
+            let verdict = Verdict::Unknown(format!("{suspect} may explain this: {anomaly}"));
+            Opinion { verdict, evidence: None, ..opinion }
+        }
+        _ => opinion,
+    }
+}
+
+/// Checks a history. With `ties`, a violation must survive making all operations that share a
+/// moment concurrent.
+pub(super) fn across_ties<Op, Ret>(
+    ties: bool,
+    mut told: Told<Op, Ret>,
+    judge: impl Fn(&mut Told<Op, Ret>) -> Opinion,
+) -> Opinion {
+    let opinion = judge(&mut told);
+    if !ties || !opinion.verdict.is_violated() {
+        return opinion;
+    }
+    let mut events: Vec<_> = told.history.events.drain(..).zip(told.lines.drain(..)).collect();
+    for moment in events.chunk_by_mut(|(a, _), (b, _)| a.at == b.at) {
+        moment.sort_by_key(|(event, _)| !matches!(event.what, What::Invoke(_)));
+    }
+    (told.history.events, told.lines) = events.into_iter().unzip();
+    match judge(&mut told) {
+        loose if loose.verdict.is_violated() => loose,
+        _ => unless(Some("another order of the events with equal times"), opinion),
+    }
+}

@@ -1,0 +1,189 @@
+//! The names of all models and checkers.
+
+use super::linearized::{object, open};
+use super::rules::rule;
+use super::{Judge, counters, locks, maelstrom, registers, sets, transactions, workloads};
+use checkers::conservation::Bank;
+use checkers::delivery::{causal_reverse_citing, monotonic_citing, unique_ids_citing};
+use checkers::isolation::{Criterion, long_fork_citing};
+use checkers::models::{Counter, FencedMutex, FetchAndAdd, Log, Mutex};
+use checkers::models::{Queue, ReentrantMutex, Stack, UnownedMutex};
+use history::value::Scalar;
+
+/// The models for `--model`, which checks linearizability.
+pub static MODELS: &[Judge] = &[
+    Judge {
+        name: "cas-register",
+        about: "read, write, cas: a register with compare-and-set",
+        judge: registers::register,
+    },
+    Judge {
+        name: "multi-register",
+        about: "txn of [:read k v] and [:write k v]: registers that are used together",
+        judge: registers::multi_register,
+    },
+    Judge {
+        name: "kv",
+        about: "get, put, append: strings under keys",
+        judge: registers::key_value,
+    },
+    Judge {
+        name: "counter",
+        about: "add, read: a total",
+        judge: |terms, lines| open(terms, lines, Counter(terms.number())),
+    },
+    Judge {
+        name: "fetch-and-add",
+        about: "fetch-and-add, read: a counter whose additions return the previous total",
+        judge: |terms, lines| open(terms, lines, FetchAndAdd(terms.number())),
+    },
+    Judge {
+        name: "mutex",
+        about: "acquire, release: a lock that anybody may release",
+        judge: |terms, lines| object(terms, lines, UnownedMutex),
+    },
+    Judge {
+        name: "owner-mutex",
+        about: "acquire, release: a lock that only its holder may release",
+        judge: |terms, lines| object(terms, lines, Mutex),
+    },
+    Judge {
+        name: "reentrant-mutex",
+        about: "acquire, release: a lock that its holder may acquire twice",
+        judge: |terms, lines| object(terms, lines, ReentrantMutex::default()),
+    },
+    Judge {
+        name: "fenced-mutex",
+        about: "acquire, release, with a fence: a lock whose grants have growing numbers",
+        judge: |terms, lines| object(terms, lines, FencedMutex),
+    },
+    Judge {
+        name: "reentrant-fenced-mutex",
+        about: "acquire, with or without a fence, release: a reentrant lock with fences",
+        judge: locks::reentrant_fenced,
+    },
+    Judge { name: "set", about: "add, remove, contains, read: a set", judge: sets::linearizable },
+    Judge {
+        name: "queue",
+        about: "enqueue, dequeue (enq, deq; add, remove): first in, first out",
+        judge: |terms, lines| open(terms, lines, Queue::<Scalar>::new()),
+    },
+    Judge {
+        name: "stack",
+        about: "push, pop: last in, first out",
+        judge: |terms, lines| open(terms, lines, Stack::<Scalar>::new()),
+    },
+    Judge {
+        name: "log",
+        about: "append, read of an offset: values in the order of their offsets",
+        judge: |terms, lines| open(terms, lines, Log::<Scalar>::new()),
+    },
+];
+
+/// The workload checkers for `--checker`. Each checks only its own invariant.
+pub static CHECKERS: &[Judge] = &[
+    Judge {
+        name: "bank",
+        about: "transfer, read: every read of all accounts sees the same sum, none below 0",
+        judge: |terms, lines| counters::bank(terms, lines, &Bank::default(), &[]),
+    },
+    Judge {
+        name: "counter",
+        about: "add, read: a read lies between what must have been added and what may",
+        judge: counters::counter,
+    },
+    Judge {
+        name: "set",
+        about: "add, read: what was added is in the last read, and nothing else",
+        judge: |terms, lines| sets::last_read(terms, lines, false),
+    },
+    Judge {
+        name: "set-full",
+        about: "add, read: the same, for histories with many reads",
+        judge: |terms, lines| sets::last_read(terms, lines, false),
+    },
+    Judge {
+        name: "total-queue",
+        about: "enqueue, dequeue, drain: what goes in comes out, in whatever order",
+        judge: super::queues::total,
+    },
+    Judge {
+        name: "unique-ids",
+        about: "generate, or whatever answers with an identifier: none is given twice",
+        judge: |terms, lines| {
+            rule::<workloads::Generate>(terms, lines, "delivery", unique_ids_citing)
+        },
+    },
+    Judge {
+        name: "monotonic",
+        about: "add, read of rows: values grow with the times that a database gives them",
+        judge: |terms, lines| rule(terms, lines, "delivery", monotonic_citing),
+    },
+    Judge {
+        name: "causal-reverse",
+        about: "write, read: a read that sees a write sees all writes that ended before that one \
+             began",
+        judge: |terms, lines| rule(terms, lines, "delivery", causal_reverse_citing::<Scalar>),
+    },
+    Judge {
+        name: "long-fork",
+        about: "txn, read of [:r k v]: no two readers see two writes in different orders",
+        judge: |terms, lines| rule(terms, lines, "long fork", long_fork_citing),
+    },
+    Judge {
+        name: "broadcast",
+        about: "broadcast, read: set-full, but a read may list a message twice",
+        judge: |terms, lines| sets::last_read(terms, lines, true),
+    },
+    Judge {
+        name: "g-set",
+        about: "add, read: set-full, but a read may list an element twice",
+        judge: |terms, lines| sets::last_read(terms, lines, true),
+    },
+    Judge {
+        name: "g-counter",
+        about: "add, read: each final read returns a possible total",
+        judge: maelstrom::counter,
+    },
+    Judge {
+        name: "pn-counter",
+        about: "add, read: the same, with negative amounts",
+        judge: maelstrom::counter,
+    },
+    Judge {
+        name: "echo",
+        about: "echo: each response repeats its request",
+        judge: maelstrom::echo,
+    },
+];
+
+/// The kinds of transactions for `--txn`. They are checked against [`Terms::level`].
+pub static TXNS: &[Judge] = &[
+    Judge {
+        name: "list-append",
+        about: "[:append k v], [:r k vs]: lists, each of whose values is appended once",
+        judge: |terms, lines| transactions::lists(Criterion::Level(terms.level), lines),
+    },
+    Judge {
+        name: "rw-register",
+        about: "[:w k v], [:r k v]: registers, each of whose values is written once",
+        judge: |terms, lines| {
+            transactions::registers(Criterion::Level(terms.level), &terms.dialect.initial, lines)
+        },
+    },
+];
+
+/// Looks up a kind of transactions by name.
+pub fn txn(name: &str) -> Option<&'static Judge> {
+    TXNS.iter().find(|txn| txn.name == name)
+}
+
+/// Looks up a model by name.
+pub fn model(name: &str) -> Option<&'static Judge> {
+    MODELS.iter().find(|model| model.name == name)
+}
+
+/// Looks up a workload checker by name.
+pub fn checker(name: &str) -> Option<&'static Judge> {
+    CHECKERS.iter().find(|checker| checker.name == name)
+}

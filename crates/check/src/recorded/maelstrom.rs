@@ -1,0 +1,139 @@
+//! The workloads that only Maelstrom has: eventually consistent counters, and echo.
+
+use super::doubts::unless;
+use super::parse::{Parsed, Reading, parse};
+use super::rules::{rule, rule_parsed};
+use super::source::Source;
+use super::unnamed::Unnamed;
+use super::{Dialect, Opinion, Recording, Terms};
+use checkers::conservation::eventual_counter;
+use checkers::models::{CounterOp, CounterRet};
+use checkers::{Cite, Verdict};
+use history::recorded::{Format, Kind, Misread, Problem, Recorded};
+use history::value::{Scalar, Value};
+use history::{Answer, History, Outcome, What};
+use rustc_hash::FxHashSet;
+
+/// A counter's operation, and whether it is marked `:final? true`.
+#[derive(Clone, Copy, Debug)]
+struct Marked(CounterOp, bool);
+
+impl Recording for Marked {
+    type Ret = CounterRet;
+
+    /// The `:key` field carries the mark.
+    const OWN_KEYS: bool = true;
+    const NIL: &'static str = CounterOp::NIL;
+
+    fn takes_value(f: &str) -> bool {
+        CounterOp::takes_value(f)
+    }
+
+    fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
+        let is_final = match recorded.key {
+            Some(Value::Bool(true)) => true,
+            None => recorded.f == "final-read",
+            Some(_) => return Err(Problem::shape(recorded, "a single counter, without a :key")),
+        };
+        Ok(Self(CounterOp::asked(recorded, value)?, is_final))
+    }
+
+    fn answer(
+        &self,
+        dialect: &Dialect,
+        recorded: &Recorded<'_>,
+        value: &Value<'_>,
+    ) -> Result<Answer<CounterRet>, Problem> {
+        self.0.answer(dialect, recorded, value)
+    }
+
+    fn constrained_by(&self, _: &CounterRet) -> bool {
+        self.0 == CounterOp::Read && self.1
+    }
+}
+
+/// Checks `g-counter` and `pn-counter`: every final read returns a possible total.
+pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    let reading = Reading {
+        rewrite: Some(|entry, _| {
+            if entry.is_final {
+                entry.recorded.key.get_or_insert(Value::Bool(true));
+            }
+        }),
+        ..Reading::WORKLOAD
+    };
+    let (format, notes) = (source.format(), source.assumptions.clone());
+    let mut parsed = parse::<Marked>(&terms.dialect, source, reading)?;
+    if format == Some(Format::JepsenLog) {
+        notes.note("a log does not mark final reads, so they are each process's read at its end");
+        mark_last_reads(&mut parsed);
+    }
+    let suspect = parsed.unnamed.first().map(Unnamed::describe);
+    let opinion = rule_parsed(parsed, "conservation: final reads", |history, cite| {
+        let counts = |Marked(op, is_final): &Marked| *is_final || *op != CounterOp::Read;
+        let finals = history.project(|op| counts(op).then_some(op.0), |_, ret| Some(*ret));
+        eventual_counter(terms.number(), &finals, cite)
+    });
+    Ok(unless(suspect.as_deref(), opinion))
+}
+
+/// Marks the reads of Maelstrom's last phase, in which each process reads once.
+fn mark_last_reads(parsed: &mut Parsed<Marked, CounterRet>) {
+    let mut readers = FxHashSet::default();
+    for event in parsed.told.history.events.iter_mut().rev() {
+        match &mut event.what {
+            What::Invoke(of) if of.op.0 == CounterOp::Read && readers.insert(event.process) => {
+                of.op.1 = true;
+            }
+            What::Invoke(_) => break,
+            _ => {}
+        }
+    }
+}
+
+/// A request to echo a value.
+#[derive(Clone, Debug)]
+struct Echo(Scalar);
+
+impl Recording for Echo {
+    type Ret = Scalar;
+
+    fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
+        match &*recorded.f {
+            "echo" => Ok(Self(value.canonical())),
+            _ => Err(Problem::function(recorded, "echo")),
+        }
+    }
+
+    fn answer(
+        &self,
+        _: &Dialect,
+        recorded: &Recorded<'_>,
+        value: &Value<'_>,
+    ) -> Result<Answer<Scalar>, Problem> {
+        Ok(match recorded.kind {
+            Kind::Fail => Answer::Fail,
+            _ => Answer::Ok(value.get("echo").unwrap_or(value).canonical()),
+        })
+    }
+}
+
+/// Checks that each response repeats its request.
+pub(super) fn echo(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    rule(terms, source, "echo", |history: &History<Echo, Scalar>, cite: Cite<'_>| {
+        let mut verdict = Verdict::Unknown("echo: no request was answered".to_owned());
+        for operation in history.operations() {
+            let (Echo(sent), Outcome::Ok(got)) = (operation.op, operation.outcome) else {
+                continue;
+            };
+            // A log prints a string without quotes, except inside a map.
+            if super::registers::text(sent) != super::registers::text(got) {
+                let client = cite(operation.actor, operation.call);
+                let message = format!("{client} sent {sent}, and received {got}");
+                return Verdict::violated("delivery", "wrong reply", message);
+            }
+            verdict = Verdict::Holds;
+        }
+        verdict
+    })
+}

@@ -1,0 +1,87 @@
+//! Sorts lines by their times.
+
+use history::recorded::{Assumptions, Kind, Misread, Problem, Process, Recorded};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+/// Sorts the lines by time, unless that order is impossible and the order of the lines is not. Also
+/// returns whether the result orders some operations that equal times leave concurrent.
+pub(super) fn sort<'a>(
+    mut lines: Vec<Recorded<'a>>,
+    notes: &Assumptions,
+) -> Result<(Vec<Recorded<'a>>, bool), Misread> {
+    if lines.iter().filter_map(|line| line.time).is_sorted() {
+        return Ok((lines, false));
+    }
+    if let Some(line) = lines.iter().find(|line| line.time.is_none()) {
+        let found = "no time".to_owned();
+        let expected = "one, because the times of the other lines disagree with their order";
+        return Err(Misread { line: line.line, problem: Problem::Text { found, expected } });
+    }
+    let alternates = |order: &[usize]| is_possible(order.iter().map(|index| &lines[*index]));
+    let by_time = |mut order: Vec<usize>| {
+        order.sort_by_key(|index| lines[*index].time);
+        order
+    };
+    let mut order = by_time((0..lines.len()).collect());
+    if lines.iter().any(|line| line.kind == Kind::Invoke) && !alternates(&order) {
+        // Lines with equal times may be listed newest first, or grouped by type.
+        let reversed = by_time((0..lines.len()).rev().collect());
+        let mut grouped = order.clone();
+        grouped.sort_by_key(|index| (lines[*index].time, lines[*index].kind != Kind::Invoke));
+        match [reversed, grouped].into_iter().find(|order| alternates(order)) {
+            Some(other) => order = other,
+            None if is_possible(lines.iter()) => {
+                notes.note("in the order of the lines, because the order of :time is impossible");
+                return Ok((lines, false));
+            }
+            None => {}
+        }
+    }
+    notes.note("in the order of :time, which differs from the order of the lines");
+    let mut ties = false;
+    for moment in order.chunk_by_mut(|a, b| lines[*a].time == lines[*b].time) {
+        ties |= moment.len() > 1 && !overlap(moment, &lines);
+    }
+    let mut slots: Vec<_> = lines.drain(..).map(Some).collect();
+    lines.extend(order.into_iter().filter_map(|index| slots[index].take()));
+    Ok((lines, ties))
+}
+
+/// Returns whether each process alternates between invocations and completions.
+fn is_possible<'r>(lines: impl Iterator<Item = &'r Recorded<'r>>) -> bool {
+    let mut busy: FxHashMap<&Process<'_>, bool> = FxHashMap::default();
+    lines.filter(|line| line.process != Process::Unnamed).all(|line| {
+        let begins = line.kind == Kind::Invoke;
+        busy.insert(&line.process, begins).unwrap_or_default() != begins
+    })
+}
+
+/// Orders the lines of one moment so that different processes' operations overlap. Returns `false`
+/// if that is impossible, because two processes each end one operation and begin another.
+fn overlap(moment: &mut [usize], lines: &[Recorded<'_>]) -> bool {
+    let (mut ended, mut continuing) = (FxHashSet::default(), FxHashSet::default());
+    // Each line's position among those of its process, counted so that invocations are even.
+    let mut rounds: FxHashMap<usize, usize> = FxHashMap::default();
+    let mut next: FxHashMap<&Process<'_>, usize> = FxHashMap::default();
+    for index in moment.iter() {
+        let Recorded { process, kind, .. } = &lines[*index];
+        let completes = *kind != Kind::Invoke;
+        if *process == Process::Unnamed {
+            continue;
+        }
+        let round = next.entry(process).or_insert(completes.into());
+        rounds.insert(*index, *round);
+        *round += 1;
+        if completes {
+            ended.insert(process);
+        } else if ended.contains(process) {
+            continuing.insert(process);
+        }
+    }
+    moment.sort_by_key(|index| match &lines[*index] {
+        line if continuing.contains(&line.process) => rounds[index],
+        line if line.kind == Kind::Invoke => 0,
+        _ => usize::MAX,
+    });
+    continuing.len() < 2
+}

@@ -1,0 +1,262 @@
+//! Parses a source into a typed history. A plain history is streamed; any other is collected and
+//! normalised first.
+
+use super::normalize::{Grammar, Survey, normalize};
+use super::source::{Occurrences, Source};
+use super::unnamed::Unnamed;
+use super::{Dialect, Recording};
+use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Process, Recorded};
+use history::value::{Scalar, Value};
+use history::{Answer, Event, History, Told, What};
+use rustc_hash::FxHashMap;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// An operation and the object that it addresses, which is nil if there is only one.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Of<Op> {
+    pub(super) object: Scalar,
+    pub(super) op: Op,
+}
+
+impl<Op: fmt::Debug> fmt::Debug for Of<Op> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.op.fmt(f)?;
+        if self.object == Scalar::Nil { Ok(()) } else { write!(f, " of {}", self.object) }
+    }
+}
+
+/// How a checker wants its lines read.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Reading {
+    /// Whether completions without invocations are refused.
+    pub(super) needs_invocations: bool,
+    /// Whether functions that the checker does not know are skipped, as Jepsen's checkers do.
+    pub(super) skips_others: bool,
+    /// Moves what a checker needs from an entry's other fields into its line.
+    pub(super) rewrite: Option<fn(&mut Entry<'_>, &Assumptions)>,
+}
+
+impl Reading {
+    pub(super) const MODEL: Self =
+        Self { needs_invocations: true, skips_others: false, rewrite: None };
+    pub(super) const WORKLOAD: Self =
+        Self { needs_invocations: false, skips_others: true, rewrite: None };
+}
+
+/// A typed history, and what its file leaves open.
+pub(super) struct Parsed<Op, Ret> {
+    pub(super) told: Told<Of<Op>, Ret>,
+    /// The operations of which neither argument nor outcome is known. They are not in `told`.
+    pub(super) unnamed: Vec<Unnamed>,
+    pub(super) doubts: Doubts,
+}
+
+/// Reasons why a violation may be due to how the file was read.
+#[derive(Clone, Default)]
+pub(super) struct Doubts {
+    /// Whether an order had to be chosen for events with equal times.
+    pub(super) ties: bool,
+    /// An operation that was left out, although it may have changed the state.
+    pub(super) omitted: Option<String>,
+}
+
+/// Parses a source into operations and their objects.
+pub(super) fn parse<Op: Recording>(
+    dialect: &Dialect,
+    source: Source<'_>,
+    reading: Reading,
+) -> Result<Parsed<Op, Op::Ret>, Misread> {
+    let answer =
+        |op: &Op, recorded: &Recorded<'_>, value: &Value<'_>| op.answer(dialect, recorded, value);
+    parse_with(source, reading, Op::asked, answer)
+}
+
+/// Like [`parse`], with custom parsers for invocations and results.
+pub(super) fn parse_with<Op: Recording>(
+    source: Source<'_>,
+    reading: Reading,
+    asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
+    answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
+) -> Result<Parsed<Op, Op::Ret>, Misread> {
+    let (grammar, notes) = (Grammar::of::<Op>(reading), &source.assumptions);
+    let client_lines = || {
+        let entries = source.entries().map(|entry| {
+            let mut entry = entry?;
+            if entry.recorded.f.bytes().any(|byte| byte.is_ascii_uppercase()) {
+                entry.recorded.f.to_mut().make_ascii_lowercase();
+            }
+            if let Some(rewrite) = reading.rewrite {
+                rewrite(&mut entry, notes);
+            }
+            Ok(entry.recorded)
+        });
+        entries.filter(|line: &Result<Recorded<'_>, Misread>| {
+            !line.as_ref().is_ok_and(|line| !line.process.is_client())
+        })
+    };
+    let mut lines = client_lines().peekable();
+    let keyed = matches!(lines.peek(), Some(Ok(first)) if grammar.looks_keyed(first));
+    let mut survey = Survey::new(keyed);
+    // Stream until a line needs normalising. If that is the first one, nothing is parsed twice.
+    let mut streamed = false;
+    let mut plain = std::iter::from_fn(|| {
+        let line = lines.next_if(|line| !line.as_ref().is_ok_and(|it| survey.sees(&grammar, it)));
+        streamed |= line.is_some();
+        line
+    });
+    let built = build(&mut plain, keyed, &asked, &answer);
+    // An error may only mean that later lines have earlier times, or show another shape.
+    if !survey.found && (built.is_ok() || !survey.timed && !keyed) {
+        let (told, results) = built?;
+        results.note::<Op>(notes);
+        return Ok(Parsed { told, unnamed: Vec::new(), doubts: Doubts::default() });
+    }
+    let error = built.err();
+    let lines = if streamed { client_lines().peekable() } else { lines };
+    let lines = lines.collect::<Result<_, _>>().map_err(|late| error.unwrap_or(late))?;
+    let normal = normalize(&grammar, lines, notes)?;
+    let (told, results) =
+        build(&mut normal.lines.into_iter().map(Ok), normal.keyed, &asked, &answer)?;
+    results.note::<Op>(notes);
+    Ok(Parsed { told, unnamed: normal.unnamed, doubts: normal.doubts })
+}
+
+/// The successful completions whose values were not taken literally.
+#[derive(Default)]
+struct Results {
+    /// Nil, and not checked.
+    skipped: Occurrences,
+    /// Nil, and checked as [`Recording::NIL`].
+    nil: Occurrences,
+    /// `false`, and taken as a failure.
+    declined: Occurrences,
+    /// Different from the argument that they should repeat.
+    different: Occurrences,
+}
+
+impl Results {
+    fn note<Op: Recording>(&self, notes: &Assumptions) {
+        self.skipped.note(notes, "result", |some| {
+            format!("nil is no observation: skipped {some}{}", Op::NIL_HINT)
+        });
+        if !Op::NIL.is_empty() {
+            self.nil.note(notes, "result", |some| format!("nil means {}, in {some}", Op::NIL));
+        }
+        self.declined.note(notes, "completion", |some| {
+            format!(":ok with false means that nothing happened, in {some}")
+        });
+        self.different.note(notes, "completion", |some| {
+            format!("the invocation has the argument, and another value is ignored in {some}")
+        });
+    }
+}
+
+/// Builds a history from lines that need no normalising. With `keyed`, values are `[key value]`.
+fn build<'a, Op: Recording>(
+    lines: &mut dyn Iterator<Item = Result<Recorded<'a>, Misread>>,
+    keyed: bool,
+    asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
+    answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
+) -> Result<(Told<Of<Op>, Op::Ret>, Results), Misread> {
+    let mut results = Results::default();
+    // Each process's latest argument, which its completion should repeat.
+    let arguments: RefCell<FxHashMap<Process<'a>, Scalar>> = RefCell::default();
+    let echoes = |line: &Recorded<'_>| {
+        Op::ECHOES && Op::takes_value(&line.f) && line.process != Process::Unnamed
+    };
+    let told = History::told(
+        lines,
+        |line| {
+            let (object, value) = split::<Op>(line, keyed)?;
+            if echoes(line) && !Op::RETOLD {
+                let argument = value.scalar().unwrap_or_default();
+                arguments.borrow_mut().insert(line.process.clone(), argument);
+            }
+            Ok(Of { object: object.unwrap_or_default(), op: asked(line, value)? })
+        },
+        |Of { object, op }: &Of<Op>, line| {
+            let ok = line.kind == Kind::Ok;
+            let value = match split::<Op>(line, keyed) {
+                Ok((key, value)) if key.as_ref().is_none_or(|key| key == object) => value,
+                // A completion without a value needs no key either.
+                Err(_) if line.value == Value::Nil => &Value::Nil,
+                _ if !ok => &Value::Nil,
+                _ => return Err(Problem::shape(line, "the key of its invocation")),
+            };
+            let answer = answer(op, line, value)?;
+            let own = value.pair().filter(|_| Op::OWN_KEYS && line.key.is_none());
+            match (&answer, own.map_or(value, |(_, value)| value)) {
+                _ if !ok => {}
+                (Answer::Nothing, _) => results.skipped.add(line.line),
+                (Answer::Fail, _) => results.declined.add(line.line),
+                (Answer::Ok(_), Value::Nil) if !Op::takes_value(&line.f) => {
+                    results.nil.add(line.line);
+                }
+                (Answer::Ok(ret), Value::Int(_) | Value::Text(_))
+                    if echoes(line) && !op.constrained_by(ret) =>
+                {
+                    let arguments = arguments.borrow();
+                    let argument = arguments.get(&line.process).filter(|it| **it != Scalar::Nil);
+                    if argument.is_some_and(|argument| *argument != value.canonical()) {
+                        results.different.add(line.line);
+                    }
+                }
+                (Answer::Ok(_), _) => {}
+            }
+            Ok(answer)
+        },
+    )?;
+    Ok((told, results))
+}
+
+/// Splits a line's value into the object's key, if it has one, and the rest.
+fn split<'r, 'a, Op: Recording>(
+    line: &'r Recorded<'a>,
+    keyed: bool,
+) -> Result<(Option<Scalar>, &'r Value<'a>), Problem> {
+    match (&line.key, line.value.pair()) {
+        (Some(key), _) if !Op::OWN_KEYS => Ok((Some(key.canonical()), &line.value)),
+        (_, Some((key, value))) if keyed => Ok((Some(key.canonical()), value)),
+        _ if keyed => Err(Problem::shape(line, "[key value], as in the other operations")),
+        _ => Ok((None, &line.value)),
+    }
+}
+
+/// Splits a history by object.
+pub(super) fn by_object<Op, Ret>(told: Told<Of<Op>, Ret>) -> BTreeMap<Scalar, Told<Op, Ret>> {
+    let Told { history, lines } = told;
+    let of_many = |event: &Event<Of<Op>, Ret>| match &event.what {
+        What::Invoke(Of { object, .. }) => *object != Scalar::Nil,
+        _ => false,
+    };
+    if !history.events.iter().any(of_many) {
+        let history = history.map(|Of { op, .. }| op, |ret| ret);
+        return BTreeMap::from([(Scalar::Nil, Told { history, lines })]);
+    }
+    // Each object's history, and its number of operations.
+    let mut objects: BTreeMap<Scalar, (Told<Op, Ret>, u32)> = BTreeMap::new();
+    // Each operation's object, and its number within that object's history.
+    let mut numbers: Vec<(Scalar, u32)> = Vec::new();
+    let empty = || (Told { history: History::new(), lines: Vec::new() }, 0);
+    for (event, line) in history.events.into_iter().zip(lines) {
+        let Event { at, op, actor, process, call, what } = event;
+        let what = match what {
+            What::Invoke(Of { object, op }) => {
+                let (_, count) = objects.entry(object.clone()).or_insert_with(empty);
+                numbers.push((object, *count));
+                *count += 1;
+                What::Invoke(op)
+            }
+            What::Ok(ret) => What::Ok(ret),
+            What::Fail(why) => What::Fail(why),
+            What::Info => What::Info,
+        };
+        let (object, op) = numbers[op as usize].clone();
+        let (told, _) = objects.entry(object).or_insert_with(empty);
+        told.history.events.push(Event { at, op, actor, process, call, what });
+        told.lines.push(line);
+    }
+    objects.into_iter().map(|(object, (told, _))| (object, told)).collect()
+}
