@@ -133,7 +133,7 @@ pub trait AnyScenario: Send + Sync {
         replay(Runner::new(self.erased(), engine), path, text, false)
     }
 
-    /// Like [`AnyScenario::replay`], but ends the run as a livelock after `steps` steps.
+    /// Like [`AnyScenario::replay`], but stops the run after `steps` steps.
     ///
     /// # Errors
     /// If `text` is not a repro of this scenario.

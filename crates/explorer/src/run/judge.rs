@@ -138,6 +138,9 @@ fn run<S: Scenario>(
             case
         });
         let judge = |world: &World<S::Node>| {
+            if world.end() == End::Steps && !world.is_livelocked() {
+                return (too_long(world.steps(), world.now()), Vec::new());
+            }
             let run = Run { case: steered.as_ref().unwrap_or(case), scene: world };
             conclude(scenario, &run, ended_by(world.end(), world.misused()), |verdict| {
                 watch.filter(verdict)
@@ -210,6 +213,16 @@ pub fn conclude<S: Scenario>(
     (verdict, samples)
 }
 
+/// Returns the verdict of a run that ran out of steps while time advanced. Its final checks must not
+/// run, because they expect the operations to have ended.
+pub(crate) fn too_long(steps: u64, now: u64) -> Verdict {
+    let time = std::time::Duration::from_nanos(now);
+    Verdict::Unknown(format!(
+        "the run reached its limit of {steps} steps after {time:.0?} of virtual time, which was \
+         still advancing: shorten the case, or lengthen the periods of its timers"
+    ))
+}
+
 /// Like [`ended`], but names the invalid effect that ended the run.
 fn ended_by(end: End, misuse: Option<Misuse>) -> Verdict {
     match (end, misuse) {
@@ -232,7 +245,7 @@ pub fn ended(end: End) -> Verdict {
         End::Steps => Verdict::violated(
             "progress",
             "livelock",
-            "the run does not end: it exceeds the limit on steps or waiting events",
+            "the run does not end: time stands still, or too many events are waiting",
         ),
         End::Misuse(node) => no_such_way(format!(
             "{node} answers a request that no client has sent, or sends to a node that does not \

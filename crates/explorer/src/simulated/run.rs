@@ -11,7 +11,7 @@ use super::sim::{Event, Shared, Sim};
 use super::tcp::{activity, config, ip};
 use super::wire::Wire;
 use crate::generate::time_to_end;
-use crate::run::judge::{catch, conclude, ended};
+use crate::run::judge::{catch, conclude, ended, too_long};
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{CaseFor, Run, Scenario};
 use checkers::Verdict;
@@ -24,7 +24,7 @@ use std::future::{Future, Ready, poll_fn};
 use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::Duration;
-use world::parts::{QUEUE_LIMIT, last_asked, nanos};
+use world::parts::{QUEUE_LIMIT, STEP_LIMIT, last_asked, nanos};
 use world::{CaseOf, End, Scene};
 
 /// The most that madsim's clock advances while one task runs.
@@ -80,7 +80,10 @@ fn run_once<S: Scenario>(
     let mut invariant = scenario.invariant();
     let verdict = play(&runtime, &sim, NO_TASKS, |sim| judge(sim, &mut invariant));
     let sim = &mut *sim.borrow_mut();
-    let (verdict, samples) = {
+    let is_too_long = sim.end == End::Steps && !sim.stall.is_livelock(sim.steps, STEP_LIMIT);
+    let (verdict, samples) = if is_too_long {
+        (verdict.and(too_long(sim.steps, sim.env.now)), Vec::new())
+    } else {
         let view = View::new(sim, None);
         let run = Run { case, scene: &view };
         let judged = || conclude(scenario, &run, verdict.and_then(|| ended(sim.end)), identity);

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::task::Waker;
 use std::time::Duration;
 use world::parts::{
-    self, Act, Calls, Environment, Host, OriginId, Queue, Recorder, STEP_LIMIT, nanos,
+    self, Act, Calls, Environment, Host, OriginId, Queue, Recorder, STEP_LIMIT, Stall, nanos,
 };
 use world::{CaseOf, Clock, Edge, End, FaultKind, Mutant};
 
@@ -119,6 +119,7 @@ pub(super) struct Sim<N: Node> {
     /// A violation found by the engine itself.
     pub(super) violation: Option<checkers::Verdict>,
     pub(super) steps: u64,
+    pub(super) stall: Stall,
     pub(super) scenario: String,
     pub(super) mutant: Option<Mutation>,
     pub(super) configs: Vec<N::Config>,
@@ -160,6 +161,7 @@ impl<N: Node> Sim<N> {
                 end: End::Running,
                 violation: None,
                 steps: 0,
+                stall: Stall::default(),
                 scenario: case.scenario.clone(),
                 mutant: case.mutant.as_ref().and_then(Mutant::generic).cloned(),
                 configs: case.nodes.clone(),
@@ -189,9 +191,10 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// Counts a step, and ends the run as a livelock at the limit.
+    /// Counts a step, and stops the run at the limit.
     pub(super) fn count_step(&mut self) {
         self.steps += 1;
+        self.stall.step(self.env.now);
         if self.steps >= STEP_LIMIT && self.end == End::Running {
             self.end = End::Steps;
         }

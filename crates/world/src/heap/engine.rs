@@ -7,7 +7,7 @@ use crate::fault::{Fault, Faults};
 use crate::model::adversary::{self, Act};
 use crate::model::clients::Calls;
 use crate::model::clock::nanos;
-use crate::model::end::{End, QUEUE_LIMIT, STEP_LIMIT};
+use crate::model::end::{End, QUEUE_LIMIT, STEP_LIMIT, Stall};
 use crate::model::environment::Environment;
 use crate::model::origin::OriginId;
 use crate::model::queue::Queue;
@@ -46,6 +46,7 @@ impl<N: Node> World<N> {
             misuse: None,
             steps: 0,
             step_limit: STEP_LIMIT,
+            stall: Stall::default(),
             queue,
             configs: case.nodes.clone(),
             make,
@@ -98,9 +99,15 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Sets the number of steps after which the run ends as a livelock. The default is 2,000,000.
+    /// Sets the number of steps after which the run is stopped. The default is 2,000,000.
     pub fn limit_steps(&mut self, limit: u64) {
         self.step_limit = limit;
+    }
+
+    /// Returns whether the run was stopped because virtual time stood still, or by a message storm.
+    /// A run that ran out of steps while time advanced was only too long.
+    pub fn is_livelocked(&self) -> bool {
+        self.end == End::Steps && self.stall.is_livelock(self.steps, self.step_limit)
     }
 
     /// Processes the next event. Returns false when the run is over.
@@ -124,6 +131,7 @@ impl<N: Node> World<N> {
         }
         self.env.now = at;
         self.steps += 1;
+        self.stall.step(at);
         match event {
             Event::Deliver(envelope) => self.deliver(envelope),
             Event::Timer { node, key } => self.fire_timer(node, key),

@@ -5,7 +5,7 @@ use super::sim_node::SimNode;
 use super::stage::{Kept, Order};
 use crate::model::adversary::Act;
 use crate::model::clients::Calls;
-use crate::model::end::{End, Misuse};
+use crate::model::end::{End, Misuse, Stall};
 use crate::model::environment::Environment;
 use crate::model::origin::OriginId;
 use crate::model::queue::Queue;
@@ -26,6 +26,7 @@ pub struct World<N: Node> {
     pub(super) misuse: Option<Misuse>,
     pub(super) steps: u64,
     pub(super) step_limit: u64,
+    pub(super) stall: Stall,
     pub(super) queue: Queue<Event<N>>,
     pub(super) configs: Vec<N::Config>,
     pub(super) make: Make<N>,

@@ -3,11 +3,36 @@
 use node::{NodeId, RequestId};
 use std::fmt;
 
-/// The number of steps after which a run counts as a livelock.
+/// The number of steps after which a run is stopped.
 pub const STEP_LIMIT: u64 = 2_000_000;
 
 /// The number of waiting events at which a run counts as a message storm.
 pub const QUEUE_LIMIT: usize = 1 << 20;
+
+/// The number of steps at one instant that prove a livelock.
+const STALL_LIMIT: u64 = 100_000;
+
+/// Tells a livelock from a long run, by counting the steps since virtual time last advanced.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Stall {
+    now: u64,
+    steps: u64,
+}
+
+impl Stall {
+    /// Counts a step at time `now`.
+    #[inline]
+    pub fn step(&mut self, now: u64) {
+        self.steps = if now == self.now { self.steps + 1 } else { 0 };
+        self.now = now;
+    }
+
+    /// Returns whether a run that was stopped after `steps` of at most `limit` steps could not have
+    /// ended: either it was stopped early by a message storm, or time stood still.
+    pub fn is_livelock(&self, steps: u64, limit: u64) -> bool {
+        steps < limit || self.steps >= (limit / 2).clamp(1_000, STALL_LIMIT)
+    }
+}
 
 /// How a run ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,7 +43,8 @@ pub enum End {
     Quiet,
     /// The case's `end_at` was reached.
     Time,
-    /// The limit on steps or waiting events was exceeded: a livelock or a message storm.
+    /// The limit on steps or waiting events was exceeded. That is a livelock, a message storm, or
+    /// only a very long run; see [`World::is_livelocked`](crate::World::is_livelocked).
     Steps,
     /// A node answered a request that no client sent, or sent to a node that does not exist.
     Misuse(NodeId),

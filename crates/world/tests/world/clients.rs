@@ -283,4 +283,5 @@ fn a_storm_ends_too() {
     let mut world: World<Puppet> = World::new(&case(vec![storm, vec![]], vec![]));
     assert_eq!(world.run(), End::Steps);
     assert_eq!(world.deliveries(), 0);
+    assert!(world.is_livelocked());
 }

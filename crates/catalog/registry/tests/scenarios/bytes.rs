@@ -100,5 +100,7 @@ fn a_replay_ends_where_it_is_told_to() {
     let text = repro.to_string();
     let replay = register.replay_within(Path::new("long.toml"), &text, 10).expect("a repro");
     assert_eq!(replay.outcome.steps, 10);
-    assert_eq!(replay.replayed, Replayed::Reproduces);
+    // Time was advancing, so this is no livelock, and no final check may run.
+    let verdict = replay.outcome.verdict.to_string();
+    assert!(verdict.starts_with("UNKNOWN") && verdict.contains("10 steps"), "{verdict}");
 }
