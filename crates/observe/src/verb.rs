@@ -6,7 +6,7 @@ use crate::recorder::Tally;
 use crate::run::{Observed, observe};
 use crate::trials::Trial;
 use crate::{Fault, Service};
-use check::{FILE, HOLDS, UNKNOWN, USAGE, quoted};
+use check::{FILE, HOLDS, UNKNOWN, USAGE, printable, quoted};
 use clap::Parser;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::io::IsTerminal as _;
@@ -50,13 +50,13 @@ fn told<S: Service>(name: &str, trial: Option<&Trial>, service: &S, plan: &Plan)
         Ok(observed) => {
             let faults = plan.faults.clone().unwrap_or_else(|| service.faults());
             let idle = observed.idle(&faults);
-            print!("{}", text(&observed, trial, &version(service), &idle));
+            print!("{}", printable(&text(&observed, trial, &version(service), &idle)));
             // Who was interrupted, or struck nobody, has not shown that anything holds.
             let shown = idle.is_empty() && !observed.interrupted;
             if observed.said.code == HOLDS && !shown { UNKNOWN } else { observed.said.code }
         }
         Err(error) => {
-            eprintln!("tribunal: {name}: {error}");
+            eprintln!("tribunal: {name}: {}", printable(&error.to_string()));
             match error {
                 Error::Unjudged(_) => OURS,
                 Error::Early => UNKNOWN,

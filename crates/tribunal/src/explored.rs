@@ -2,6 +2,7 @@
 
 use crate::saved::{check_saved, check_unclaimed, package, repro_dir, saved, shown};
 use crate::watch::Watch;
+use explorer::printable;
 use explorer::{
     AnyScenario, Budget, Drafts, Effort, Exhibit, Expected, Progress, Report, ReproError, Scenario,
     SeedToken, Verdict, invocation, page, repro,
@@ -92,7 +93,7 @@ pub(crate) fn trial<S: Scenario>(
         let rerun = AnyScenario::rerun(scenario, seed, budget);
         let rerun = rerun.unwrap_or_else(|why| panic!("TRIBUNAL_SEED: {why}"));
         if rerun.exhibit.is_none() {
-            println!("{}", rerun.story.join("\n"));
+            println!("{}", printable(&rerun.story.join("\n")));
         }
         let (report, exhibit) = (rerun.report, rerun.exhibit);
         let (contradicted, inside, origins) = Default::default();
@@ -186,7 +187,7 @@ impl Explored {
     #[track_caller]
     pub fn assert_holds(&self) {
         if let Some(broken) = &self.report.broken {
-            panic!("{}: {broken}", self.report.scenario);
+            panic!("{}: {}", self.report.scenario, printable(&broken.to_string()));
         }
         // Report a saved case that fails again only once, and not also as a new failure.
         let is_reported = |exhibit: &&Exhibit| {
@@ -206,7 +207,7 @@ impl Explored {
         if crate::overrides::has_time_budget() {
             problems.extend(self.save_later_findings());
         }
-        assert!(problems.is_empty(), "{}", problems.join("\n\n"));
+        assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
     }
 
     /// Saves a case of each signature after the first, without shrinking it. Returns their reports.
@@ -238,7 +239,7 @@ impl Explored {
     #[track_caller]
     pub fn assert_violated(&self) -> &Exhibit {
         if let Some(broken) = &self.report.broken {
-            panic!("{}: {broken}", self.report.scenario);
+            panic!("{}: {}", self.report.scenario, printable(&broken.to_string()));
         }
         match &self.exhibit {
             Some(exhibit) => exhibit,

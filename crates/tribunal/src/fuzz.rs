@@ -63,7 +63,7 @@ pub fn fuzz_with(scenarios: &[&dyn AnyScenario], bytes: &[u8], options: &FuzzOpt
         (None, _) => run(scenarios[0], bytes, options),
     };
     if let Err(report) = result {
-        panic!("{report}");
+        panic!("{}", explorer::printable(&report));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Replays saved cases in tests, and notices those that no test runs.
 
 use explorer::any::On;
+use explorer::printable;
 use explorer::unclaimed::{self, Sources};
 use explorer::{AnyScenario, Scenario, Status, repro};
 use std::collections::BTreeSet;
@@ -71,7 +72,7 @@ pub(crate) fn check_unclaimed(
             }
             _ if WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(path) => {
                 // The test harness would hide `eprintln!` in a test that passes.
-                let _shown = writeln!(std::io::stderr(), "warning: {warning}");
+                let _shown = writeln!(std::io::stderr(), "warning: {}", printable(&warning));
             }
             _ => {}
         }
@@ -88,7 +89,7 @@ pub(crate) fn check_unclaimed(
 #[track_caller]
 pub fn replay<S: Scenario>(scenario: &S, path: impl AsRef<Path>) {
     if let Err(why) = check_saved(scenario, None, path.as_ref()) {
-        panic!("{why}");
+        panic!("{}", printable(&why));
     }
 }
 
@@ -104,7 +105,7 @@ pub fn replay_all<S: Scenario>(scenario: &S) -> usize {
         replay(scenario, path);
     }
     let regressions = check_unclaimed(scenario, None, &repro_dir());
-    assert!(regressions.is_empty(), "{}", regressions.join("\n\n"));
+    assert!(regressions.is_empty(), "{}", printable(&regressions.join("\n\n")));
     paths.len()
 }
 
@@ -133,6 +134,6 @@ pub fn replay_saved(scenarios: &[Box<dyn AnyScenario>]) -> usize {
     let results: Vec<Result<usize, String>> = paths.iter().map(check).collect();
     let problems: Vec<&str> =
         results.iter().filter_map(|one| one.as_ref().err()).map(|why| &**why).collect();
-    assert!(problems.is_empty(), "{}", problems.join("\n\n"));
+    assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
     results.into_iter().flatten().sum()
 }

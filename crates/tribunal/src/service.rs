@@ -136,8 +136,8 @@ where
     Fut: Future<Output: Judgement>,
 {
     match tell_with(test, options, body) {
-        Ok(text) => println!("{text}"),
-        Err(text) => panic!("{text}"),
+        Ok(text) => println!("{}", explorer::printable(&text)),
+        Err(text) => panic!("{}", explorer::printable(&text)),
     }
 }
 
@@ -204,7 +204,7 @@ where
 {
     match service::run_in_process(body, variable(ARGUMENTS).unwrap_or_default().as_ref()) {
         Ok(verdict) => {
-            println!("\n  verdict  {verdict}");
+            println!("\n  verdict  {}", explorer::printable(&verdict.to_string()));
             if verdict.holds() { 0 } else { 2 - i32::from(verdict.is_violated()) }
         }
         Err(why) => {

@@ -116,7 +116,8 @@ fn lock(depth: u32, fenced: bool) -> Workload {
         if holds == 0 {
             (holder, fence) = (client, turn.unique);
         }
-        let token = if fenced { json!({ ":client": client, ":fence": fence }) } else { plain.clone() };
+        let token =
+            if fenced { json!({ ":client": client, ":fence": fence }) } else { plain.clone() };
         if holds == 0 || holds < depth && turn.below(2) == 0 {
             store(turn, &mut holds, before + 1);
             return Operation::ok("acquire", plain, token);

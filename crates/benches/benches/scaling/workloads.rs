@@ -118,7 +118,11 @@ fn long_fork() -> Workload {
         let first = next.saturating_sub(turn.below(4) as usize) / 2 * 2;
         let keys = [first, first + 1];
         let asked = keys.map(|key| json!([":r", key, null]));
-        Operation::ok("read", json!(asked), json!(keys.map(|key| json!([":r", key, values.get(key)]))))
+        Operation::ok(
+            "read",
+            json!(asked),
+            json!(keys.map(|key| json!([":r", key, values.get(key)]))),
+        )
     })
 }
 

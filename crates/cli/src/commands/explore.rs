@@ -10,7 +10,7 @@ use crate::report::text::{self, Table, is_expected};
 use crate::report::{json, summary::Summary};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{engines, repros};
-use crate::terminal::print::print_line;
+use crate::terminal::print::{note, print_line};
 use crate::terminal::suggest::suggestion;
 use crate::terminal::width::wrap;
 use crate::terminal::{paste, progress};
@@ -97,7 +97,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut pages = report.as_deref().map(Pages::open).transpose()?;
     let stop = progress::stop_on_interrupt()?;
     if let Err(why) = explorer::logs::filter() {
-        eprintln!("{why}");
+        note!("{why}");
     }
     let mut outputs = Outputs { results: &mut results, pages: pages.as_mut() };
     let code = run_campaigns(&chosen, arguments, engine.as_ref(), &stop, &mut outputs);
@@ -140,7 +140,7 @@ fn drop_synchronous(
         if named {
             return Err(Failure::usage(format!("{why}: the heap engine does")));
         }
-        eprintln!("{why}: skipped");
+        note!("{why}: skipped");
     }
     Ok(())
 }
@@ -253,7 +253,7 @@ fn run_campaigns(
         print_line(summary.text())?;
     }
     for signature in unmatched {
-        eprintln!("tribunal: no case failed with {signature:?}, which --except names");
+        note!("tribunal: no case failed with {signature:?}, which --except names");
     }
     Ok(code)
 }

@@ -8,7 +8,7 @@ use crate::report::json::JSON_VERSION;
 use crate::report::results::OutputFile;
 use crate::resolve::rebuild::{Part, reexec_with};
 use crate::resolve::scenarios::{Registry, find};
-use crate::terminal::print::print_line;
+use crate::terminal::print::{note, print_line};
 use crate::terminal::progress;
 use crate::terminal::suggest::suggestion;
 use crate::terminal::width::wrap;
@@ -97,7 +97,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         for bug in std::iter::once(None).chain(bugs.iter().map(Some)) {
             let row = measure_row(*scenario, bug, arguments, &stop);
             if stop.load(Ordering::Relaxed) {
-                eprintln!("tribunal: interrupted; the results above are complete");
+                note!("tribunal: interrupted; the results above are complete");
                 break 'all;
             }
             print_row(*scenario, bug, arguments, &row)?;

@@ -3,7 +3,7 @@
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{engines, repros};
-use crate::terminal::print::print_line;
+use crate::terminal::print::{note, print_line};
 use clap::Args;
 use explorer::{Replay, Replayed, repro, story};
 use std::io::IsTerminal as _;
@@ -169,11 +169,7 @@ fn is_logging() -> bool {
 
 /// Parses `RUST_LOG`. A malformed value is reported, and disables logging.
 fn log_filter() -> Targets {
-    explorer::logs::filter()
-        .inspect_err(|why| eprintln!("{why}"))
-        .ok()
-        .flatten()
-        .unwrap_or_default()
+    explorer::logs::filter().inspect_err(|why| note!("{why}")).ok().flatten().unwrap_or_default()
 }
 
 /// Returns whether to color logs: on a terminal or with `CLICOLOR_FORCE`, but not with `NO_COLOR`.

@@ -1,5 +1,6 @@
 //! Rewords the argument parser's errors where they expose its internals.
 
+use crate::terminal::print::note;
 use crate::terminal::suggest::nearest;
 use clap::Command;
 use clap::error::{ContextKind, Error, ErrorKind};
@@ -12,7 +13,8 @@ pub(crate) fn print(error: &Error, commands: &Command) {
         .or_else(|| unknown_command(error, commands))
         .or_else(|| unknown_flag(error));
     match message {
-        Some(message) => eprintln!("error: {message}\n\nFor more information, try '--help'."),
+        Some(message) => note!("error: {message}\n\nFor more information, try '--help'."),
+        None if error.use_stderr() => note!("{}", error.render().to_string().trim_end()),
         None => {
             let _ = error.print();
         }

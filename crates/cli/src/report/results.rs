@@ -2,7 +2,7 @@
 
 use crate::exit::Failure;
 use crate::report::json::JSON_VERSION;
-use crate::terminal::print::print_line;
+use crate::terminal::print::{note, print_line};
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -43,7 +43,7 @@ impl Results {
 
     /// Reports the scenarios that were skipped because of an interrupt.
     pub(crate) fn report_not_run(&mut self, scenarios: Vec<String>) -> Result<(), Failure> {
-        eprintln!("tribunal: interrupted: not run: {}", scenarios.join(", "));
+        note!("tribunal: interrupted: not run: {}", scenarios.join(", "));
         self.write_line(&json!({
             "version": JSON_VERSION,
             "kind": "interrupted",

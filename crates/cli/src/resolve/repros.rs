@@ -3,6 +3,7 @@
 use crate::exit::Failure;
 use crate::resolve::scenarios::{Registry, find};
 use crate::terminal::paste;
+use crate::terminal::print::note;
 use explorer::AnyScenario;
 use explorer::repro::{self, in_ci};
 use explorer::serde::Deserialize;
@@ -75,10 +76,10 @@ pub(crate) fn warn_about_unclaimed(registry: &Registry) {
     let sources = Sources::of(&here);
     let is_known = |name: &str| find(registry, name).is_ok() || sources.name(name);
     for (path, name) in unclaimed::saved_cases(root, is_known) {
-        eprintln!("warning: {}", unclaimed::describe(&path, &name));
+        note!("warning: {}", unclaimed::describe(&path, &name));
     }
     if !sources.run_saved_cases() && !repro::below(root).is_empty() {
-        eprintln!(
+        note!(
             "warning: no test runs the saved cases in {COMMITTED}: add a #[test] that passes your \
              scenarios to `tribunal::replay_saved`"
         );

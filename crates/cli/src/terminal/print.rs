@@ -1,11 +1,20 @@
-//! Standard output, whose errors are reported instead of causing a panic.
+//! All output to the terminal. Control characters are escaped, because the text may come from a
+//! file or a scenario. Errors of standard output are reported instead of causing a panic.
 
 use crate::exit::Failure;
 use std::io::{self, Write as _};
 
+/// Like `eprintln!`, but escapes control characters.
+macro_rules! note {
+    ($($format:tt)*) => {
+        eprintln!("{}", ::page::printable(&format!($($format)*)))
+    };
+}
+pub(crate) use note;
+
 /// Prints `text`, adding a final newline if it has none.
 pub(crate) fn print_line(text: impl AsRef<str>) -> Result<(), Failure> {
-    let text = text.as_ref();
+    let text = page::printable(text.as_ref());
     let end = if text.ends_with('\n') { "" } else { "\n" };
     let mut out = io::stdout().lock();
     let written = out.write_all(text.as_bytes()).and_then(|()| out.write_all(end.as_bytes()));

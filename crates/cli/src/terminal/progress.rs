@@ -2,6 +2,7 @@
 //! 10 s. A failure is saved and printed as soon as it is found.
 
 use crate::exit::Failure;
+use crate::terminal::print::note;
 use explorer::story::size;
 use explorer::{Drafts, Effort, Progress};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -43,8 +44,8 @@ pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
 pub(crate) fn build_logger(what: &str) -> impl FnMut(&str) + Send {
     let mut heading = Some(format!("building {what}"));
     move |line| {
-        heading.take().into_iter().for_each(|heading| eprintln!("{heading}"));
-        eprintln!("{line}");
+        heading.take().into_iter().for_each(|heading| note!("{heading}"));
+        note!("{line}");
     }
 }
 
@@ -95,7 +96,7 @@ fn announce(
             Ok(path) => format!("saved    {}, not shrunk yet", path.display()),
             Err(error) => format!("unsaved  {error}"),
         };
-        bar.suspend(|| eprintln!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
+        bar.suspend(|| note!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
     }
     found.len()
 }
@@ -145,10 +146,10 @@ fn update(
 ) {
     if !std::io::stderr().is_terminal() {
         if ticks.is_multiple_of(LINE_INTERVAL) {
-            eprintln!("{}", line());
+            note!("{}", line());
         }
     } else if ticks > BAR_DELAY {
-        bar.set_message(message.to_owned());
+        bar.set_message(page::printable(message).into_owned());
         match position {
             Some(position) => bar.set_position(position),
             None => bar.tick(),

@@ -287,6 +287,31 @@ fn replay_has_three_outcomes() {
     assert!(undecided.out.contains(why), "{}", undecided.out);
 }
 
+#[test]
+fn control_characters_never_reach_the_terminal() {
+    const NASTY: &str = "\x1b]0;title\x07\u{9b}2J";
+    let signed = changed("nasty-signature", |table| {
+        table.insert("signature".into(), NASTY.into());
+    });
+    let named = changed("nasty-name", |table| {
+        case(table).insert("scenario".into(), NASTY.into());
+    });
+    for arguments in [
+        &["replay", shown(&signed)][..],
+        &["replay", shown(&signed), "--json"],
+        &["shrink", shown(&named)],
+        &["explore", NASTY],
+        &["explore", "--seeds", NASTY],
+        &["check", NASTY, "--model", "mutex"],
+        &["merge", NASTY],
+        &[NASTY],
+    ] {
+        let Ran { out, err, .. } = ran(arguments);
+        let text = out + &err;
+        assert!(!text.is_empty() && !text.contains(['\x1b', '\x07', '\u{9b}']), "{text:?}");
+    }
+}
+
 /// A fixed case whose fault no longer finds its event is placed again, stays fixed, and passes.
 #[test]
 fn refit_places_a_drifted_fault_again() {

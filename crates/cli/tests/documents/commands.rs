@@ -133,6 +133,7 @@ impl Reader {
             false => include_str!("../../../check/tests/histories/overwritten.edn"),
         };
         let log = "\
+            INFO [2021-02-21 11:41:50,100] jepsen test runner - jepsen.core {:workload :lin-kv}\n\
             INFO [2021-02-21 11:41:52,402] jepsen worker 0 - jepsen.util 0 :invoke :write 1\n\
             INFO [2021-02-21 11:41:52,409] jepsen worker 0 - jepsen.util 0 :ok :write 1\n";
         let bank = "{:process 0, :type :invoke, :f :read}\n\

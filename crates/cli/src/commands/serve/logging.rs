@@ -1,5 +1,6 @@
 //! Prints the `tracing` events of `serve` and its nodes.
 
+use crate::terminal::print::note;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
@@ -23,7 +24,7 @@ fn filter(text: &str) -> Targets {
         return warnings;
     }
     text.parse().unwrap_or_else(|error| {
-        eprintln!("RUST_LOG={text:?}: {error}: expected a filter such as shell=debug");
+        note!("RUST_LOG={text:?}: {error}: expected a filter such as shell=debug");
         warnings
     })
 }
