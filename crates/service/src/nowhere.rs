@@ -47,20 +47,20 @@ where
     F: Fn(Trial) -> Fut,
     Fut: Future<Output: Judgement>,
 {
-    let _never = |stage: Stage| body(Trial::on(stage));
+    let _never = |stage: SharedRun| body(Trial::on(stage));
     let _never = (Firing::describe, Choices::fires, recovery_time);
     (Outcome::unknown(WHY.to_owned()), Record::default())
 }
 
 #[derive(Clone)]
-pub(crate) struct Stage {
+pub(crate) struct SharedRun {
     nothing: Box<Nothing>,
 }
 
 #[derive(Clone, Copy)]
 enum Nothing {}
 
-impl Stage {
+impl SharedRun {
     pub(crate) fn machines(&self, _: &str, _: RangeInclusive<u16>) -> Vec<NodeId> {
         match *self.nothing {}
     }

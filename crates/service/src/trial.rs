@@ -2,7 +2,7 @@
 
 use crate::data::Data;
 use crate::request::Request;
-use crate::stage::Stage;
+use crate::stage::SharedRun;
 use checkers::Verdict;
 use history::{Event, History, What};
 use node::NodeId;
@@ -26,14 +26,14 @@ use world::case::MAX_CLIENTS;
 /// waits for the faults to end, and checks the result.
 #[derive(Clone)]
 pub struct Trial {
-    stage: Stage,
+    stage: SharedRun,
 }
 
 /// A simulated machine that runs one node of the service. The case decides when it crashes, pauses
 /// or is partitioned.
 #[derive(Clone)]
 pub struct Machine {
-    stage: Stage,
+    stage: SharedRun,
     id: NodeId,
 }
 
@@ -149,7 +149,7 @@ pub(crate) struct Workload {
 }
 
 impl Trial {
-    pub(crate) fn on(stage: Stage) -> Self {
+    pub(crate) fn on(stage: SharedRun) -> Self {
         Self { stage }
     }
 

@@ -3,7 +3,7 @@
 //! A fault is effective if a call was in progress while it lasted. A fault that ends a process is
 //! effective if a call had started since the process did.
 
-use super::state::{Stage, State};
+use super::state::{SharedRun, State};
 use crate::options;
 use checkers::Verdict;
 use kernel::{Loss, control};
@@ -36,7 +36,7 @@ pub(super) enum Deed {
 }
 
 /// Performs the scheduled actions in order, until none is left.
-pub(super) fn drive(stage: &Stage) {
+pub(super) fn drive(stage: &SharedRun) {
     loop {
         let next = stage.state().agenda.pop_first();
         let Some(((at, _), due)) = next else { return };

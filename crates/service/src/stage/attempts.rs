@@ -1,6 +1,6 @@
 //! The attempts at one operation: the first, and those that `retry` and `duplicate_request` add.
 
-use super::state::Stage;
+use super::state::SharedRun;
 use crate::data::Data;
 use crate::request::Request;
 use crate::trial::{Answered, Client, Failure, Task, Workload};
@@ -24,7 +24,7 @@ struct Attempt {
 
 /// The attempts at one operation, which together have one outcome.
 pub(super) struct Attempts<'a> {
-    stage: &'a Stage,
+    stage: &'a SharedRun,
     workload: &'a Workload,
     call: &'a Call<Data>,
     /// The server of the latest attempt.
@@ -41,7 +41,11 @@ pub(super) struct Attempts<'a> {
 
 impl<'a> Attempts<'a> {
     /// Starts the first attempt, and schedules the others.
-    pub(super) fn start(stage: &'a Stage, workload: &'a Workload, call: &'a Call<Data>) -> Self {
+    pub(super) fn start(
+        stage: &'a SharedRun,
+        workload: &'a Workload,
+        call: &'a Call<Data>,
+    ) -> Self {
         let mut attempts = Self {
             stage,
             workload,
@@ -169,7 +173,7 @@ impl Stragglers {
     }
 }
 
-impl Stage {
+impl SharedRun {
     /// Injects the faults that repeat a call which starts now. Returns their times and indices,
     /// latest first.
     fn schedule_repeats(&self, call: u32) -> Vec<(u64, usize)> {

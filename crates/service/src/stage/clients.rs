@@ -2,7 +2,7 @@
 
 use super::attempts::{Attempts, Stragglers};
 use super::block_on;
-use super::state::{Stage, happening};
+use super::state::{SharedRun, happening};
 use crate::data::Data;
 use crate::trial::{Failure, Lines, Workload};
 use history::{Actor, Event, What};
@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use world::parts::nanos;
 use world::{Call, FaultKind, Faults, Happening, Kind, Origin};
 
-impl Stage {
+impl SharedRun {
     /// Runs the clients, and returns their history when all have finished.
     pub(crate) async fn work(&self, workload: Workload) -> Lines {
         let clients = {

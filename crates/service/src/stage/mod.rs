@@ -29,7 +29,7 @@ mod trace;
 pub(crate) use kernel::{disable_aslr, exit, fork_each, gaps};
 pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
-pub(crate) use state::Stage;
+pub(crate) use state::SharedRun;
 
 use std::future::Future;
 use tokio::runtime::Builder;

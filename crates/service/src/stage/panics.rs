@@ -7,7 +7,7 @@
 //!
 //! A process has one panic hook, which the service may replace. [`install`] wraps the replacement.
 
-use super::state::Stage;
+use super::state::SharedRun;
 use crate::options;
 use checkers::Verdict;
 use explorer::signature::panic_anomaly;
@@ -24,7 +24,7 @@ type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
 /// The address of the harness's newest hook, or 0 if that may have been dropped.
 static HOOK: AtomicUsize = AtomicUsize::new(0);
-/// Not part of the [`Stage`], because a thread can panic while it has locked that.
+/// Not part of the [`SharedRun`], because a thread can panic while it has locked that.
 static PANICS: Mutex<Panics> = Mutex::new(Panics { failure: None, seen: Vec::new(), body: None });
 
 struct Panics {
@@ -66,7 +66,7 @@ impl Drop for Reinstall {
 /// called whenever a runtime yields.
 pub(super) fn install() {
     // A panicking thread may not change the hook.
-    if std::thread::panicking() || Stage::current().is_none() {
+    if std::thread::panicking() || SharedRun::current().is_none() {
         return;
     }
     let address = |hook: &Hook| std::ptr::from_ref(&**hook).addr();
@@ -94,7 +94,7 @@ fn observe(info: &PanicHookInfo<'_>) -> bool {
     let (file, message) = (file.to_owned(), message(info.payload()));
     let panic = Panic { file, line, message, uncaught: false };
     // After the run, the hook only forwards: a crashed thread may hold std's lock, so it stays.
-    let (Some(stage), Some(machine)) = (Stage::current(), kernel::here()) else { return true };
+    let (Some(stage), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
     panics().seen.push(panic.clone());
     if panic.is_internal() {
         fail(panic);
@@ -134,7 +134,7 @@ pub(super) async fn supervise<T>(future: impl Future<Output = T>) -> Option<T> {
         let seen = panics().seen.iter().rev().find(|seen| seen.message == message).cloned();
         let panic = Panic { uncaught: true, message, ..seen.unwrap_or_default() };
         let refused = kernel::here().filter(|machine| control::was_refused(*machine));
-        kernel::uninterrupted(|| match (Stage::current(), refused) {
+        kernel::uninterrupted(|| match (SharedRun::current(), refused) {
             (Some(stage), Some(machine)) if !panic.is_internal() => {
                 stage.exit_soon(machine, panic.text());
             }

@@ -1,6 +1,6 @@
 //! Implements `mark` and `buggify` for the service's code.
 
-use super::state::{Stage, State};
+use super::state::{SharedRun, State};
 use crate::report::BUGGIFY;
 use crate::scenario::config::Firing;
 use node::NodeId;
@@ -16,7 +16,7 @@ pub(super) fn install() {
 
 /// Runs `action` with the calling thread's machine, if the thread is part of a run.
 fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
-    match (kernel::here(), Stage::current()) {
+    match (kernel::here(), SharedRun::current()) {
         (Some(machine), Some(stage)) => {
             kernel::uninterrupted(|| action(&mut stage.state(), machine))
         }

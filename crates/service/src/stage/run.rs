@@ -3,7 +3,7 @@
 use super::adversary::drive;
 use super::block_on;
 use super::brief::brief;
-use super::state::{Stage, State};
+use super::state::{SharedRun, State};
 use super::{logs, panics, probes};
 use crate::engine::Detail;
 use crate::scenario::{Service, ServiceCase};
@@ -36,7 +36,7 @@ where
     Fut: Future<Output: Judgement>,
 {
     let declared = kernel::simulate(Config { deadline, ..Config::default() }, || {
-        let stage = Stage::new(None);
+        let stage = SharedRun::new(None);
         let verdict = play(&stage, body, |stage| stage.state().workload.is_some());
         (stage, verdict)
     });
@@ -72,7 +72,7 @@ where
     let (seed, network, sync) = (case.seed.0, case.network.clone(), case.sync);
     let config = Config { seed, network, sync, deadline, backtraces: sources, ..Config::default() };
     let ran = kernel::simulate(config, || {
-        let stage = Stage::new(Some(case));
+        let stage = SharedRun::new(Some(case));
         let verdict = play(&stage, body, |stage| stage.state().wrong.is_some());
         let outcome = conclude(&mut stage.state(), verdict, sources);
         (stage, outcome)
@@ -128,12 +128,12 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
 }
 
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.
-fn play<F, Fut>(stage: &Stage, body: &F, enough: impl Fn(&Stage) -> bool) -> Verdict
+fn play<F, Fut>(stage: &SharedRun, body: &F, enough: impl Fn(&SharedRun) -> bool) -> Verdict
 where
     F: Fn(Trial) -> Fut,
     Fut: Future<Output: Judgement>,
 {
-    Stage::set_current(Some(stage.clone()));
+    SharedRun::set_current(Some(stage.clone()));
     panics::install();
     probes::install();
     let adversary = stage.clone();
@@ -161,7 +161,7 @@ where
         .await
     };
     let played = catch_unwind(AssertUnwindSafe(|| block_on(&mut runtime, main)));
-    Stage::set_current(None);
+    SharedRun::set_current(None);
     let verdict = panics::take_verdict().or(played.ok().flatten());
     if stage.state().overtime.is_some() {
         let why =

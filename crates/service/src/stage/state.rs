@@ -27,7 +27,7 @@ const PORT: u16 = 7000;
 /// The delay before an exited process is restarted, in nanoseconds.
 const AGAIN: u64 = 100_000_000;
 
-/// How long [`Stage::healed`] gives a disturbed process to recover and listen, in nanoseconds.
+/// How long [`SharedRun::healed`] gives a disturbed process to recover and listen, in nanoseconds.
 const STARTUP_TIME: u64 = 1_000_000_000;
 
 /// A node's machine, and the state of its process.
@@ -97,10 +97,10 @@ pub(super) struct State {
 
 /// The state that a run's tasks share.
 #[derive(Clone)]
-pub(crate) struct Stage(Arc<Mutex<State>>);
+pub(crate) struct SharedRun(Arc<Mutex<State>>);
 
 /// The run in progress, for the panic hook, `mark` and `buggify`.
-static CURRENT: Mutex<Option<Stage>> = Mutex::new(None);
+static CURRENT: Mutex<Option<SharedRun>> = Mutex::new(None);
 
 /// Returns a machine's address. Nodes are numbered first, then clients.
 fn ip(machine: usize) -> Ipv4Addr {
@@ -108,7 +108,7 @@ fn ip(machine: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 1, high, low)
 }
 
-impl Stage {
+impl SharedRun {
     /// Creates the initial state of a run.
     pub(super) fn new(case: Option<&ServiceCase>) -> Self {
         let nodes = case.map_or(0, |case| case.nodes.len());

@@ -13,7 +13,7 @@ pub struct Cell {
     /// How many writes were applied.
     count: u64,
     /// Each client's last applied request.
-    done: Map<NodeId, Outcome>,
+    done: Map<NodeId, Receipt>,
     /// The last writes, which a snapshot carries on for those who audit the log.
     recent: Vec<Applied>,
 }
@@ -24,7 +24,7 @@ const CARRIED: usize = 32;
 
 /// An applied request: under which token, and what it wrote.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-struct Outcome {
+struct Receipt {
     call: u32,
     token: u64,
     value: u64,
@@ -102,7 +102,7 @@ impl Store {
                 cell.maxtoken = token;
                 cell.written = nth;
                 cell.count += 1;
-                let outcome = Outcome { call: request.call, token, value: to };
+                let outcome = Receipt { call: request.call, token, value: to };
                 cell.done.insert(request.client, outcome);
             }
             Record::Object(object, cell) => {

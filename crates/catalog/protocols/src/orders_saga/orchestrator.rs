@@ -5,7 +5,7 @@ use node::{Map, RequestId, Set};
 
 /// Where an order stands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Stage {
+enum Phase {
     /// The steps before this one are done, and this one may be.
     Forward(Step),
     /// The steps after this one are compensated.
@@ -16,7 +16,7 @@ enum Stage {
 #[derive(Debug)]
 struct Saga {
     order: Order,
-    stage: Stage,
+    phase: Phase,
     /// The requests waiting for the outcome.
     asked: Set<RequestId>,
 }
@@ -37,7 +37,7 @@ impl Orchestrator {
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         log.iter().for_each(|record| self.apply(record));
         for number in self.open().collect::<Vec<_>>() {
-            if let Some(Stage::Back(..)) = self.stage(number) {
+            if let Some(Phase::Back(..)) = self.phase(number) {
                 cx.mark("a restarted orchestrator found an order to unwind");
             } else {
                 cx.mark("a restarted orchestrator found an order under way");
@@ -49,24 +49,24 @@ impl Orchestrator {
 
     /// Applies a record, when it is written and during recovery.
     fn apply(&mut self, record: &Record) {
-        let (number, stage) = match *record {
+        let (number, phase) = match *record {
             Record::Started { order } => {
-                let stage = Stage::Forward(Step::Reserve);
-                self.sagas.insert(order.number, Saga { order, stage, asked: Set::new() });
+                let phase = Phase::Forward(Step::Reserve);
+                self.sagas.insert(order.number, Saga { order, phase, asked: Set::new() });
                 return;
             }
             Record::Done { number, step } => {
-                (number, step.next().map_or(Stage::Ended(Ret::Completed), Stage::Forward))
+                (number, step.next().map_or(Phase::Ended(Ret::Completed), Phase::Forward))
             }
             Record::Aborted { number, cause, unwind } => (number, back(unwind, cause)),
-            Record::Ended { number } => match self.sagas.get(&number).map(|saga| saga.stage) {
-                Some(Stage::Back(_, cause)) => (number, back(None, cause)),
+            Record::Ended { number } => match self.sagas.get(&number).map(|saga| saga.phase) {
+                Some(Phase::Back(_, cause)) => (number, back(None, cause)),
                 _ => return,
             },
             Record::Did { .. } | Record::Undid { .. } => return, // a service's
         };
         if let Some(saga) = self.sagas.get_mut(&number) {
-            saga.stage = stage;
+            saga.phase = phase;
         }
     }
 
@@ -87,7 +87,7 @@ impl Orchestrator {
         }
         match self.sagas.get_mut(&op.number()) {
             None => cx.reply(request, Ret::Unknown),
-            Some(Saga { stage: Stage::Ended(ret), .. }) => cx.reply(request, *ret),
+            Some(Saga { phase: Phase::Ended(ret), .. }) => cx.reply(request, *ret),
             Some(saga) => {
                 saga.asked.insert(request);
             }
@@ -98,10 +98,10 @@ impl Orchestrator {
     pub(super) fn call(&mut self, number: u32, cx: &mut Context) {
         let Some(saga) = self.sagas.get_mut(&number) else { return };
         let order = saga.order;
-        let (step, msg) = match saga.stage {
-            Stage::Forward(step) => (step, Msg::Do { step, order }),
-            Stage::Back(step, _) => (step, Msg::Compensate { step, order }),
-            Stage::Ended(ret) => {
+        let (step, msg) = match saga.phase {
+            Phase::Forward(step) => (step, Msg::Do { step, order }),
+            Phase::Back(step, _) => (step, Msg::Compensate { step, order }),
+            Phase::Ended(ret) => {
                 cx.cancel_timer(Timer::Call(number));
                 cx.cancel_timer(Timer::Patience(number));
                 let asked = std::mem::take(&mut saga.asked);
@@ -114,7 +114,7 @@ impl Orchestrator {
 
     /// Handles the response to the current step, and ignores any other.
     pub(super) fn on_did(&mut self, step: Step, number: u32, done: bool, cx: &mut Context) {
-        if self.stage(number) != Some(Stage::Forward(step)) {
+        if self.phase(number) != Some(Phase::Forward(step)) {
             return;
         }
         match step {
@@ -129,9 +129,9 @@ impl Orchestrator {
 
     /// Gives an order up, unless its pivot is known to be done.
     pub(super) fn abort(&mut self, number: u32, cause: Cause, cx: &mut Context) {
-        let step = match self.stage(number) {
-            Some(Stage::Forward(step)) if step <= PIVOT => step,
-            Some(Stage::Forward(_)) => return cx.mark("it was too late to give an order up"),
+        let step = match self.phase(number) {
+            Some(Phase::Forward(step)) if step <= PIVOT => step,
+            Some(Phase::Forward(_)) => return cx.mark("it was too late to give an order up"),
             _ => return,
         };
         // A refused step needs no compensation, but an unanswered one may have run.
@@ -152,23 +152,23 @@ impl Orchestrator {
     /// Moves on to compensating the previous step.
     pub(super) fn on_compensated(&mut self, step: Step, number: u32, cx: &mut Context) {
         let Some(saga) = self.sagas.get_mut(&number) else { return };
-        let Stage::Back(last, cause) = saga.stage else { return };
+        let Phase::Back(last, cause) = saga.phase else { return };
         if last != step {
             return;
         }
-        saga.stage = back(step.before(), cause);
-        if let Stage::Ended(_) = saga.stage {
+        saga.phase = back(step.before(), cause);
+        if let Phase::Ended(_) = saga.phase {
             cx.persist(Record::Ended { number });
         }
         self.call(number, cx);
     }
 
-    fn stage(&self, number: u32) -> Option<Stage> {
-        self.sagas.get(&number).map(|saga| saga.stage)
+    fn phase(&self, number: u32) -> Option<Phase> {
+        self.sagas.get(&number).map(|saga| saga.phase)
     }
 
     fn open(&self) -> impl Iterator<Item = u32> {
-        let open = |saga: &Saga| !matches!(saga.stage, Stage::Ended(_));
+        let open = |saga: &Saga| !matches!(saga.phase, Phase::Ended(_));
         self.sagas.iter().filter(move |(_, saga)| open(saga)).map(|(number, _)| *number)
     }
 
@@ -177,11 +177,11 @@ impl Orchestrator {
     }
 }
 
-/// Returns the stage that compensates from `unwind`, or the final stage if there is nothing to
+/// Returns the phase that compensates from `unwind`, or the final phase if there is nothing to
 /// undo.
-fn back(unwind: Option<Step>, cause: Cause) -> Stage {
+fn back(unwind: Option<Step>, cause: Cause) -> Phase {
     match unwind {
-        Some(step) => Stage::Back(step, cause),
-        None => Stage::Ended(Ret::Compensated { cause }),
+        Some(step) => Phase::Back(step, cause),
+        None => Phase::Ended(Ret::Compensated { cause }),
     }
 }

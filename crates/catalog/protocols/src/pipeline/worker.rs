@@ -18,7 +18,7 @@ pub struct Worker {
     config: Config,
     /// The newest epoch that it knows; its own from `Seeking` on.
     epoch: u32,
-    stage: Stage,
+    phase: Phase,
     /// The offset of the input that it has to process next.
     position: u32,
     /// The input offset after the current transaction.
@@ -31,7 +31,7 @@ pub struct Worker {
 
 /// The state of a worker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Stage {
+enum Phase {
     /// Requesting the next epoch, regardless of who has the current one.
     Starting,
     /// Standing by, because another worker has a newer epoch.
@@ -59,7 +59,7 @@ impl Worker {
             id,
             config: config.clone(),
             epoch: 0,
-            stage: Stage::Starting,
+            phase: Phase::Starting,
             position: 0,
             next: 0,
             writes: Vec::new(),
@@ -71,49 +71,49 @@ impl Worker {
         Partition { topic, index: self.id }
     }
 
-    fn go(&mut self, stage: Stage, cx: &mut Context) {
-        self.stage = stage;
+    fn go(&mut self, phase: Phase, cx: &mut Context) {
+        self.phase = phase;
         self.ask(cx);
     }
 
-    /// Sends the current stage's requests, and sets the resend timer.
+    /// Sends the current phase's requests, and sets the resend timer.
     pub(super) fn ask(&mut self, cx: &mut Context) {
         let (id, epoch) = (self.id, self.epoch);
         let mut wait = self.config.resend;
-        match self.stage {
-            Stage::Starting | Stage::Claiming => {
+        match self.phase {
+            Phase::Starting | Phase::Claiming => {
                 let life = cx.incarnation();
                 cx.send(COORDINATOR, Msg::InitProducerId { id, after: epoch, life });
             }
-            Stage::Standby => wait = longer(self.config.patience, self.tries),
-            Stage::Seeking => {
+            Phase::Standby => wait = longer(self.config.patience, self.tries),
+            Phase::Seeking => {
                 let partition = self.partition(Topic::Offsets);
                 cx.send(self.config.leader(partition), Msg::FetchOffset { partition, epoch });
             }
-            Stage::Reading { polls } => {
+            Phase::Reading { polls } => {
                 wait = longer(wait, polls);
-                self.stage = Stage::Reading { polls: polls + 1 };
+                self.phase = Phase::Reading { polls: polls + 1 };
                 let partition = self.partition(Topic::Input);
                 let msg = Msg::Fetch { partition, from: self.position };
                 cx.send(self.config.leader(partition), msg);
             }
-            Stage::Adding => {
+            Phase::Adding => {
                 let partitions = self.writes.iter().map(|(partition, _)| *partition).collect();
                 cx.send(COORDINATOR, Msg::AddPartitions { id, epoch, partitions });
             }
-            Stage::Writing | Stage::Committing => {
+            Phase::Writing | Phase::Committing => {
                 for (partition, entry) in self.writes.iter().copied() {
                     cx.send(self.config.leader(partition), Msg::Produce { partition, entry });
                 }
             }
-            Stage::Ending { commit } => cx.send(COORDINATOR, Msg::EndTxn { id, epoch, commit }),
+            Phase::Ending { commit } => cx.send(COORDINATOR, Msg::EndTxn { id, epoch, commit }),
         }
         cx.set_background_timer(wait, Timer::Next);
     }
 
     pub(super) fn on_timer(&mut self, cx: &mut Context) {
-        if self.stage == Stage::Standby {
-            self.stage = Stage::Claiming;
+        if self.phase == Phase::Standby {
+            self.phase = Phase::Claiming;
         }
         self.ask(cx);
     }
@@ -123,57 +123,57 @@ impl Worker {
         if life != cx.incarnation() || epoch != self.epoch + 1 {
             return;
         }
-        let stage = match self.stage {
-            Stage::Starting | Stage::Claiming => Stage::Seeking,
-            Stage::Ending { commit: true } => {
+        let phase = match self.phase {
+            Phase::Starting | Phase::Claiming => Phase::Seeking,
+            Phase::Ending { commit: true } => {
                 self.position = self.next;
                 self.tries = 0;
-                Stage::Reading { polls: 0 }
+                Phase::Reading { polls: 0 }
             }
-            Stage::Ending { commit: false } => {
+            Phase::Ending { commit: false } => {
                 cx.mark("inputs were processed again after an abort");
-                Stage::Reading { polls: 0 }
+                Phase::Reading { polls: 0 }
             }
             _ => return,
         };
         self.epoch = epoch;
-        if stage != Stage::Seeking && self.config.offsets == Offsets::Apart {
+        if phase != Phase::Seeking && self.config.offsets == Offsets::Apart {
             let value = self.position;
             let entry = Entry::Plain { producer: self.me, sequence: epoch, value };
             self.writes = vec![(self.partition(Topic::Offsets), entry)];
-            return self.go(Stage::Committing, cx);
+            return self.go(Phase::Committing, cx);
         }
-        self.go(stage, cx);
+        self.go(phase, cx);
     }
 
     /// Handles a newer epoch. A worker that has just started takes over; any other stands by.
     pub(super) fn on_fenced(&mut self, from: NodeId, epoch: u32, cx: &mut Context) {
-        let ending = matches!(self.stage, Stage::Ending { .. });
+        let ending = matches!(self.phase, Phase::Ending { .. });
         if epoch <= self.epoch || ending && from != COORDINATOR {
             return;
         }
         self.epoch = epoch;
-        if self.stage == Stage::Starting {
+        if self.phase == Phase::Starting {
             return self.ask(cx);
         }
-        if ending || matches!(self.stage, Stage::Adding | Stage::Writing) {
+        if ending || matches!(self.phase, Phase::Adding | Phase::Writing) {
             cx.mark("a zombie was fenced");
         }
         self.tries += 1;
-        self.go(Stage::Standby, cx);
+        self.go(Phase::Standby, cx);
     }
 
     pub(super) fn on_offset(&mut self, epoch: u32, offset: u32, cx: &mut Context) {
-        if self.stage == Stage::Seeking && epoch == self.epoch {
+        if self.phase == Phase::Seeking && epoch == self.epoch {
             self.position = offset;
-            self.go(Stage::Reading { polls: 0 }, cx);
+            self.go(Phase::Reading { polls: 0 }, cx);
         }
     }
 
     /// Begins a transaction with the outputs and the new offset.
     pub(super) fn on_fetched(&mut self, from: u32, records: &[(u32, u32)], cx: &mut Context) {
         let Some((last, _)) = records.last() else { return };
-        if !matches!(self.stage, Stage::Reading { .. }) || from != self.position {
+        if !matches!(self.phase, Phase::Reading { .. }) || from != self.position {
             return;
         }
         self.next = last + 1;
@@ -191,12 +191,12 @@ impl Worker {
             (partition, Entry::Data { id, epoch, sequence, value })
         });
         self.writes = entries.collect();
-        self.go(Stage::Adding, cx);
+        self.go(Phase::Adding, cx);
     }
 
     pub(super) fn on_added(&mut self, epoch: u32, cx: &mut Context) {
-        if self.stage == Stage::Adding && epoch == self.epoch {
-            self.go(Stage::Writing, cx);
+        if self.phase == Phase::Adding && epoch == self.epoch {
+            self.go(Phase::Writing, cx);
         }
     }
 
@@ -206,12 +206,12 @@ impl Worker {
         if !self.writes.is_empty() {
             return;
         }
-        match self.stage {
-            Stage::Writing => {
+        match self.phase {
+            Phase::Writing => {
                 let commit = cx.dice().below(100) >= u64::from(self.config.trouble);
-                self.go(Stage::Ending { commit }, cx);
+                self.go(Phase::Ending { commit }, cx);
             }
-            Stage::Committing => self.go(Stage::Reading { polls: 0 }, cx),
+            Phase::Committing => self.go(Phase::Reading { polls: 0 }, cx),
             _ => {}
         }
     }

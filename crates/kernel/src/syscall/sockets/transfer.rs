@@ -140,7 +140,7 @@ pub(in crate::syscall) fn sendmmsg(
 
 /// The result of a receive, besides the bytes.
 #[derive(Default)]
-struct Outcome {
+struct Receipt {
     /// The call's return value.
     len: usize,
     /// The flags for `msg_flags`.
@@ -154,7 +154,7 @@ fn receive(
     buffers: &Buffers,
     control: &mut Writer,
     flags: i32,
-) -> SysResult<Outcome> {
+) -> SysResult<Receipt> {
     const KNOWN: i32 = MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC | MSG_WAITALL | MSG_NOSIGNAL;
     let unknown = flags & !(KNOWN | MSG_ERRQUEUE | libc::MSG_CMSG_CLOEXEC);
     if unknown != 0 {
@@ -175,7 +175,7 @@ fn receive(
     control.install(call, &received.ancillary.rights, cloexec);
     let (copied, full) = (buffers.scatter(call.memory, 0, &received.bytes)?, received.bytes.len());
     let len = if flags & MSG_TRUNC != 0 { full } else { copied };
-    Ok(Outcome { len, flags: if copied < full { MSG_TRUNC } else { 0 }, from: received.from })
+    Ok(Receipt { len, flags: if copied < full { MSG_TRUNC } else { 0 }, from: received.from })
 }
 
 fn receive_stream(
@@ -185,7 +185,7 @@ fn receive_stream(
     control: &mut Writer,
     flags: i32,
     read: Read,
-) -> SysResult<Outcome> {
+) -> SysResult<Receipt> {
     let wait = with_flags(open.receiving, flags);
     let is_tcp = matches!(open.socket, Socket::Tcp(_));
     let mut from = None;
@@ -198,7 +198,7 @@ fn receive_stream(
                     if done > 0 && is_tcp {
                         defer(call, open, error);
                     }
-                    return wait.interrupt(call, error).map(|len| Outcome { len, flags: 0, from });
+                    return wait.interrupt(call, error).map(|len| Receipt { len, flags: 0, from });
                 }
             };
         let (count, rights) = (received.bytes.len(), &received.ancillary.rights);
@@ -207,7 +207,7 @@ fn receive_stream(
         if !is_tcp || flags & MSG_TRUNC == 0 {
             buffers.scatter(call.memory, done, &received.bytes)?;
         }
-        let outcome = Outcome { len: done + count, flags: 0, from: from.or(received.from) };
+        let outcome = Receipt { len: done + count, flags: 0, from: from.or(received.from) };
         if flags & MSG_WAITALL == 0 || count == 0 || outcome.len == read.limit || !rights.is_empty()
         {
             return Ok(outcome);
@@ -227,13 +227,13 @@ fn receive_error(
     open: Open,
     buffers: &Buffers,
     control: &mut Writer,
-) -> SysResult<Outcome> {
+) -> SysResult<Receipt> {
     let Socket::Udp(id) = open.socket else { return fail(libc::EAGAIN) };
     let (destination, bytes) = call.kernel.take_refused(id).ok_or(WOULD_BLOCK)?;
     control.port_unreachable(open, destination);
     let len = buffers.scatter(call.memory, 0, &bytes)?;
     let flags = MSG_ERRQUEUE | if len < bytes.len() { MSG_TRUNC } else { 0 };
-    Ok(Outcome { len, flags, from: Some(Address::Inet(destination)) })
+    Ok(Receipt { len, flags, from: Some(Address::Inet(destination)) })
 }
 
 pub(in crate::syscall) fn read(call: &mut Call<'_>, file: FileId, buffers: &Buffers) -> SysResult {
