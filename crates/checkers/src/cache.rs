@@ -1,16 +1,16 @@
-//! A cache beside a store: what is read may be old, but never wrong, never going back, and not for
-//! ever.
+//! Checks a cache in front of a store: reads may be stale, but they return only committed versions,
+//! are monotonic, and eventually catch up.
 //!
-//! Every key has versions, counted upwards from 1 by the store; 0 is what was there at the start.
-//! The promises are those of leases (Nishtala and others: *Scaling Memcache at Facebook*, 2013)
-//! and of clients that carry the highest version they have seen.
+//! The store numbers the versions of each key upwards from 1; version 0 is the initial value. The
+//! guarantees are those of leases (Nishtala et al., *Scaling Memcache at Facebook*, 2013) and of
+//! clients that track the highest version they have seen.
 //!
-//! - **newer than the store**: a version was read that nothing had committed yet;
-//!   **phantom version**: one that never is, as the store has gone past it.
-//! - **version went back**: a client read less than it had read or written before.
-//! - **too stale**: a version was read longer after its successor's commit than is allowed, where a
-//!   bound is promised.
-//! - **stale at rest**: when nothing goes on any more, the cache differs from the store.
+//! - **newer than the store**: a read returned a version that was not yet committed; **phantom
+//!   version**: it returned a version that the store skipped.
+//! - **version went back**: a client read an older version than it had already read or written.
+//! - **too stale**: a read returned a version that was superseded longer ago than the staleness
+//!   bound, if there is one.
+//! - **stale at rest**: the cache differs from the store after all activity has stopped.
 
 #[cfg(test)]
 mod tests;
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
-/// Keys `K` read by clients `C`.
+/// A cache checker for clients `C` and keys `K`.
 ///
 /// ```
 /// use checkers::cache::Cache;
@@ -36,12 +36,13 @@ use std::time::Duration;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Cache<C, K> {
-    /// How long after the commit of its successor a version may still be read, if that is promised.
+    /// How long a version may still be read after its successor is committed. `None` means no
+    /// bound.
     pub staleness: Option<Duration>,
-    /// The versions of each key with the time of their commit, ascending.
+    /// The versions of each key with their commit times, in ascending order.
     committed: BTreeMap<K, Vec<(u64, Duration)>>,
     seen: BTreeMap<(C, K), u64>,
-    /// Reads of anything but what was there at the start.
+    /// The number of reads that returned a version other than 0.
     reads: u64,
 }
 
@@ -52,12 +53,13 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Default for Cache<C, K> {
 }
 
 impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
-    /// Every key is at version 0. No bound on staleness is promised.
+    /// Creates a checker with every key at version 0 and no staleness bound.
     pub fn new() -> Self {
         Self { staleness: None, committed: BTreeMap::new(), seen: BTreeMap::new(), reads: 0 }
     }
 
-    /// The store has committed a version, at this time. Versions of one key come ascending.
+    /// Records that the store committed `version` at time `at`. The versions of a key are expected
+    /// in ascending order.
     pub fn committed(&mut self, key: K, version: u64, at: Duration) {
         let versions = self.committed.entry(key).or_default();
         let place = versions.partition_point(|(other, _)| *other < version);
@@ -66,13 +68,14 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
         }
     }
 
-    /// A client was told that it wrote this version: it reads nothing older from then on.
+    /// Records that a client's write of `version` was acknowledged. The client must not read an
+    /// older version afterwards.
     pub fn wrote(&mut self, client: C, key: K, version: u64) {
         let seen = self.seen.entry((client, key)).or_insert(0);
         *seen = version.max(*seen);
     }
 
-    /// A client has read this version; its read began at `began`.
+    /// Checks a read that started at `began` and returned `version`.
     ///
     /// # Errors
     ///
@@ -123,12 +126,12 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
         Ok(())
     }
 
-    /// Nothing goes on any more, and the cache has this version of a key; none if it has no entry,
-    /// for then the next read goes to the store.
+    /// Checks the cached version of a key after all activity has stopped. `None` means that the
+    /// cache has no entry, which is correct because the next read goes to the store.
     ///
     /// # Errors
     ///
-    /// `stale at rest` if the store has another one.
+    /// `stale at rest` if the store has a different version.
     pub fn at_rest(&self, key: &K, cached: Option<u64>) -> Judged {
         let versions = self.committed.get(key);
         let newest = versions.and_then(|versions| versions.last()).map_or(0, |(newest, _)| *newest);
@@ -143,7 +146,7 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
         }
     }
 
-    /// Whether the facts prove anything: `Unknown` if nothing but the initial version was read.
+    /// Returns `Holds`, or `Unknown` if no read returned anything but the initial version.
     pub fn verdict(&self) -> Verdict {
         match self.reads {
             0 => Verdict::Unknown("cache: no version that was written has been read".into()),

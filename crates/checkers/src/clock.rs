@@ -1,10 +1,11 @@
-//! The clock condition: what causes something has the smaller stamp (Lamport: *Time, clocks, and
-//! the ordering of events in a distributed system*, 1978).
+//! Checks the clock condition: a cause has a smaller timestamp than its effect (Lamport, *Time,
+//! clocks, and the ordering of events in a distributed system*, 1978).
 //!
-//! - **stamp went back**: of two events of one node, in one life or in two, the later one has no
-//!   greater stamp.
-//! - **effect before its cause**: a message was received at no greater a stamp than it was sent.
-//! - **stamp twice**: two nodes gave one stamp, so that the order is not total.
+//! - **stamp went back**: a node's timestamps do not strictly increase, within an incarnation or
+//!   across a restart.
+//! - **effect before its cause**: a message's receive timestamp is not greater than its send
+//!   timestamp.
+//! - **stamp twice**: two nodes issued the same timestamp, so the order is not total.
 
 #[cfg(test)]
 mod tests;
@@ -13,7 +14,7 @@ use crate::{Anomaly, Judged, Verdict};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// Nodes `N` that give stamps `S`.
+/// A clock condition checker for nodes `N` that issue timestamps `S`.
 ///
 /// ```
 /// use checkers::clock::Clock;
@@ -37,12 +38,12 @@ impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Default for Clock<N, S> {
 }
 
 impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Clock<N, S> {
-    /// Nothing has happened.
+    /// Creates a checker with no events.
     pub fn new() -> Self {
         Self { last: BTreeMap::new(), given: BTreeMap::new(), received: 0 }
     }
 
-    /// Something happens at a node, or a message leaves it. Events of a node come in their order.
+    /// Records a local or send event. The events of each node must be recorded in order.
     ///
     /// # Errors
     ///
@@ -60,11 +61,12 @@ impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Clock<N, S> {
         Ok(())
     }
 
-    /// A message that bears a stamp comes in at a node, which stamps that.
+    /// Records that `node` received a message with timestamp `sent`, and gave the receive event the
+    /// timestamp `stamp`.
     ///
     /// # Errors
     ///
-    /// `effect before its cause`, and those of [`happened`](Self::happened).
+    /// `effect before its cause`, or any error of [`happened`](Self::happened).
     pub fn received(&mut self, node: N, sent: S, stamp: S) -> Judged {
         if sent >= stamp {
             let message = format!("{node:?} receives what was sent at {sent:?} at {stamp:?}");
@@ -74,7 +76,7 @@ impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Clock<N, S> {
         self.happened(node, stamp)
     }
 
-    /// Whether the facts prove anything: `Unknown` if no message has been received.
+    /// Returns `Holds`, or `Unknown` if no message has been received.
     pub fn verdict(&self) -> Verdict {
         match self.received {
             0 => Verdict::Unknown("clock: no message has been received".into()),

@@ -1,21 +1,23 @@
-//! Atomic commitment: all parties of a transaction carry it out, or none does.
+//! Checks atomic commitment: either all parties commit a transaction, or none does.
 //!
-//! The rules are the five of the textbooks (Bernstein, Hadzilacos, Goodman: *Concurrency Control
-//! and Recovery in Database Systems*, chapter 7; Skeen 1981), and what a client may expect of them:
+//! The rules are the five textbook properties (Bernstein, Hadzilacos and Goodman, *Concurrency
+//! Control and Recovery in Database Systems*, chapter 7; Skeen 1981), and the guarantees to clients
+//! that follow from them:
 //!
-//! - **AC1 agreement**: nobody commits what another one, or the coordinator, aborts.
-//! - **AC2 validity**: commit only if every writer has voted Yes, and nobody No.
-//! - **AC3 stability**: an outcome on record never changes.
-//! - **AC4 no trivial aborts**: a transaction commits if nothing hinders it. The caller decides
+//! - **AC1 agreement**: no party commits a transaction that another party or the coordinator
+//!   aborts.
+//! - **AC2 validity**: a transaction commits only if every writer voted Yes and no party voted No.
+//! - **AC3 stability**: a logged outcome never changes.
+//! - **AC4 no trivial aborts**: a transaction commits if nothing prevents it. The caller decides
 //!   whether anything did, because that depends on timers and faults.
-//! - **AC5 termination** is a matter of the progress checker.
+//! - **AC5 termination** is left to the progress checker.
 //! - **applied twice**: an operation changes a party's data at most once.
-//! - **client verdict**: an operation told ok is applied at every writer, one told failed at none;
-//!   **atomicity**: any other at all of them or none.
+//! - **client verdict**: an acknowledged operation is applied at every writer, and a failed one at
+//!   none; **atomicity**: any other operation is applied at all writers or at none.
 //!
-//! [`Commit`] is fed facts in the order in which they become true, and names the fact that breaks a
-//! rule at once, because a later repair can make the end states agree: a participant that voted No
-//! and is then made to commit agrees with everybody.
+//! [`Commit`] takes events in the order in which they happen and reports a violation immediately,
+//! because a later repair can hide it from the final state: a participant that voted No and is then
+//! forced to commit ends up agreeing with the others.
 
 #[cfg(test)]
 mod tests;
@@ -29,42 +31,42 @@ use std::fmt::{Debug, Display};
 pub struct Parties(u64);
 
 impl Parties {
-    /// Nobody.
+    /// The empty set.
     pub const NONE: Self = Self(0);
 
-    /// This party alone.
+    /// Returns the set that contains only `party`.
     ///
     /// # Panics
     ///
-    /// If its number is above 63.
+    /// Panics if `party` is greater than 63.
     pub fn only(party: usize) -> Self {
         assert!(party < 64, "party {party}: they are numbered from 0 to 63");
         Self(1 << party)
     }
 
-    /// Whether the party is one of them.
+    /// Returns `true` if the set contains `party`.
     pub fn contains(self, party: usize) -> bool {
         self.0 & Self::only(party).0 != 0
     }
 
-    /// The one with the smallest number.
+    /// Returns the lowest-numbered party, or `None` if the set is empty.
     pub fn first(self) -> Option<usize> {
         (self.0 != 0).then(|| self.0.trailing_zeros() as usize)
     }
 
-    /// Those of these that are not among `other`.
+    /// Returns the parties that are in `self` but not in `other`.
     #[must_use]
     pub fn without(self, other: Self) -> Self {
         Self(self.0 & !other.0)
     }
 
-    /// These and `other`.
+    /// Returns the union of `self` and `other`.
     #[must_use]
     pub fn with(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// All of them, ascending.
+    /// Iterates over the parties in ascending order.
     pub fn iter(self) -> impl Iterator<Item = usize> {
         (0..64).filter(move |party| self.0 >> party & 1 != 0)
     }
@@ -76,44 +78,45 @@ impl FromIterator<usize> for Parties {
     }
 }
 
-/// How a transaction ends.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// With all of its effects.
+    /// All of its effects are applied.
     Commit,
-    /// With none.
+    /// None of its effects are applied.
     Abort,
 }
 
-/// What a client was told of its operation.
+/// The result that a client received for its operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Told {
-    /// It took effect.
+    /// The operation took effect.
     Ok,
-    /// It never does.
+    /// The operation failed and will never take effect.
     Failed,
-    /// Nothing that decides it.
+    /// The client received no definite result.
     Unknown,
 }
 
-/// What was ever seen of a transaction. Parties may forget; this does not.
+/// Everything observed about a transaction. It is kept even after the parties forget the
+/// transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Transaction<R> {
-    /// The operation that it carries out, as far as anybody has named it.
+    /// The operation that the transaction executes, if known.
     pub request: Option<R>,
-    /// COMMIT is on its coordinator's record: the decision point.
+    /// Whether the coordinator has logged COMMIT, which is the commit point.
     pub decided: bool,
-    /// Who voted Yes, on record.
+    /// The parties that logged a Yes vote.
     pub prepared: Parties,
-    /// Who voted No.
+    /// The parties that voted No.
     pub refused: Parties,
-    /// Who committed, on record.
+    /// The parties that logged COMMIT.
     pub committed: Parties,
-    /// Who aborted, on record.
+    /// The parties that logged ABORT.
     pub aborted: Parties,
-    /// Who stood for commit, on record or not.
+    /// The parties that acted on a commit, whether or not they logged it.
     pub for_commit: Parties,
-    /// Who stood for abort, on record or not.
+    /// The parties that acted on an abort, whether or not they logged it.
     pub for_abort: Parties,
 }
 
@@ -132,19 +135,21 @@ impl<R> Default for Transaction<R> {
     }
 }
 
-/// What was ever seen of an operation.
+/// Everything observed about an operation.
 #[derive(Clone, Copy, Default)]
 struct Operation {
-    /// Where it changes something: these must vote Yes.
+    /// The parties whose data it changes. They must all vote Yes.
     writers: Parties,
-    /// Who has a reason to vote No.
+    /// The parties that have a reason to vote No.
     vetoes: Parties,
     applied: Parties,
     failed: bool,
 }
 
-/// The judge of transactions `T` that carry out operations `R`. Their `Debug` is what messages call
-/// them: `t0.1.4`, `call 7`. Parties are numbers, and have names `P`.
+/// An atomic commitment checker for transactions `T` that execute operations `R`.
+///
+/// Messages name both by their `Debug` output, such as `t0.1.4` and `call 7`. Parties are
+/// identified by number and have display names `P`.
 pub struct Commit<T, R, P = String> {
     names: Vec<P>,
     transactions: BTreeMap<T, Transaction<R>>,
@@ -152,33 +157,34 @@ pub struct Commit<T, R, P = String> {
 }
 
 impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
-    /// Nothing is known yet. The names are those of the parties, by number, in messages.
+    /// Creates an empty checker. `names` holds the parties' display names, indexed by number.
     pub fn new(names: Vec<P>) -> Self {
         Self { names, transactions: BTreeMap::new(), operations: BTreeMap::new() }
     }
 
-    /// What was seen of a transaction so far, if anything.
+    /// Returns the observations of `tx` so far, if any.
     pub fn seen(&self, tx: T) -> Option<&Transaction<R>> {
         self.transactions.get(&tx)
     }
 
-    /// Where an operation changes something; nowhere if nobody asked for it.
+    /// Returns the parties whose data an operation changes. The set is empty for an unknown
+    /// request.
     pub fn writers(&self, request: R) -> Parties {
         self.operations.get(&request).map_or(Parties::NONE, |operation| operation.writers)
     }
 
-    /// A client asks for an operation that changes something at `writers` and that `vetoes` have
-    /// a reason to vote No to.
+    /// Records a client's request. It changes data at `writers`, and `vetoes` have a reason to vote
+    /// No on it.
     pub fn asked(&mut self, request: R, writers: Parties, vetoes: Parties) {
         let operation = self.operations.entry(request).or_default();
         (operation.writers, operation.vetoes) = (writers, vetoes);
     }
 
-    /// A client is told that its operation never takes effect.
+    /// Records that a client was told that its operation will never take effect.
     ///
     /// # Errors
     ///
-    /// `client verdict` if it is applied somewhere.
+    /// `client verdict` if a party has applied the operation.
     pub fn failed(&mut self, request: R) -> Judged {
         let Some(operation) = self.operations.get_mut(&request) else { return Ok(()) };
         operation.failed = true;
@@ -188,18 +194,18 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         }
     }
 
-    /// A party has its Yes on record.
+    /// Records that a party logged a Yes vote.
     pub fn prepared(&mut self, tx: T, request: R, party: usize) {
         let seen = self.transactions.entry(tx).or_default();
         seen.prepared = seen.prepared.with(Parties::only(party));
         seen.request = Some(request);
     }
 
-    /// A party votes No.
+    /// Records that a party voted No.
     ///
     /// # Errors
     ///
-    /// `AC2 validity` if somebody has committed already.
+    /// `AC2 validity` if a party has already committed.
     pub fn refused(&mut self, tx: T, party: usize) -> Judged {
         let seen = self.transactions.entry(tx).or_default();
         seen.refused = seen.refused.with(Parties::only(party));
@@ -210,12 +216,12 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         }
     }
 
-    /// A party has ABORT on record.
+    /// Records that a party logged ABORT.
     ///
     /// # Errors
     ///
-    /// `AC3 stability` if it has committed, `AC1 agreement` if another one has, or if the
-    /// `coordinator` has decided to.
+    /// `AC3 stability` if the party has committed. `AC1 agreement` if another party has committed,
+    /// or if the `coordinator` has decided to commit.
     pub fn aborted(&mut self, tx: T, coordinator: usize, party: usize) -> Judged {
         let seen = self.transactions.entry(tx).or_default();
         seen.aborted = seen.aborted.with(Parties::only(party));
@@ -230,12 +236,12 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         }
     }
 
-    /// A party stands for an outcome, whether or not that is on record: it has answered so, or has
-    /// let go of its locks. Such a belief counts from now on.
+    /// Records that a party acted on an outcome, whether or not it logged it, for example by
+    /// replying or by releasing its locks. The outcome counts towards agreement from then on.
     ///
     /// # Errors
     ///
-    /// `AC1 agreement` if another one stands for, or has on record, the other outcome.
+    /// `AC1 agreement` if another party has acted on or logged the opposite outcome.
     pub fn stands_for(&mut self, tx: T, party: usize, outcome: Outcome) -> Judged {
         let seen = self.transactions.entry(tx).or_default();
         let side = match outcome {
@@ -255,12 +261,12 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         }
     }
 
-    /// COMMIT is on the record of the coordinator, `party`.
+    /// Records that the coordinator, `party`, logged COMMIT.
     ///
     /// # Errors
     ///
-    /// `AC1 agreement` if somebody stands for abort, `AC2 validity` if a writer is not prepared or
-    /// somebody has a reason to vote No.
+    /// `AC1 agreement` if a party has aborted or acted on an abort. `AC2 validity` if a writer is
+    /// not prepared, or if a party voted No or has a reason to.
     pub fn decided(&mut self, tx: T, request: R, party: usize) -> Judged {
         let seen = self.transactions.entry(tx).or_default();
         if seen.decided {
@@ -280,12 +286,12 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         self.vetoed(tx, &seen, party)
     }
 
-    /// A party has COMMIT on record. `request` is the operation, where that is known.
+    /// Records that a party logged COMMIT. `request` is the operation, if known.
     ///
     /// # Errors
     ///
-    /// `AC3 stability` if it has aborted, `AC1 agreement` if another one has or stands for that,
-    /// `AC2 validity` if somebody has voted No or has a reason to.
+    /// `AC3 stability` if the party has aborted. `AC1 agreement` if another party has aborted or
+    /// acted on an abort. `AC2 validity` if a party voted No or has a reason to.
     pub fn committed(&mut self, tx: T, request: Option<R>, party: usize) -> Judged {
         let me = Parties::only(party);
         let seen = self.transactions.entry(tx).or_default();
@@ -310,18 +316,18 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         }
     }
 
-    /// A party's data has come to contain an operation, so many times more. Tells whether it did
-    /// not contain it before.
+    /// Records that a party applied an operation `times` more times. Returns `true` if the party
+    /// was not known to have applied it before.
     ///
     /// # Errors
     ///
-    /// `applied twice`; `client verdict` if its client was told that it failed.
+    /// `applied twice`, or `client verdict` if the client was told that the operation failed.
     pub fn applied(&mut self, request: R, party: usize, times: u32) -> Result<bool, Box<Anomaly>> {
         self.found(request, party, times, false)
     }
 
-    /// A party's data, looked at as a whole, contains an operation so many times. Tells whether
-    /// that was not known.
+    /// Records that a snapshot of a party's data contains an operation `times` times in total.
+    /// Returns `true` if the party was not known to have applied it before.
     ///
     /// # Errors
     ///
@@ -351,13 +357,13 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         Ok(!before)
     }
 
-    /// The end of an operation: what its client was told, and for each writer whether the
-    /// operation is in its data now that everything is over.
+    /// Checks an operation at the end of the run. `told` is the client's result, and `effects` says
+    /// for each writer whether its final data contains the operation.
     ///
     /// # Errors
     ///
-    /// `client verdict` if an ok is missing somewhere or a failure applied, `atomicity` if an
-    /// operation is applied at some and missing at others.
+    /// `client verdict` if an acknowledged operation is missing at a writer, or a failed one is
+    /// applied. `atomicity` if the operation is applied at some writers but not at others.
     pub fn ended(
         &self,
         request: R,
@@ -385,11 +391,11 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         }
     }
 
-    /// AC4 of an operation that met no fault, no conflict, no impatience and no reason to vote No.
+    /// Checks AC4 for an operation that met no fault, conflict, timeout or reason to vote No.
     ///
     /// # Errors
     ///
-    /// `AC4 trivial abort` unless its client was told ok.
+    /// `AC4 trivial abort` unless the operation was acknowledged.
     pub fn unhindered(&self, request: R, told: Told) -> Judged {
         if told == Told::Ok {
             return Ok(());
@@ -398,8 +404,8 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         Err(anomaly("AC4 trivial abort", message))
     }
 
-    /// Whether the facts prove anything: `Unknown` while no transaction has committed, for then
-    /// nobody could disagree.
+    /// Returns `Holds`, or `Unknown` if no transaction has committed, since agreement then holds
+    /// vacuously.
     pub fn verdict(&self) -> Verdict {
         let commits = |tx: &Transaction<R>| tx.decided || tx.committed != Parties::NONE;
         if self.transactions.values().any(commits) {

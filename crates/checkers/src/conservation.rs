@@ -1,14 +1,15 @@
 //! Checks that quantities such as money or stock are neither created nor lost.
 //!
-//! - [`Ledger`]: balances never fall below a floor, every snapshot sums to what there was at the
-//!   start, and each balance ends as its changes make it. Money, stock.
-//! - [`Reservations`]: what was reserved is sold or released in the end, and never more than that.
-//!   Read as charges and refunds: a refund is the charge, once.
+//! - [`Ledger`]: balances never fall below a floor, every snapshot sums to the initial total, and
+//!   each final balance matches the account's changes. Use it for money or stock.
+//! - [`Reservations`]: every reserved amount is eventually sold or released, and no more than that.
+//!   It also fits charges and refunds: a refund equals the charge and happens once.
 //! - [`Bank`]: Jepsen's bank workload, over a recorded history of transfers and reads.
-//! - [`counter`]: Jepsen's counter: a read lies between what must have been added and what may.
+//! - [`counter`]: Jepsen's counter workload. Each read lies between the additions that must have
+//!   taken effect and those that may have.
 //! - [`eventual_counter`]: Maelstrom's counters, of which only the final reads are checked.
 //!
-//! These checks ignore who saw what when: an old snapshot passes if its sum is right.
+//! These checks ignore real-time order: a stale snapshot passes if its sum is correct.
 
 mod bank;
 mod counter;
@@ -24,8 +25,8 @@ use crate::{Anomaly, Judged, Verdict};
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 
-/// Accounts `A`, fed with each change as it becomes durable. An account's `Debug` is its name in
-/// messages.
+/// A checker for the balances of accounts `A`. Record each change when it becomes durable. Messages
+/// name an account by its `Debug` output.
 ///
 /// ```
 /// use checkers::conservation::Ledger;
@@ -39,7 +40,7 @@ use std::fmt::{self, Debug};
 /// ```
 #[derive(Clone, Debug)]
 pub struct Ledger<A> {
-    /// The smallest balance allowed; none where an account may go as low as it likes.
+    /// The minimum balance, or `None` to allow any overdraft.
     pub floor: Option<i64>,
     balances: BTreeMap<A, i64>,
     accounts: usize,
@@ -48,14 +49,15 @@ pub struct Ledger<A> {
 }
 
 impl<A: Ord + Debug> Ledger<A> {
-    /// Accounts with these balances; every other one begins at 0. The floor is 0.
+    /// Creates a ledger with the given opening balances and a floor of 0. Any other account starts
+    /// at 0.
     pub fn new(opening: impl IntoIterator<Item = (A, i64)>) -> Self {
         let balances: BTreeMap<A, i64> = opening.into_iter().collect();
         let total = balances.values().map(|balance| i128::from(*balance)).sum();
         Self { floor: Some(0), accounts: balances.len(), balances, total, snapshots: 0 }
     }
 
-    /// The sum of all accounts, which must never change.
+    /// Returns the sum of all accounts, which must never change.
     pub fn total(&self) -> i128 {
         self.total
     }
@@ -64,7 +66,7 @@ impl<A: Ord + Debug> Ledger<A> {
     ///
     /// # Errors
     ///
-    /// `negative balance` if it falls below the floor.
+    /// `negative balance` if the balance falls below the floor.
     pub fn change(&mut self, account: A, amount: i64) -> Judged {
         if let Some(balance) = self.balances.get_mut(&account) {
             *balance = balance.saturating_add(amount);
@@ -80,7 +82,7 @@ impl<A: Ord + Debug> Ledger<A> {
     ///
     /// # Errors
     ///
-    /// `negative balance` if that is below the floor.
+    /// `negative balance` if the balance is below the floor.
     pub fn balance(&self, account: &A, balance: i64) -> Judged {
         if self.floor.is_some_and(|floor| balance < floor) {
             return Err(anomaly("negative balance", format!("{account:?} falls to {balance}")));
@@ -102,11 +104,11 @@ impl<A: Ord + Debug> Ledger<A> {
         Ok(())
     }
 
-    /// Checks a read of all initial accounts at one moment.
+    /// Checks an atomic read of all initial accounts.
     ///
     /// # Errors
     ///
-    /// `read_all` if their sum is not the total, or one of them is missing.
+    /// `read_all` if the balances do not sum to the total, or an account is missing.
     pub fn snapshot<B>(
         &mut self,
         who: impl fmt::Display,
@@ -130,7 +132,7 @@ impl<A: Ord + Debug> Ledger<A> {
         Err(anomaly("read_all", message))
     }
 
-    /// Whether the facts prove anything: `Unknown` if no snapshot was taken.
+    /// Returns `Holds`, or `Unknown` if no snapshot was taken.
     pub fn verdict(&self) -> Verdict {
         match self.snapshots {
             0 => Verdict::Unknown("conservation: nobody read all accounts".into()),
@@ -139,8 +141,10 @@ impl<A: Ord + Debug> Ledger<A> {
     }
 }
 
-/// Something set aside under a name, to be kept or given back: stock for an order, money for a
-/// charge. In every state kept + given back ≤ reserved, and at the end they are equal.
+/// A checker for amounts that are reserved under an ID `I` and later kept or given back, such as
+/// stock for an order or money for a charge.
+///
+/// In every state, kept + given back ≤ reserved. At the end of the run the two sides are equal.
 #[derive(Clone, Debug)]
 #[derive_where::derive_where(Default)]
 pub struct Reservations<I> {
@@ -155,16 +159,16 @@ struct Reservation {
 }
 
 impl<I: Ord + Debug> Reservations<I> {
-    /// Nothing is set aside.
+    /// Creates a checker with no reservations.
     pub fn new() -> Self {
         Self { open: BTreeMap::new() }
     }
 
-    /// Records that an amount is reserved, or charged, under this name.
+    /// Records that an amount is reserved, or charged, under `id`.
     ///
     /// # Errors
     ///
-    /// `reserved twice` if it was before.
+    /// `reserved twice` if `id` already has a reservation.
     pub fn reserved(&mut self, id: I, amount: i64) -> Judged {
         if let Some(old) = self.open.get_mut(&id) {
             let before = old.reserved;
@@ -179,7 +183,7 @@ impl<I: Ord + Debug> Reservations<I> {
         Ok(())
     }
 
-    /// Records that an amount of a reservation is kept for good: sold or earned.
+    /// Records that part of a reservation is kept permanently: sold or earned.
     ///
     /// # Errors
     ///
@@ -218,7 +222,7 @@ impl<I: Ord + Debug> Reservations<I> {
     ///
     /// # Errors
     ///
-    /// `leaked reservation` if something is set aside still.
+    /// `leaked reservation` if an amount is still reserved.
     pub fn end(&self) -> Judged {
         for (id, Reservation { reserved, kept, given_back }) in &self.open {
             let left = reserved.saturating_sub(*kept).saturating_sub(*given_back);
@@ -233,7 +237,7 @@ impl<I: Ord + Debug> Reservations<I> {
         Ok(())
     }
 
-    /// [`end`](Self::end), and `Unknown` if nothing was ever set aside.
+    /// Returns the result of [`end`](Self::end), or `Unknown` if nothing was ever reserved.
     pub fn verdict(&self) -> Verdict {
         if self.open.is_empty() {
             return Verdict::Unknown("conservation: nothing was reserved".into());

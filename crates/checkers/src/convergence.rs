@@ -1,15 +1,16 @@
 //! Checks that replicas end in the same state, which includes every acknowledged write.
 //!
-//! Every write of a key makes a version, and versions are ordered: a counter with a writer's
-//! number, a hybrid logical clock. The rule is that of anti-entropy with the greatest version
-//! winning (Demers and others: *Epidemic Algorithms for Replicated Database Maintenance*, 1987).
+//! Every write creates a version of its key, and versions are totally ordered, for example by a
+//! counter with a writer ID or by a hybrid logical clock. The rule is that of last-writer-wins
+//! anti-entropy (Demers et al., *Epidemic Algorithms for Replicated Database Maintenance*, 1987).
 //!
-//! - **phantom version**: a replica stores what nobody wrote.
-//! - **version went back**: a replica replaces a version by a smaller one.
-//! - **diverged**: after heal, and once nothing goes on any more, two replicas differ.
-//! - **acknowledged write lost**: they agree on less than the greatest version acknowledged.
+//! - **phantom version**: a replica stores a version that was never written.
+//! - **version went back**: a replica replaces a version with an older one.
+//! - **diverged**: two replicas differ after the network has healed and all activity has stopped.
+//! - **acknowledged write lost**: the replicas agree on a version older than the newest
+//!   acknowledged one.
 //!
-//! [`Siblings`] is for versions that only know what they replace.
+//! Use [`Siblings`] for partially ordered versions.
 
 mod siblings;
 #[cfg(test)]
@@ -21,7 +22,7 @@ use crate::{Anomaly, Judged, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// Replicas `N` of keys `K` with versions `V`.
+/// A convergence checker for replicas `N`, keys `K` and totally ordered versions `V`.
 ///
 /// ```
 /// use checkers::convergence::Convergence;
@@ -36,15 +37,15 @@ use std::fmt::Debug;
 pub struct Convergence<N, K, V> {
     replicas: Vec<N>,
     written: BTreeSet<(K, V)>,
-    /// The greatest version of each key.
+    /// The newest acknowledged version of each key.
     acknowledged: BTreeMap<K, V>,
-    /// What each replica has now, in their order.
+    /// The current version of each key at each replica, indexed like `replicas`.
     stored: BTreeMap<K, Vec<Option<V>>>,
 }
 
 impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Convergence<N, K, V> {
-    /// Starts with empty replicas that must agree in the end. Leave out those that are lost for
-    /// good.
+    /// Creates a checker for initially empty replicas that must converge. Leave out replicas that
+    /// are permanently lost.
     pub fn new(replicas: impl IntoIterator<Item = N>) -> Self {
         Self {
             replicas: replicas.into_iter().collect(),
@@ -54,12 +55,12 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
         }
     }
 
-    /// A write begins.
+    /// Records the start of a write.
     pub fn written(&mut self, key: K, version: V) {
         self.written.insert((key, version));
     }
 
-    /// A write's client is told that it took effect.
+    /// Records that a write was acknowledged to its client.
     pub fn acknowledged(&mut self, key: K, version: V) {
         let greatest = self.acknowledged.entry(key).or_insert_with(|| version.clone());
         if version > *greatest {
@@ -125,14 +126,14 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
         Ok(())
     }
 
-    /// [`end`](Self::end), and `Unknown` unless there are two replicas and something was
-    /// acknowledged.
+    /// Returns the result of [`end`](Self::end). A pass becomes `Unknown` if there are fewer than
+    /// two replicas or no write was acknowledged.
     pub fn verdict(&self) -> Verdict {
         Verdict::from(self.end()).and_then(|| proves(self.replicas.len(), self.acknowledged.len()))
     }
 }
 
-/// Whether so many replicas and acknowledged writes prove anything.
+/// Returns `Unknown` if convergence holds only vacuously with these counts.
 fn proves(replicas: usize, acknowledged: usize) -> Verdict {
     let why = match (replicas, acknowledged) {
         (0 | 1, _) => "fewer than two replicas",

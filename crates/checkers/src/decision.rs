@@ -1,21 +1,21 @@
 //! The result of a model's own decision procedure for one object.
 
-/// The answer of [`Model::decide`](crate::Model::decide), about a slice of operations: numbers are
-/// places in that slice.
+/// The result of [`Model::decide`](crate::Model::decide). Operations are identified by their index
+/// in the sequence that it was given.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Decision {
-    /// They are linearizable, in this order. It names every completed operation once; one of
-    /// unknown outcome that is not named never took effect.
+    /// The operations are linearizable in this order. Every completed operation appears once. An
+    /// operation with an unknown outcome that does not appear never took effect.
     Order(Vec<u32>),
-    /// They are not.
+    /// The operations are not linearizable.
     Conflict(Conflict),
 }
 
-/// Why no order exists.
+/// The reason why no linearization exists.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Conflict {
-    /// A few operations that cannot be placed together, whatever the others do.
+    /// A few operations that cannot be linearized together, regardless of the others.
     pub operations: Vec<u32>,
-    /// Why, in words that name values: "4 was read after 7 had overwritten it".
+    /// An explanation in terms of values, such as "4 was read after 7 had overwritten it".
     pub reason: String,
 }

@@ -1,19 +1,19 @@
 //! Checks message delivery. Acknowledged messages arrive, exactly once and in order if that is
 //! promised. Nothing else arrives, and each reply matches its request.
 //!
-//! - **lost**: acknowledged to its sender, and in the end neither delivered nor among the dead
-//!   letters (acknowledged ⊆ delivered).
-//! - **duplicate**: delivered twice where once is promised. What counts as a delivery is for the
-//!   caller to say: with at-least-once transport and an inbox it is the *effect* that is durable.
-//! - **reordered**: of two messages of one lane (a key, a partition, one sender's stream) the one
-//!   sent later was delivered first. Only the first delivery of each counts.
-//! - **phantom**: delivered, and never sent, or its sender was told that it is not.
-//! - **wrong reply**: a caller took the reply to another request for its own; **phantom reply**:
-//!   a reply to what nobody has handled.
+//! - **lost**: a message was acknowledged to its sender, but by the end of the run it is neither
+//!   delivered nor dead-lettered (acknowledged ⊆ delivered).
+//! - **duplicate**: a message was delivered twice despite an exactly-once guarantee. The caller
+//!   defines delivery: with an at-least-once transport and an inbox, it is the durable *effect*.
+//! - **reordered**: two messages of one lane (a key, a partition or one sender's stream) were
+//!   delivered out of send order. Only the first delivery of each counts.
+//! - **phantom**: a delivered message was never sent, or its send was reported as failed.
+//! - **wrong reply**: a caller accepted the reply to another request; **phantom reply**: it
+//!   accepted a reply to a request that was never delivered.
 //!
-//! [`Delivery`] is fed facts as they become true. The others judge the same of recorded histories,
-//! and are Jepsen's workloads: [`Set`] (`set` and `set-full`), [`TotalQueue`], [`unique_ids`],
-//! [`monotonic()`] and [`causal_reverse()`].
+//! [`Delivery`] takes events as they happen. The other checkers are Jepsen's workloads, and check
+//! similar properties of recorded histories: [`Set`] (`set` and `set-full`), [`TotalQueue`],
+//! [`unique_ids`], [`monotonic()`] and [`causal_reverse()`].
 
 mod causal_reverse;
 mod monotonic;
@@ -33,7 +33,8 @@ use crate::{Anomaly, Judged, Verdict};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// Tracks messages `M` in lanes `L`. Verdicts name them by their `Debug` text.
+/// A delivery checker for messages `M` in ordered lanes `L`. Verdicts name both by their `Debug`
+/// output.
 ///
 /// ```
 /// use checkers::delivery::Delivery;
@@ -59,7 +60,7 @@ pub struct Delivery<M, L> {
 
 #[derive(Clone, Debug)]
 struct Message<L> {
-    /// Its lane and its place there.
+    /// The message's lane and its position in that lane.
     place: Option<(L, u64)>,
     sent: bool,
     failed: bool,
@@ -84,17 +85,17 @@ impl<L> Default for Message<L> {
 #[derive(Clone, Debug)]
 struct Lane<M> {
     sent: u64,
-    /// Of those delivered the one sent last, with its place.
+    /// The delivered message that was sent last, with its position.
     last: Option<(u64, M)>,
 }
 
 impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
-    /// Every message may be delivered any number of times.
+    /// Creates a checker that allows duplicate deliveries.
     pub fn at_least_once() -> Self {
         Self { once: false, messages: BTreeMap::new(), lanes: BTreeMap::new(), deliveries: 0 }
     }
 
-    /// Each message must take effect exactly once.
+    /// Creates a checker that requires each message to take effect exactly once.
     pub fn exactly_once() -> Self {
         Self { once: true, ..Self::at_least_once() }
     }
@@ -118,7 +119,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         (known.sent, known.place) = (true, place);
     }
 
-    /// Its sender is told that it will be delivered.
+    /// Records that a message was acknowledged to its sender, so it must be delivered.
     pub fn acknowledged(&mut self, message: M) {
         self.message(&message).acknowledged = true;
     }
@@ -137,7 +138,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         }
     }
 
-    /// It is delivered: its effect has become durable.
+    /// Records that a message was delivered, meaning that its effect is durable.
     ///
     /// # Errors
     ///
@@ -171,7 +172,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         Ok(())
     }
 
-    /// It is among the dead letters: given up, but not lost.
+    /// Records that a message was moved to the dead-letter queue, so it does not count as lost.
     pub fn buried(&mut self, message: M) {
         self.message(&message).buried = true;
     }
@@ -209,7 +210,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         }
     }
 
-    /// [`end`](Self::end), and `Unknown` if nothing was ever delivered.
+    /// Returns the result of [`end`](Self::end). A pass becomes `Unknown` if nothing was delivered.
     pub fn verdict(&self) -> Verdict {
         Verdict::from(self.end()).and_then(|| match self.deliveries {
             0 => Verdict::Unknown("delivery: nothing was delivered".into()),

@@ -1,19 +1,20 @@
-//! Idempotency keys: however often a request is sent, it takes effect once and has one answer.
+//! Checks idempotency keys: however often a request is retried, it takes effect once and always
+//! gets the same result.
 //!
 //! The rules are those of the IETF draft *The Idempotency-Key HTTP Header Field* and of Stripe's
-//! API. A key stands for an intent. If the caller passes intents, their effects are counted even
-//! when a client makes a new key for every attempt.
+//! API. A key identifies an intent. Pass intents as the keys to count their effects even when a
+//! client generates a new key for every attempt.
 //!
-//! - **double effect**: two effects under one key; **phantom effect**, **phantom reply**: one that
-//!   nobody asked for.
-//! - **effect lost**: a request was answered with its result, and has no effect in the end.
-//! - **failed and applied**: it was answered with a final failure, and has an effect.
-//! - **unequal replies**: two attempts of one key were answered with different results.
-//! - **mismatch accepted**: a key came with another fingerprint (method, path, body) than the one
-//!   that it is bound to, and was answered with a result; **mismatch without cause**: a request
-//!   was refused as one, though its key never came with anything else.
+//! - **double effect**: a key took effect twice; **phantom effect**, **phantom reply**: there is an
+//!   effect or a reply without a request.
+//! - **effect lost**: a request returned a result, but has no effect at the end of the run.
+//! - **failed and applied**: a request failed definitively, but has an effect.
+//! - **unequal replies**: two attempts with the same key returned different results.
+//! - **mismatch accepted**: a request returned a result although its key is bound to a different
+//!   fingerprint (method, path, body); **mismatch without cause**: a request was rejected as a
+//!   mismatch although its key was only ever used with one fingerprint.
 //!
-//! "In progress" answers decide nothing; that they end is for the progress checker.
+//! "In progress" replies are ignored. Use the progress checker to verify that they stop.
 
 #[cfg(test)]
 mod tests;
@@ -22,20 +23,20 @@ use crate::{Anomaly, Judged, Verdict};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// What an attempt was answered.
+/// The reply to an attempt.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Answer<R> {
-    /// It took effect, now or at an earlier attempt; this is the result.
+    /// The request took effect, in this attempt or an earlier one, with this result.
     Done(R),
-    /// It never takes effect.
+    /// The request failed and will never take effect.
     Failed,
     /// The key belongs to a request with another fingerprint (422).
     Mismatch,
-    /// Another attempt is at work (409), or nobody knows.
+    /// Another attempt is in progress (409), or the outcome is unknown.
     Undecided,
 }
 
-/// Keys `K` of requests with fingerprints `F` and results `R`.
+/// An idempotency checker for keys `K`, request fingerprints `F` and results `R`.
 ///
 /// ```
 /// use checkers::idempotency::{Answer, Idempotency};
@@ -57,7 +58,7 @@ pub struct Idempotency<K, F, R> {
 
 #[derive(Clone, Debug)]
 struct Key<F, R> {
-    /// What it came with, each once.
+    /// The distinct fingerprints that the key was used with.
     fingerprints: Vec<F>,
     attempts: u32,
     effects: u32,
@@ -73,12 +74,12 @@ impl<K, F, R> Default for Idempotency<K, F, R> {
 }
 
 impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, F, R> {
-    /// No key was used yet.
+    /// Creates a checker with no keys.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// An attempt: the first, or a retry.
+    /// Records an attempt: the first request or a retry.
     pub fn asked(&mut self, key: K, fingerprint: F) {
         let known = self.keys.entry(key).or_insert_with(|| Key {
             fingerprints: Vec::new(),
@@ -93,7 +94,7 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
         }
     }
 
-    /// An effect under this key has become durable.
+    /// Records that an effect under this key became durable.
     ///
     /// # Errors
     ///
@@ -111,12 +112,12 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
         if known.failed { failed_and_applied(&key) } else { Ok(()) }
     }
 
-    /// An attempt with this fingerprint was answered.
+    /// Records the reply to an attempt with this fingerprint.
     ///
     /// # Errors
     ///
     /// `unequal replies`, `mismatch accepted`, `mismatch without cause`, `failed and applied`, or
-    /// `phantom reply` if nobody has asked.
+    /// `phantom reply` if no attempt used the key.
     pub fn answered(&mut self, key: K, fingerprint: F, answer: Answer<R>) -> Judged {
         let Some(known) = self.keys.get_mut(&key) else {
             return Err(anomaly("phantom reply", format!("{key:?} was answered, and never asked")));
@@ -158,11 +159,11 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
         }
     }
 
-    /// Everything is over.
+    /// Checks the state at the end of the run.
     ///
     /// # Errors
     ///
-    /// `effect lost` if a request was answered with its result, and has no effect.
+    /// `effect lost` if a request returned a result but has no effect.
     pub fn end(&self) -> Judged {
         for (key, known) in &self.keys {
             if let (Some((_, result)), 0) = (&known.result, known.effects) {
@@ -173,7 +174,7 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
         Ok(())
     }
 
-    /// [`end`](Self::end), and `Unknown` if no key was ever used twice.
+    /// Returns the result of [`end`](Self::end). A pass becomes `Unknown` if no key was used twice.
     pub fn verdict(&self) -> Verdict {
         Verdict::from(self.end()).and_then(|| {
             if self.keys.values().any(|key| key.attempts > 1) {

@@ -6,11 +6,11 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::marker::PhantomData;
 
-/// A sequential object: it defines the right answers when operations run one at a time.
+/// A sequential specification: the correct results when operations run one at a time.
 ///
-/// One function does the work: [`Model::step`] says whether an operation, with the answer that was
-/// seen, is possible in a state, and which state it leaves. A semaphore of three permits, for
-/// instance, over the operations and answers that its protocol already has:
+/// The central method is [`Model::step`], which decides whether an operation and its observed
+/// result are possible in a state, and returns the next state. For example, here is a semaphore
+/// with three permits that reuses its protocol's operation and result types:
 ///
 /// ```
 /// use checkers::{Model, linearizable};
@@ -51,25 +51,27 @@ use std::marker::PhantomData;
 /// );
 /// ```
 pub trait Model {
-    /// The operations.
+    /// The type of operations.
     type Op: Debug + 'static;
-    /// The answers.
+    /// The type of results.
     type Ret: Debug + 'static;
     /// The state. Keep it small: the search copies, compares and hashes it in its inner loop.
     type State: Clone + Eq + Hash + Debug;
-    /// Which of many independent objects an operation belongs to; `()` where there is one. Each is
-    /// judged alone, because a history is linearizable if its part of every object is.
+    /// Identifies one of many independent objects; use `()` for a single object. Each object is
+    /// checked separately, because a history is linearizable if every object's subhistory is.
     type Key: Ord;
 
-    /// The object that `op` belongs to.
+    /// Returns the key of the object that `op` acts on.
     fn key(&self, op: &Self::Op) -> Self::Key;
 
-    /// The state in which that object begins.
+    /// Returns the initial state of the object with this key.
     fn initial(&self, key: &Self::Key) -> Self::State;
 
-    /// The state after `op` took effect in `state` and answered `ret`; `None` if it cannot have
-    /// given that answer there. Without a `ret` the outcome is unknown: the state after `op` took
-    /// effect, whatever it would have answered. That it never took effect need not be considered.
+    /// Returns the state after `op` takes effect in `state` and returns `ret`, or `None` if that
+    /// result is impossible in `state`.
+    ///
+    /// If `ret` is `None`, the outcome is unknown: return the state after `op` takes effect,
+    /// whatever its result. The checker itself considers the case that it never took effect.
     fn step(
         &self,
         state: &Self::State,
@@ -77,22 +79,26 @@ pub trait Model {
         ret: Option<&Self::Ret>,
     ) -> Option<Self::State>;
 
-    /// Whether `op`, with that answer, changes nothing in **any** state, as a read or a refused
-    /// compare-and-set does. The search need not branch on such an operation, and passes over one
-    /// of unknown outcome, which makes it much faster; `false` is always right.
+    /// Returns `true` if `op` with this result leaves **every** state unchanged, as a read or a
+    /// failed compare-and-set does.
+    ///
+    /// The search does not branch on such an operation, and skips it if its outcome is unknown,
+    /// which is much faster. Returning `false` is always correct.
     fn observes(&self, _op: &Self::Op, _ret: Option<&Self::Ret>) -> bool {
         false
     }
 
-    /// Whether `op`, with that answer, is possible in **every** state and leaves the same one
-    /// whatever that was, as a write does. Then it can go unseen right before another such
-    /// operation, and a search need not try that out; `false` is always right.
+    /// Returns `true` if `op` with this result is possible in **every** state and always produces
+    /// the same state, as a blind write does.
+    ///
+    /// Such an operation can take effect unobserved just before another one, so the search need not
+    /// try that order. Returning `false` is always correct.
     fn overwrites(&self, _op: &Self::Op, _ret: Option<&Self::Ret>) -> bool {
         false
     }
 
-    /// Whether two operations of unknown outcome are the same in **every** state, so that one can
-    /// stand in for the other; `false` is always right.
+    /// Returns `true` if two operations with unknown outcomes have the same effect in **every**
+    /// state, so that they are interchangeable. Returning `false` is always correct.
     fn alike(&self, _a: &Self::Op, _b: &Self::Op) -> bool {
         false
     }
@@ -116,16 +122,17 @@ pub trait Model {
     }
 }
 
-/// Many objects of one model, told apart by the first half of each operation.
+/// A collection of independent objects of model `M`. Each operation is a pair of a key `K` and an
+/// operation of `M`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Keyed<K, M> {
-    /// The model of each.
+    /// The model of each object.
     pub model: M,
     key: PhantomData<K>,
 }
 
 impl<K, M> Keyed<K, M> {
-    /// Objects of this model.
+    /// Creates a collection of objects that follow `model`.
     pub fn new(model: M) -> Self {
         Self { model, key: PhantomData }
     }
@@ -174,7 +181,7 @@ impl<K: Ord + Clone + Debug + 'static, M: Model> Model for Keyed<K, M> {
     }
 }
 
-/// The operation, which has not failed, as the one model sees it.
+/// Strips the key from an operation that has not failed.
 fn without_key<'a, K, Op, Ret>(operation: Operation<'a, (K, Op), Ret>) -> Operation<'a, Op, Ret> {
     let Operation { id, actor, call, op, outcome, invoked, completed } = operation;
     let outcome = match outcome {

@@ -1,9 +1,10 @@
 //! Checks progress: each expected event happens by its deadline.
 //!
-//! A safety rule is broken at a step, a progress rule only at the end of a wait; so each wait says
-//! until when it may last. After heal (links work, nodes run) that is a bound of the protocol's own
-//! timers: in doubt for so long, a queue drained by then, a free lock granted within its lease.
-//! This is AC5 of atomic commitment, and the liveness half of everybody else.
+//! A safety property is violated at a single step, but a liveness property only when a wait runs
+//! out, so each wait has a deadline. Once faults are healed (links work and nodes run), the
+//! deadline follows from the protocol's own timers: how long a transaction may stay in doubt, when
+//! a queue must be drained, or that a free lock is granted within its lease. This covers AC5 of
+//! atomic commitment and the liveness side of the other checkers.
 
 #[cfg(test)]
 mod tests;
@@ -13,8 +14,8 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
-/// What is waited for: things `W`, whose `Debug` is their name, under a class such as `in doubt`,
-/// `queue not drained`, `lock never free`.
+/// A checker for deadlines. Each wait has a subject `W`, named by its `Debug` output, and an
+/// anomaly class such as `in doubt`, `queue not drained` or `lock never free`.
 ///
 /// ```
 /// use checkers::progress::Progress;
@@ -43,13 +44,13 @@ impl<W> Default for Progress<W> {
 }
 
 impl<W: Ord + Clone + Debug> Progress<W> {
-    /// Nothing is waited for.
+    /// Creates a checker with no waits.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Starts a wait that must end by this time of the run. A wait that has already started keeps
-    /// its first deadline.
+    /// Starts a wait with the deadline `by`, measured from the start of the run. A wait that has
+    /// already started keeps its first deadline.
     pub fn due(&mut self, class: &'static str, what: W, by: Duration) {
         self.open.entry((class, what)).or_insert(by);
     }
@@ -70,7 +71,7 @@ impl<W: Ord + Clone + Debug> Progress<W> {
         Ok(())
     }
 
-    /// The run ends now.
+    /// Checks the pending waits when the run ends at `now`.
     ///
     /// # Errors
     ///
@@ -86,8 +87,8 @@ impl<W: Ord + Clone + Debug> Progress<W> {
         }
     }
 
-    /// [`end`](Self::end), and `Unknown` if the run ended before a deadline of what still waits, or
-    /// nothing was ever waited for.
+    /// Returns the result of [`end`](Self::end). A pass becomes `Unknown` if a wait is still
+    /// pending, or if there never was one.
     pub fn verdict(&self, now: Duration) -> Verdict {
         Verdict::from(self.end(now)).and_then(|| match self.open.iter().next() {
             Some(((_, what), by)) => Verdict::Unknown(format!(

@@ -1,38 +1,40 @@
-//! Three verdicts, of which the worst wins.
+//! Verdicts and anomalies.
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::fmt;
 
-/// What a checker says of a run.
+/// The result of checking a property.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// The property holds.
     Holds,
-    /// The run neither shows nor refutes the property. The text says why.
+    /// The run neither confirms nor refutes the property, for the given reason.
     Unknown(String),
-    /// The property is broken.
+    /// The property is violated.
     Violated(Anomaly),
 }
 
-/// A broken property. `checker`, `class` and `place` make its signature: they must not depend on
-/// seed, time or node number, so that one bug has one signature.
+/// A violation of a property.
+///
+/// `checker`, `class` and `place` form its signature. They must not depend on the seed, the time or
+/// a node ID, so that one bug has one signature.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Anomaly {
-    /// The checker that found it: `commit`, `linearizable`, `progress`.
+    /// The checker that found it, such as `commit`, `linearizable` or `progress`.
     pub checker: Cow<'static, str>,
-    /// What kind it is: `AC1 agreement`, `lost update`.
+    /// The kind of anomaly, such as `AC1 agreement` or `lost update`.
     pub class: Cow<'static, str>,
-    /// Where, as far as it tells bugs apart: `participant`. Often empty.
+    /// The location, such as `participant`, if that helps to distinguish bugs. Often empty.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub place: Cow<'static, str>,
-    /// What a person should read: which transaction, which nodes, which values.
+    /// A human-readable description that names the transactions, nodes and values involved.
     pub message: String,
 }
 
 impl Anomaly {
-    /// An anomaly without a place.
+    /// Creates an anomaly with an empty `place`.
     pub fn new(
         checker: impl Into<Cow<'static, str>>,
         class: impl Into<Cow<'static, str>>,
@@ -46,7 +48,7 @@ impl Anomaly {
         }
     }
 
-    /// `checker / class`, and `/ place` where there is one.
+    /// Returns `checker / class`, followed by `/ place` if `place` is not empty.
     pub fn signature(&self) -> String {
         if self.place.is_empty() {
             format!("{} / {}", self.checker, self.class)
@@ -63,7 +65,7 @@ impl fmt::Display for Anomaly {
 }
 
 impl Verdict {
-    /// A violation.
+    /// Creates a `Violated` verdict.
     pub fn violated(
         checker: impl Into<Cow<'static, str>>,
         class: impl Into<Cow<'static, str>>,
@@ -72,14 +74,14 @@ impl Verdict {
         Self::Violated(Anomaly::new(checker, class, message))
     }
 
-    /// The worse of two: a violation wins over not knowing, which wins over holding. Of two equally
-    /// bad ones the first is kept.
+    /// Returns the worse of two verdicts: `Violated` is worse than `Unknown`, which is worse than
+    /// `Holds`. On a tie, returns `self`.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         if other.badness() > self.badness() { other } else { self }
     }
 
-    /// As [`Verdict::and`], but `other` is only worked out while nothing is violated yet.
+    /// Like [`Verdict::and`], but evaluates `other` only if `self` is not a violation.
     #[must_use]
     #[inline(always)]
     pub fn and_then(self, other: impl FnOnce() -> Self) -> Self {
@@ -90,17 +92,17 @@ impl Verdict {
         if self.holds() { other } else { self.and(other) }
     }
 
-    /// Whether the property holds.
+    /// Returns `true` if the property holds.
     pub fn holds(&self) -> bool {
         matches!(self, Self::Holds)
     }
 
-    /// Whether the property is broken.
+    /// Returns `true` if the property is violated.
     pub fn is_violated(&self) -> bool {
         matches!(self, Self::Violated(_))
     }
 
-    /// The anomaly, if any.
+    /// Returns the anomaly, if the property is violated.
     pub fn anomaly(&self) -> Option<&Anomaly> {
         match self {
             Self::Violated(anomaly) => Some(anomaly),
@@ -117,7 +119,7 @@ impl Verdict {
     }
 }
 
-/// The result of giving one fact to a checker: `Ok`, or the anomaly that the fact shows. The
+/// The result of recording one event in a checker: `Ok`, or the anomaly that the event reveals. The
 /// anomaly is boxed to keep the common result small.
 pub type Judged = Result<(), Box<Anomaly>>;
 

@@ -1,4 +1,4 @@
-//! Jepsen's bank: every read of all accounts sees the same sum.
+//! Jepsen's bank workload: every read of all accounts sees the same total.
 
 use super::anomaly;
 use crate::{Cite, Judged, Verdict, by_call};
@@ -6,32 +6,32 @@ use history::{History, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// What clients of the bank ask.
+/// An operation of the bank workload.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum BankOp<A> {
-    /// What is in every account, at one moment?
+    /// Reads all balances atomically.
     Read,
-    /// Move money.
+    /// Transfers money between two accounts.
     Transfer {
-        /// Out of this account.
+        /// The account to debit.
         from: A,
-        /// Into this one.
+        /// The account to credit.
         to: A,
-        /// So much.
+        /// The amount to transfer.
         amount: i64,
     },
 }
 
-/// What the bank answers.
+/// The result of a bank operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum BankRet<A> {
-    /// To a read: each account with its balance; one that was not found has none.
+    /// The accounts and balances that a read returned. The balance is `None` if it was not found.
     Balances(Vec<(A, Option<i64>)>),
-    /// To a transfer: done.
+    /// The transfer succeeded.
     Done,
 }
 
-/// What is promised beforehand, as far as it is known.
+/// A checker for the bank workload, configured with the invariants that are known in advance.
 ///
 /// ```
 /// use checkers::conservation::{Bank, BankOp, BankRet};
@@ -52,29 +52,31 @@ pub enum BankRet<A> {
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bank {
-    /// The sum of all balances; unknown, it is that of the first read.
+    /// The expected sum of all balances. If `None`, the first read determines it.
     pub total: Option<i64>,
-    /// The smallest balance allowed, if there is one.
+    /// The minimum balance, if any.
     pub floor: Option<i64>,
 }
 
 impl Default for Bank {
-    /// Nobody said what the sum is; no balance below 0.
+    /// Returns a checker with an unknown total and a floor of 0.
     fn default() -> Self {
         Self { total: None, floor: Some(0) }
     }
 }
 
 impl Bank {
-    /// Judges reads that completed ok, in the order of their invocation; linear in what they read.
-    /// An account may appear in one read and be missing from another: one without money may not be
-    /// listed, and money that is missing shows in the sum. `Unknown` if no read constrains
-    /// anything: there is none, or one and the sum is not known.
+    /// Checks the successful reads in invocation order, in time linear in their size.
+    ///
+    /// An account may appear in one read and not in another: empty accounts need not be listed, and
+    /// missing money shows in the sum. Returns `Unknown` if there is no read, or if there is only
+    /// one and the total is unknown.
     pub fn check<A: Ord + Debug>(&self, history: &History<BankOp<A>, BankRet<A>>) -> Verdict {
         self.check_citing(None, history, &by_call)
     }
 
-    /// As [`check`](Self::check), where these are all accounts that there are.
+    /// Like [`check`](Self::check), but also rejects a read of an account that is not in
+    /// `accounts`.
     pub fn check_accounts<A: Ord + Debug>(
         &self,
         accounts: &[A],
@@ -83,8 +85,8 @@ impl Bank {
         self.check_citing(Some(accounts), history, &by_call)
     }
 
-    /// Like [`check`](Self::check) or [`check_accounts`](Self::check_accounts), with your own way
-    /// to name operations.
+    /// Like [`check`](Self::check) or [`check_accounts`](Self::check_accounts), but names
+    /// operations with `cite`.
     pub fn check_citing<A: Ord + Debug>(
         &self,
         accounts: Option<&[A]>,
@@ -100,7 +102,7 @@ impl Bank {
             else {
                 continue;
             };
-            // Of an account named twice in one read the last balance counts, as in a map.
+            // If a read lists an account twice, the last balance wins.
             let balances: BTreeMap<&A, Option<i64>> =
                 balances.iter().map(|(account, balance)| (account, *balance)).collect();
             reads += 1;

@@ -1,4 +1,4 @@
-//! Jepsen's counter: a read lies between what must have been added and what may have been.
+//! Jepsen's counter workload: each read lies between a lower and an upper bound.
 
 use super::anomaly;
 use crate::models::{CounterOp, CounterRet};
@@ -6,7 +6,7 @@ use crate::{Cite, Verdict, by_call};
 use history::{History, What};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// The parts of a total.
+/// Separate sums of the positive and the negative additions.
 #[derive(Clone, Copy, Default)]
 struct Sums {
     up: i128,
@@ -20,19 +20,20 @@ impl Sums {
     }
 }
 
-/// Judges a counter that begins at `initial`, in one pass, and in memory for what is open.
+/// Checks a counter that starts at `initial`, in one pass that tracks the pending operations.
 ///
-/// A read is at least what additions had completed before it began, with every subtraction that
-/// began before it ended; and at most the other way round. The answer of an addition that names a
-/// total is a read that has seen that addition. These bounds are necessary and not sufficient: two
-/// reads can each lie within theirs and contradict each other, which
-/// [`linearizable`](crate::linearizable()) finds with the counter's model. `Unknown` if no total
-/// was read.
+/// A read's lower bound counts the increments that completed before it began and the decrements
+/// that began before it completed. The upper bound is symmetric. An addition that returns a total
+/// counts as a read that has seen that addition.
+///
+/// These bounds are necessary but not sufficient: two reads can each be within bounds and still
+/// contradict each other. [`linearizable`](crate::linearizable()) finds that with the counter
+/// model. Returns `Unknown` if no total was read.
 pub fn counter(initial: i64, history: &History<CounterOp, CounterRet>) -> Verdict {
     counter_citing(initial, history, &by_call)
 }
 
-/// Like [`counter()`], with your own way to name operations.
+/// Like [`counter()`], but names operations with `cite`.
 pub fn counter_citing(
     initial: i64,
     history: &History<CounterOp, CounterRet>,
@@ -41,7 +42,7 @@ pub fn counter_citing(
     let failed = history.events.iter().filter(|event| matches!(event.what, What::Fail(_)));
     let failed: FxHashSet<u32> = failed.map(|event| event.op).collect();
     let (mut begun, mut done) = (Sums::default(), Sums::default());
-    // Of each open operation what it adds, and what was done when it began.
+    // For each pending operation, its amount and the sums completed at its invocation.
     let mut open: FxHashMap<u32, (i64, Sums)> = FxHashMap::default();
     let mut totals = 0;
     for event in &history.events {

@@ -5,7 +5,7 @@ use crate::models::{CounterOp, CounterRet};
 use crate::{Cite, Verdict};
 use history::{History, Outcome};
 
-/// The most ranges that are merged in all. Computing the possible totals is subset sum.
+/// The limit on the total number of ranges merged. Computing the possible totals is subset sum.
 const WORK: usize = 20_000_000;
 
 /// Checks the final reads of a counter that starts at `initial`. Each must return the sum of all

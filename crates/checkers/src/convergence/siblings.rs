@@ -1,14 +1,15 @@
-//! Convergence for partially ordered versions. A write replaces exactly the versions that its
-//! writer has read; concurrent versions stay side by side (DeCandia and others: *Dynamo*, 2007).
+//! Convergence for partially ordered versions. A write supersedes exactly the versions that its
+//! writer has read; concurrent versions are kept as siblings (DeCandia et al., *Dynamo*, 2007).
 //!
-//! - **version twice**: two writes have one name.
-//! - **phantom version**: a replica stores, or a writer has read, what nobody wrote.
-//! - **acknowledged, not written**: a client was told so, and no replica has it on disk.
-//! - **version lost**: a replica has had it, and has neither it nor what replaces it.
-//! - **replaced version kept**: a replica stores a version beside one that replaces it.
-//! - **diverged**: after heal, and once nothing goes on any more, two replicas differ.
-//! - **older version wins**: they agree on one that an acknowledged write had replaced.
-//! - **acknowledged write lost**: they agree on others that had not read it.
+//! - **version twice**: two writes have the same version ID.
+//! - **phantom version**: a replica stores, or a writer has read, a version that was never written.
+//! - **acknowledged, not written**: a write was acknowledged before any replica had it on disk.
+//! - **version lost**: a replica dropped a version without storing one that supersedes it.
+//! - **replaced version kept**: a replica stores both a version and one that supersedes it.
+//! - **diverged**: two replicas differ after the network has healed and all activity has stopped.
+//! - **older version wins**: the replicas agree on a version that an acknowledged write superseded.
+//! - **acknowledged write lost**: they agree on versions that do not supersede an acknowledged
+//!   write, and lack that write.
 
 #[cfg(test)]
 mod tests;
@@ -18,7 +19,8 @@ use crate::{Judged, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// Replicas `N` of keys `K` with versions `V`, which are names and are not compared.
+/// A convergence checker for replicas `N`, keys `K` and versions `V`. Versions are opaque IDs:
+/// their `Ord` order has no meaning.
 ///
 /// ```
 /// use checkers::convergence::Siblings;
@@ -33,18 +35,18 @@ use std::fmt::Debug;
 #[derive(Clone, Debug)]
 pub struct Siblings<N, K, V> {
     replicas: Vec<N>,
-    /// Each version's number, in the order in which they were written.
+    /// The index of each version, in write order.
     written: BTreeMap<(K, V), usize>,
-    /// For each number, the numbers of the versions that its writer had read.
+    /// For each version, the indices of the versions that its writer had read.
     parents: Vec<Vec<usize>>,
     acknowledged: BTreeSet<(K, V)>,
-    /// What each replica has now, in their order.
+    /// The current siblings of each key at each replica, indexed like `replicas`.
     stored: BTreeMap<K, Vec<BTreeSet<V>>>,
 }
 
 impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Siblings<N, K, V> {
-    /// These must agree in the end; a replica that is lost for good is not among them. They have
-    /// nothing yet.
+    /// Creates a checker for initially empty replicas that must converge. Leave out replicas that
+    /// are permanently lost.
     pub fn new(replicas: impl IntoIterator<Item = N>) -> Self {
         Self {
             replicas: replicas.into_iter().collect(),
@@ -55,7 +57,8 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         }
     }
 
-    /// A version is on disk at the replica that took it, and its writer had read these.
+    /// Records that `version` is durable at the replica that accepted it. `read` lists the versions
+    /// that its writer had read.
     ///
     /// # Errors
     ///
@@ -79,7 +82,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         Ok(())
     }
 
-    /// A write's client is told that it took effect.
+    /// Records that a write was acknowledged to its client.
     ///
     /// # Errors
     ///
@@ -94,8 +97,8 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         Ok(())
     }
 
-    /// A replica stores these versions of a key now. Those of other nodes than the constructor
-    /// named are passed over.
+    /// Records the versions of a key that a replica now stores. Nodes that `new` was not given are
+    /// ignored.
     ///
     /// # Errors
     ///
@@ -132,7 +135,8 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         self.written.get(&(key.clone(), version.clone())).copied()
     }
 
-    /// Returns the numbers, from `oldest` up, of all that `versions` replace, directly or not.
+    /// Returns the indices, from `oldest` up, of the versions that `versions` transitively
+    /// supersede.
     fn replaced_by(&self, key: &K, versions: &BTreeSet<V>, oldest: usize) -> BTreeSet<usize> {
         let mut replaced = BTreeSet::new();
         let mut open: Vec<usize> =
@@ -144,7 +148,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         replaced
     }
 
-    /// The network has healed, and nothing goes on any more.
+    /// Checks the final state, after the network has healed and all activity has stopped.
     ///
     /// # Errors
     ///
@@ -181,8 +185,8 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         Ok(())
     }
 
-    /// [`end`](Self::end), and `Unknown` unless there are two replicas and something was
-    /// acknowledged.
+    /// Returns the result of [`end`](Self::end). A pass becomes `Unknown` if there are fewer than
+    /// two replicas or no write was acknowledged.
     pub fn verdict(&self) -> Verdict {
         Verdict::from(self.end())
             .and_then(|| super::proves(self.replicas.len(), self.acknowledged.len()))

@@ -8,15 +8,17 @@ use history::{History, Operation, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// Judges reads of a set that only grows: one that has an element must have every other whose
-/// addition had completed when that of the first began. That is less than [`Set`](super::Set) asks
-/// of the last read, and can fail where each read alone is merely old. O(n log n) in all.
-/// `Unknown` if no read saw anything.
+/// Checks the reads of a grow-only set, in O(n log n) time.
+///
+/// A read that contains an element must also contain every element whose addition completed before
+/// that element's addition began. This is weaker than what [`Set`](super::Set) requires of the last
+/// read, but it can fail where each read alone is merely stale. Returns `Unknown` if no read saw an
+/// added element.
 pub fn causal_reverse<V: Ord + Debug>(history: &History<SetOp<V>, SetRet<V>>) -> Verdict {
     causal_reverse_citing(history, &by_call)
 }
 
-/// Like [`causal_reverse()`], with your own way to name operations.
+/// Like [`causal_reverse()`], but names operations with `cite`.
 pub fn causal_reverse_citing<V: Ord + Debug>(
     history: &History<SetOp<V>, SetRet<V>>,
     cite: Cite<'_>,

@@ -1,5 +1,5 @@
-//! Jepsen's `monotonic`: each transaction adds a value greater than all there are, with the time
-//! that the database gives it.
+//! Jepsen's `monotonic`: each transaction inserts a value greater than all existing ones, together
+//! with a timestamp from the database.
 
 use super::anomaly;
 use crate::{Cite, Verdict, by_call};
@@ -7,34 +7,36 @@ use history::{History, Outcome};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// What clients ask.
+/// An operation of the `monotonic` workload.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum MonotonicOp {
-    /// Add a value greater than all there are.
+    /// Inserts a value greater than all existing ones.
     Add,
-    /// What is there?
+    /// Reads all rows.
     Read,
 }
 
-/// What is answered, where `T` is a time.
+/// The result of a `monotonic` operation, with values `V` and timestamps `T`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum MonotonicRet<V, T> {
-    /// To an addition: the value that was added.
+    /// The value that an addition inserted.
     Added(V),
-    /// To a read: all values, in any order, each with its time.
+    /// The values and timestamps that a read returned, in any order.
     Rows(Vec<(V, T)>),
 }
 
-/// Judges the read that completed last, in O(n log n): sorted by time, the values grow; none is
-/// there twice, and none is missing that had been added before that read began. `Unknown` if no
-/// read completed, or it has fewer than two values.
+/// Checks the read that completed last, in O(n log n) time.
+///
+/// Its values must be distinct, increase with their timestamps, and include every value that was
+/// added before the read began. Returns `Unknown` if no read completed, or if the last one has
+/// fewer than two values.
 pub fn monotonic<V: Ord + Debug, T: Ord + Debug>(
     history: &History<MonotonicOp, MonotonicRet<V, T>>,
 ) -> Verdict {
     monotonic_citing(history, &by_call)
 }
 
-/// Like [`monotonic()`], with your own way to name operations.
+/// Like [`monotonic()`], but names operations with `cite`.
 pub fn monotonic_citing<V: Ord + Debug, T: Ord + Debug>(
     history: &History<MonotonicOp, MonotonicRet<V, T>>,
     cite: Cite<'_>,
@@ -48,7 +50,7 @@ pub fn monotonic_citing<V: Ord + Debug, T: Ord + Debug>(
         return Verdict::Unknown("delivery: no read completed".into());
     };
     let mut sorted: Vec<&(V, T)> = rows.iter().collect();
-    // Rows with equal times have no order, so put them in the one that is right.
+    // Rows with equal timestamps are unordered, so break ties by value.
     sorted.sort_by_key(|(value, time)| (time, value));
     let mut values: BTreeMap<&V, &T> = BTreeMap::new();
     for (value, time) in sorted.iter().copied() {

@@ -1,4 +1,4 @@
-//! Jepsen's set: elements are added, none is ever removed, and reads see them all.
+//! Jepsen's set workload: elements are added and never removed, and reads must see them all.
 
 use super::anomaly;
 use crate::{Cite, Judged, Verdict, by_call};
@@ -6,33 +6,33 @@ use history::{Actor, History, Operation, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// What is asked of a set that only grows.
+/// An operation on a grow-only set.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum SetOp<V> {
-    /// Let this be an element.
+    /// Adds an element.
     Add(V),
-    /// What are the elements?
+    /// Reads all elements.
     Read,
 }
 
-/// What it answers.
+/// The result of an operation on a grow-only set.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum SetRet<V> {
-    /// To an addition: done.
+    /// The addition succeeded.
     Done,
-    /// To a read: all elements, in any order.
+    /// The elements that a read returned, in any order.
     Elements(Vec<V>),
 }
 
-/// What is promised: by default that an element which is known is in the last read (Jepsen's `set`,
-/// and `set-full` without its option `linearizable?`).
+/// A checker for a grow-only set. By default, every known element must be in the last read, as in
+/// Jepsen's `set`, and in `set-full` without the `linearizable?` option.
 ///
-/// An element is *known* from when its addition, or a read that saw it, has completed.
+/// An element is *known* once its addition, or a read that saw it, has completed.
 ///
-/// - **lost**: known before the read that began last, and not in it.
-/// - **stale**: known before some other read began, and not in that one; judged if asked for.
-/// - **phantom**: read, though by then nobody had begun to add it, or its additions failed.
-/// - **duplicate**: twice in one read.
+/// - **lost**: the read that began last lacks an element that was known before it began.
+/// - **stale**: another read lacks such an element. This is checked only with `no_stale_reads`.
+/// - **phantom**: a read contains an element whose addition had not begun, or only ever failed.
+/// - **duplicate**: a read contains an element twice.
 ///
 /// ```
 /// use checkers::delivery::{Set, SetOp, SetRet};
@@ -52,11 +52,11 @@ pub enum SetRet<V> {
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Set {
-    /// Whether every read, and not only the last, must see what is known.
+    /// Whether every read, not only the last, must contain all known elements.
     pub no_stale_reads: bool,
 }
 
-/// Who made something known.
+/// The operation that made an element known.
 #[derive(Clone, Copy)]
 struct Known {
     /// Index of the completion among the events.
@@ -66,7 +66,7 @@ struct Known {
     read: bool,
 }
 
-/// What became of one element's additions.
+/// The state of one element's additions.
 #[derive(Clone, Copy)]
 struct Added {
     /// Index of the first invocation that did not fail; `usize::MAX` if all did.
@@ -84,13 +84,13 @@ struct Read<'a, V> {
 }
 
 impl Set {
-    /// Judges a history in O(n log n) of what was added and read. `Unknown` if no read completed,
-    /// or nothing was ever added.
+    /// Checks a history in O(n log n) time, where n counts the elements added and read. Returns
+    /// `Unknown` if no read completed or nothing was added.
     pub fn check<V: Ord + Debug>(&self, history: &History<SetOp<V>, SetRet<V>>) -> Verdict {
         self.check_citing(history, &by_call)
     }
 
-    /// Like [`check`](Self::check), with your own way to name operations.
+    /// Like [`check`](Self::check), but names operations with `cite`.
     pub fn check_citing<V: Ord + Debug>(
         &self,
         history: &History<SetOp<V>, SetRet<V>>,
@@ -115,7 +115,7 @@ impl Set {
                 return Verdict::Violated(*anomaly);
             }
         }
-        // By invocation already; the last is the one that began last.
+        // The reads are in invocation order, so this is the one that began last.
         let Some(last) = reads.pop() else {
             return Verdict::Unknown("delivery: no read of the set completed".into());
         };
@@ -130,16 +130,16 @@ impl Set {
     }
 }
 
-/// What became of the elements of a set that only grows, as Jepsen's `set-full` counts them.
+/// The elements of a grow-only set, classified as by Jepsen's `set-full`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SetTally<'a, V> {
-    /// Known, and in every read that began after the last one without them.
+    /// The elements that are present in every read from some point on.
     pub stable: Vec<&'a V>,
-    /// Known, and missing from the last read that began after that.
+    /// The elements that were known before the last read began, but are missing from it.
     pub lost: Vec<&'a V>,
-    /// Those of the stable ones that were missing from a read after they were known.
+    /// The stable elements that were missing from some read after they became known.
     pub stale: Vec<&'a V>,
-    /// Added, and no read began afterwards: nobody can tell.
+    /// The elements that became known too late for any read to tell whether they were kept.
     pub never_read: Vec<&'a V>,
 }
 
@@ -200,7 +200,7 @@ fn learn(added: &mut Added, known: Known) {
     }
 }
 
-/// Whether a read saw only what was added, and nothing twice; what it saw is known from then on.
+/// Checks that a read has no phantoms or duplicates, and marks its elements as known.
 fn sound<V: Ord + Debug>(
     read: &Read<'_, V>,
     added: &mut BTreeMap<&V, Added>,
@@ -228,7 +228,7 @@ fn sound<V: Ord + Debug>(
     Ok(())
 }
 
-/// Whether a read saw everything that was known before it began.
+/// Checks that a read contains every element that was known before it began.
 fn complete<V: Ord + Debug>(
     read: &Read<'_, V>,
     class: &'static str,

@@ -1,4 +1,4 @@
-//! Jepsen's `total-queue`: what goes in comes out.
+//! Jepsen's `total-queue`: every enqueued element is eventually dequeued.
 
 use super::anomaly;
 use crate::models::{QueueOp, QueueRet};
@@ -7,8 +7,8 @@ use history::{Actor, History, Outcome};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// What is promised of a queue that was drained in the end, in whatever order: by default that
-/// nothing is lost and nothing is invented.
+/// A checker for a queue that is drained at the end of the run. It ignores order, and by default
+/// reports only lost and phantom elements.
 ///
 /// ```
 /// use checkers::delivery::TotalQueue;
@@ -29,29 +29,32 @@ use std::fmt::Debug;
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct TotalQueue {
-    /// Whether what was enqueued once may be dequeued only once.
+    /// Whether to report an element that is dequeued more often than it was enqueued.
     pub exactly_once: bool,
 }
 
-/// What became of one element.
+/// The counts for one element.
 #[derive(Clone, Copy, Default)]
 struct Count {
-    /// Its enqueues that did not fail.
+    /// The number of enqueues that did not fail.
     begun: u64,
     acknowledged: u64,
     dequeued: u64,
-    /// Who enqueued it last.
+    /// The actor and call number of the last enqueue.
     by: Option<(Actor, u32)>,
 }
 
 impl TotalQueue {
-    /// Judges a history in O(n log n). A dequeue without an answer may have taken an element with
-    /// it: `Unknown` if no more are missing than there are such dequeues, or if none completed.
+    /// Checks a history in O(n log n) time.
+    ///
+    /// A dequeue with an unknown outcome may have removed an element, so the verdict is `Unknown`
+    /// if such dequeues could account for all missing elements. It is also `Unknown` if no dequeue
+    /// completed.
     pub fn check<V: Ord + Debug>(&self, history: &History<QueueOp<V>, QueueRet<V>>) -> Verdict {
         self.check_citing(history, &by_call)
     }
 
-    /// Like [`check`](Self::check), with your own way to name operations.
+    /// Like [`check`](Self::check), but names operations with `cite`.
     pub fn check_citing<V: Ord + Debug>(
         &self,
         history: &History<QueueOp<V>, QueueRet<V>>,

@@ -1,4 +1,4 @@
-//! Jepsen's `unique-ids`: no identifier is given twice.
+//! Jepsen's `unique-ids`: no identifier is issued twice.
 
 use super::anomaly;
 use crate::{Cite, Verdict, by_call};
@@ -6,13 +6,13 @@ use history::{History, Outcome};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// Judges operations each of which answers with an identifier of its own, in O(n log n). `Unknown`
-/// if none completed.
+/// Checks that every successful operation returned a distinct identifier, in O(n log n) time.
+/// Returns `Unknown` if no operation completed.
 pub fn unique_ids<Op, V: Ord + Debug>(history: &History<Op, V>) -> Verdict {
     unique_ids_citing(history, &by_call)
 }
 
-/// Like [`unique_ids()`], with your own way to name operations.
+/// Like [`unique_ids()`], but names operations with `cite`.
 pub fn unique_ids_citing<Op, V: Ord + Debug>(history: &History<Op, V>, cite: Cite<'_>) -> Verdict {
     let mut given = BTreeMap::new();
     for operation in history.operations() {
