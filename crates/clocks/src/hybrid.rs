@@ -5,24 +5,24 @@
 //!
 //! # The rules
 //!
-//! - A stamp is (l, c): l is the highest wall time that its node has read or heard of, c counts
-//!   events with the same l.
-//! - Upon an event here or a send: l becomes the higher of l and the wall clock; c counts up if l
-//!   has stayed, else it is 0.
-//! - Upon a receive: l becomes the highest of l, the message's and the wall clock; c counts up from
-//!   the c that came with that l, from the higher one if both have it, else it is 0.
+//! - A timestamp is a pair (l, c): l is the highest wall time that the node has read or received,
+//!   and c counts the events with the same l.
+//! - On a local or send event, l becomes the maximum of l and the wall clock. If l is unchanged, c
+//!   is incremented; otherwise it is reset to 0.
+//! - On a receive event, l becomes the maximum of l, the message's l and the wall clock. c becomes
+//!   one more than the highest c that came with that l, or 0 if l came from the wall clock alone.
 //!
 //! # Deviations
 //!
-//! - Equal stamps are ordered by the nodes' ids.
-//! - A message whose l is more than ε ahead of the wall clock here is refused (section 5 of the
-//!   paper says that an implementation may ignore such): one wrong clock would drag all along.
-//! - A node reserves time before it stamps with it, and its next life starts there, also if the
-//!   wall clock has meanwhile gone back.
+//! - Ties are broken by node ID.
+//! - A message whose l is more than ε ahead of the local wall clock is rejected, as section 5 of
+//!   the paper allows. Otherwise one faulty clock would drag all others forward.
+//! - A node reserves a range of time before it issues timestamps from it. Its next incarnation
+//!   starts at the end of that range, even if the wall clock has gone backwards.
 
 use crate::{Clock, Close};
 
-/// Time that never goes back, and a counter.
+/// A hybrid logical clock: a monotonic approximation of wall time, plus a counter.
 #[derive(Clone, Debug)]
 pub struct Hybrid {
     node: u8,
@@ -32,9 +32,9 @@ pub struct Hybrid {
 }
 
 impl Hybrid {
-    /// ε: what messages may be ahead of the wall clock here.
+    /// ε: how far a message's timestamp may be ahead of the local wall clock.
     pub const EPSILON: u64 = 500;
-    /// How much time is reserved at once.
+    /// The amount of time that is reserved at once.
     pub const BLOCK: u64 = 100;
 
     fn stamp(&mut self, l: u64, c: u32) -> (u64, u32, u8) {

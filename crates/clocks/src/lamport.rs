@@ -5,19 +5,19 @@
 //!
 //! # The rules
 //!
-//! - IR1: a node counts up between any two events.
-//! - IR2: a message carries its stamp; the receiver counts on from there, or from its own count if
-//!   that is higher.
-//! - Equal counts are ordered by the nodes' ids, so that the order is total.
+//! - IR1: a node increments its counter between any two events.
+//! - IR2: a message carries its timestamp, and the receiver continues from the maximum of that and
+//!   its own counter.
+//! - Ties are broken by node ID, so the order is total.
 //!
 //! # Deviations
 //!
-//! The paper's processes never stop. Here a node reserves a block of counts before it uses them,
-//! and its next life starts behind the block.
+//! The paper's processes never crash. Here a node reserves a block of counter values before it uses
+//! them, and its next incarnation starts after that block.
 
 use crate::Clock;
 
-/// A counter, and an id.
+/// A Lamport clock: a counter, with the node ID as a tiebreaker.
 #[derive(Clone, Debug)]
 pub struct Lamport {
     node: u8,
@@ -26,7 +26,7 @@ pub struct Lamport {
 }
 
 impl Lamport {
-    /// The counts in a block.
+    /// The number of counter values that are reserved at once.
     pub const BLOCK: u64 = 64;
 
     fn stamp(&mut self, after: u64) -> (u64, u8) {

@@ -1,15 +1,15 @@
-//! Logical clocks: stamps that order events as causes order them.
+//! Logical clocks: timestamps that are consistent with causality.
 //!
 //! - [`Lamport`]: a counter (Lamport 1978).
-//! - [`Hybrid`]: a counter that stays close to wall clocks (Kulkarni and others 2014).
-//! - [`naive::Wall`]: the wall clock as a stamp, which is what systems are built with.
-//! - [`Trial`]: the clock condition and what else is promised, for these and for a [`Clock`] of
-//!   your own, over traces with messages late, lost and repeated, wall clocks that jump, restarts.
+//! - [`Hybrid`]: a counter that stays close to wall time (Kulkarni et al. 2014).
+//! - [`naive::Wall`]: the wall clock as a timestamp, a common but incorrect choice.
+//! - [`Trial`]: tests the clock condition and related properties of these clocks, or of your own
+//!   [`Clock`], on traces with delayed, lost and duplicated messages, clock jumps and restarts.
 //!
-//! # What a stamp is not
+//! # Timestamps do not imply causality
 //!
-//! An earlier stamp does not mean an earlier cause: of two events without a way from one to the
-//! other either may have the smaller stamp. Order by stamps is *an* order that fits all causes.
+//! A smaller timestamp does not imply a causal dependency: of two concurrent events, either may
+//! have the smaller timestamp. Timestamp order is just one total order that respects causality.
 //!
 //! ```
 //! use clocks::{Clock, Hybrid};
@@ -31,10 +31,12 @@ pub use trial::{Property, Trial, Violation};
 
 use std::fmt::Debug;
 
-/// Stamps a node's events. Walls are wall clocks, in any unit, and may say anything.
+/// A clock that timestamps a node's events. The `wall` arguments are wall-clock readings in any
+/// unit, and may be arbitrarily wrong.
 ///
-/// A restart loses all but one number: before a stamp leaves its node, [`Clock::reserved`] must be
-/// forced to disk where it has changed, and the next life starts from there. It changes seldom.
+/// Only one number survives a restart. If [`Clock::reserved`] has changed, it must be synced to
+/// disk before a timestamp leaves the node, and the next incarnation starts from it. It rarely
+/// changes.
 ///
 /// # Examples
 ///
@@ -71,38 +73,39 @@ use std::fmt::Debug;
 /// assert!(Counter::start(1, 0).receive(0, sent) > Some(sent));
 /// ```
 pub trait Clock {
-    /// What an event is stamped with.
+    /// The type of timestamps.
     type Stamp: Ord + Clone + Debug;
 
-    /// The clock of this node, whose earlier lives reserved so much; 0 in the first.
+    /// Creates the clock of `node`. `reserved` is the value that its previous incarnation
+    /// persisted, or 0 at first boot.
     fn start(node: u8, reserved: u64) -> Self;
 
-    /// Something happens here, or a message leaves: its stamp.
+    /// Returns the timestamp of a local or send event.
     fn tick(&mut self, wall: u64) -> Self::Stamp;
 
-    /// A message with this stamp comes in. The stamp of that event, or none if the message's is too
-    /// far ahead to be right: then nothing has happened.
+    /// Returns the timestamp of receiving a message that carries `stamp`. Returns `None`, and
+    /// leaves the clock unchanged, if `stamp` is implausibly far ahead.
     fn receive(&mut self, wall: u64, stamp: Self::Stamp) -> Option<Self::Stamp>;
 
-    /// What no stamp of this life has reached yet.
+    /// Returns a bound that no timestamp of this incarnation has reached yet.
     fn reserved(&self) -> u64;
 
-    /// How close its stamps stay to wall clocks, if it claims that.
+    /// Returns how close the timestamps stay to wall time, or `None` if there is no such guarantee.
     fn close() -> Option<Close> {
         None
     }
 
-    /// What of a stamp is wall time; 0 where none is.
+    /// Returns the wall-time component of a timestamp, or 0 if it has none.
     fn wall(_: &Self::Stamp) -> u64 {
         0
     }
 }
 
-/// What a clock that is close to wall clocks is held to.
+/// The bounds that a clock guarantees relative to wall time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Close {
-    /// A message's stamp may be so far ahead of the wall clock here; further, it is refused.
+    /// How far a message's timestamp may be ahead of the local wall clock before it is rejected.
     pub epsilon: u64,
-    /// A restart may set the clock so far ahead.
+    /// How far a restart may advance the clock.
     pub block: u64,
 }

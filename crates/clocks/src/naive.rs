@@ -1,13 +1,13 @@
-//! An exhibit: the wall clock as a stamp.
+//! A deliberately incorrect clock that uses wall time as its timestamp.
 
 use crate::Clock;
 
-/// "Last writer wins" by the time of day.
+/// The clock behind "last writer wins" by time of day.
 ///
 /// # What is wrong
 ///
-/// A clock that is behind stamps an answer before its question, one that is set back an event
-/// before its own past; and two events within one unit of time have one stamp.
+/// A slow clock timestamps a reply before its request, and a clock that is set back timestamps an
+/// event before its predecessors. Two events within one unit of time get the same timestamp.
 #[derive(Clone, Debug)]
 pub struct Wall;
 

@@ -1,8 +1,9 @@
-//! The trial: traces of a few nodes, and four properties, of which each is judged alone.
+//! Property tests for clocks. Each of four properties is checked separately on traces of a few
+//! nodes.
 //!
-//! A trace is a list of steps: something happens and leaves a message, a message comes in (any
-//! earlier one: late, again, never), a wall clock jumps, a node restarts. proptest draws them and
-//! makes a counterexample small.
+//! A trace is a list of steps: a node sends a message, a node receives any earlier message (so
+//! messages are delayed, duplicated and lost), a wall clock jumps, or a node restarts. proptest
+//! generates the traces and shrinks counterexamples.
 
 use crate::{Clock, Close};
 use proptest::prelude::{Strategy, prop_oneof};
@@ -10,33 +11,33 @@ use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, Test
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What is asked of a clock.
+/// A property of a logical clock.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Property {
-    /// The clock condition: if a came before b on one node, in this life or an earlier one, or a
-    /// is the sending of what b received, then a's stamp is smaller. Any way of causes is made of
+    /// The clock condition: if a precedes b on one node, even across a restart, or if a sends the
+    /// message that b receives, then a has the smaller timestamp. Every causal chain consists of
     /// such steps.
     Condition,
-    /// No two events share a stamp, so that the order is total.
+    /// No two events have the same timestamp, so the order is total.
     Total,
-    /// Wall time in a stamp is not behind the clock here, and not ahead of all clocks that anybody
-    /// has read, but for what restarts reserve.
+    /// A timestamp's wall time is not behind the local wall clock, and not ahead of the highest
+    /// reading of any wall clock, except for the time that restarts reserve.
     Close,
-    /// A message that is too far ahead is refused, and no other one.
+    /// A message is rejected if and only if its timestamp is too far ahead.
     Refusal,
 }
 
 impl Property {
-    /// All four.
+    /// All properties.
     pub const ALL: [Self; 4] = [Self::Condition, Self::Total, Self::Close, Self::Refusal];
 }
 
-/// A property that is broken.
+/// A violated property, with a counterexample.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
-    /// Which one.
+    /// The property that is violated.
     pub property: Property,
-    /// By which events, after which steps.
+    /// The offending events and the steps that led to them.
     pub counterexample: String,
 }
 
@@ -46,12 +47,12 @@ impl fmt::Display for Violation {
     }
 }
 
-/// How much is tried.
+/// The settings for testing a clock.
 #[derive(Clone, Debug)]
 pub struct Trial {
-    /// Everything is drawn from it.
+    /// The seed from which all traces are generated.
     pub seed: u64,
-    /// Traces for each property.
+    /// The number of traces per property.
     pub cases: u32,
 }
 
@@ -63,21 +64,21 @@ impl Default for Trial {
 
 const NODES: usize = 3;
 const STEPS: usize = 60;
-/// Wall clocks begin here, so that they can be set back.
+/// The initial wall time, which is high enough for clocks to be set back.
 const DAWN: u64 = 10_000;
 
-/// A step of a trace, at one of the nodes.
+/// One step of a trace.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// Something happens, and a message tells it.
+    /// A node sends a message.
     Tick { node: usize },
-    /// The message of this tick comes in, or of the last one if there are not so many.
+    /// A node receives the message of this tick, or of the last tick if the index is too high.
     Receive { node: usize, tick: usize },
-    /// The wall clock is set by so much.
+    /// A node's wall clock jumps by this offset.
     Jump { node: usize, by: i64 },
-    /// The node loses all but what it has reserved.
+    /// A node restarts and keeps only its reservation.
     Restart { node: usize },
-    /// Time goes by.
+    /// All wall clocks advance.
     Wait { by: u64 },
 }
 
@@ -92,22 +93,22 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// An event, stamped.
+/// A timestamped event.
 struct Event<S> {
     node: usize,
-    /// What the wall clock here said.
+    /// The local wall-clock reading.
     wall: u64,
-    /// The most that any wall clock has said so far, to anybody.
+    /// The highest reading of any wall clock so far.
     highest: u64,
-    /// How often nodes have restarted so far.
+    /// The number of restarts so far, of all nodes.
     restarts: u64,
-    /// The event that sent what was received here.
+    /// For a receive event, the index of its send event.
     sent: Option<usize>,
-    /// None if the message was refused.
+    /// `None` if the message was rejected.
     stamp: Option<S>,
 }
 
-/// What happens on a trace, in an order that fits all causes.
+/// Runs a trace and returns its events in a causal order.
 fn run<C: Clock>(steps: &[Step]) -> Vec<Event<C::Stamp>> {
     let mut clocks: Vec<C> = (0..NODES).map(|node| C::start(node as u8, 0)).collect();
     let mut walls = [DAWN as i64; NODES];
@@ -200,16 +201,16 @@ fn refusal<C: Clock>(events: &[Event<C::Stamp>], claim: Option<Close>) -> Result
 }
 
 impl Trial {
-    /// Every property that the clock breaks.
+    /// Checks every property of the clock `C` and returns the violations.
     pub fn violations<C: Clock>(&self) -> Vec<Violation> {
         Property::ALL.into_iter().filter_map(|property| self.judge::<C>(property).err()).collect()
     }
 
-    /// One property. What a clock does not claim holds.
+    /// Checks one property. A property that the clock does not claim passes.
     ///
     /// # Errors
     ///
-    /// How it is broken.
+    /// Returns the violation, with a shrunk counterexample.
     pub fn judge<C: Clock>(&self, property: Property) -> Result<(), Violation> {
         let config = Config { cases: self.cases, failure_persistence: None, ..Config::default() };
         let mut seed = [0; 32];
