@@ -6,27 +6,28 @@
 //! # The rules
 //!
 //! - With m keys and n nodes, a node takes at most ⌈(1+ε)·m/n⌉ keys.
-//! - Keys come in an order of their own, here that of their hashes. Each goes to the first node
-//!   from its point on that is not full.
+//! - Keys are placed in a fixed order, here that of their hashes. Each goes to the first node at or
+//!   after its point that is not full.
 //!
-//! The order is fixed, so the result depends on the sets of nodes and keys alone. A node that is
-//! full hands keys on to the next: a change moves more keys than those of the node that came or
-//! went, on average O(1/ε²) of them for each key that must move. So it is not monotone, and does
+//! Because the order is fixed, the result depends only on the sets of nodes and keys. A full node
+//! forwards keys to the next, so a membership change also moves keys between other nodes: on
+//! average O(1/ε²) for each key that must move. The placement is therefore not monotone, and does
 //! not claim to be.
 //!
 //! # Deviations
 //!
-//! Nodes have several points, as on the plain ring. Weights are not of the paper, and not claimed.
+//! Nodes have several points, as on the plain ring. The paper has no weights, so they are not
+//! supported.
 
 use crate::{Claims, Name, Placement, Ring};
 use std::collections::BTreeMap;
 
-/// A ring whose nodes can be full.
+/// A hash ring with a capacity for each node.
 #[derive(Clone, Debug)]
 pub struct Bounded {
-    /// Where nodes and keys stand.
+    /// The underlying ring.
     pub ring: Ring,
-    /// What a node takes above the average, in thousandths of it.
+    /// ε: how far a node's load may exceed the average, in thousandths of the average.
     pub epsilon: u32,
 }
 
@@ -37,7 +38,7 @@ impl Default for Bounded {
 }
 
 impl Bounded {
-    /// ⌈(1+ε)·keys/nodes⌉.
+    /// Returns the maximum load of a node, ⌈(1+ε)·keys/nodes⌉.
     pub fn capacity(keys: usize, nodes: usize, epsilon: u32) -> usize {
         (keys * (1000 + epsilon as usize)).div_ceil(1000 * nodes.max(1))
     }
@@ -52,7 +53,7 @@ impl Placement for Bounded {
         self.ring.leave(node);
     }
 
-    /// Where the key goes when there is no other.
+    /// Returns the owner that `key` would have if it were the only key.
     fn owner(&self, key: &[u8]) -> Option<Name> {
         self.ring.owner(key)
     }

@@ -7,11 +7,12 @@
 //!
 //! - When a bucket n is added to n others, each key jumps to it with probability 1/(n+1), and no
 //!   key jumps elsewhere.
-//! - The key is the seed of a generator that draws, from the bucket of the last jump, where the
-//!   next one goes. The last jump below the number of buckets is the answer.
+//! - The key seeds a random number generator, which computes the target of each jump from the
+//!   previous one. The result is the last target below the number of buckets.
 //!
-//! Buckets are numbers: only the last one can come and go. It is made for shards, which do not die
-//! one by one. Replicas and weights are not of the paper, and not claimed.
+//! Buckets are numbered, so only the last one can be added or removed. The algorithm is meant for
+//! shards, which do not fail individually. The paper has no replicas or weights, so they are not
+//! supported.
 //!
 //! # Deviations
 //!
@@ -19,10 +20,11 @@
 
 use crate::{Claims, Hash, Name, Placement, xxh3};
 
-/// The bucket of a key among so many, from 0 on; 0 if there is none.
+/// Returns the bucket of `key`, in `0..buckets`, or 0 if there are no buckets.
 ///
-/// It divides and multiplies doubles, as the paper does: both are exact to the bit by IEEE 754, and
-/// integers would round some keys into other buckets than everybody else's.
+/// This uses `f64` division and multiplication, as the paper does. IEEE 754 makes both
+/// reproducible, and integer arithmetic would put some keys in different buckets than other
+/// implementations do.
 pub fn jump(mut key: u64, buckets: u32) -> u32 {
     let (mut bucket, mut next) = (0, 0);
     while next < i64::from(buckets) {
@@ -34,10 +36,10 @@ pub fn jump(mut key: u64, buckets: u32) -> u32 {
     bucket as u32 // below `buckets`
 }
 
-/// Nodes as buckets, in the order of their names.
+/// Jump consistent hashing, with the nodes as buckets in name order.
 #[derive(Clone, Debug)]
 pub struct Jump {
-    /// Hashes keys.
+    /// The hash function for keys.
     pub hash: Hash,
     nodes: Vec<Name>,
 }
@@ -49,7 +51,7 @@ impl Default for Jump {
 }
 
 impl Jump {
-    /// No nodes.
+    /// Creates a placement with no nodes.
     pub fn new(hash: Hash) -> Self {
         Self { hash, nodes: Vec::new() }
     }
@@ -80,7 +82,7 @@ impl Placement for Jump {
 mod tests {
     use super::jump;
 
-    /// Figure 1's program, over keys and numbers of buckets that others publish.
+    /// The program in figure 1 of the paper matches published test vectors.
     #[test]
     fn vectors() {
         let vectors = [(1, 1), (42, 57), (0xdead_10cc, 1), (0xdead_10cc, 666), (256, 1024)];

@@ -1,20 +1,20 @@
-//! Which node has which key: consistent hashing four ways, and the trial for any placement.
+//! Key placement: four consistent hashing algorithms, and property tests for any placement.
 //!
-//! - [`Ring`]: points on a circle (Karger and others 1997).
+//! - [`Ring`]: a hash ring with virtual nodes (Karger et al. 1997).
 //! - [`Rendezvous`]: the highest score wins (Thaler and Ravishankar 1998).
-//! - [`Jump`]: numbered buckets and no memory (Lamping and Veach 2014).
-//! - [`Bounded`]: a ring on which no node has more than its share and a little (Mirrokni, Thorup
-//!   and Zadimoghaddam 2018).
-//! - [`naive`]: the article's ring, and key modulo nodes.
-//! - [`Trial`]: the nine properties H1 to H9, for these and for a [`Placement`] of your own.
+//! - [`Jump`]: numbered buckets with no lookup table (Lamping and Veach 2014).
+//! - [`Bounded`]: a ring on which no node's load is much above the average (Mirrokni, Thorup and
+//!   Zadimoghaddam 2018).
+//! - [`naive`]: deliberately flawed placements: a broken ring from an article, and modulo hashing.
+//! - [`Trial`]: tests the nine properties H1 to H9 of these, or of your own [`Placement`].
 //!
-//! # What placement is not
+//! # Placement does not provide consistency
 //!
-//! The articles sell it as consistency ("keeps data consistent", "restores consistency by
-//! re-distribution"). It gives none. Two clients whose memberships differ place one key on two
-//! nodes, and both serve it; whoever wants one owner needs epochs from one authority and a
-//! hand-over in which the old owner stops before the new one serves. Nor does it bound the load of
-//! one hot key.
+//! Some articles claim that consistent hashing "keeps data consistent" or "restores consistency by
+//! re-distribution". It does neither. Two clients with different views of the membership place one
+//! key on two nodes, and both nodes serve it. A single owner requires epochs from one authority,
+//! and a handover in which the old owner stops before the new one starts. Nor does placement bound
+//! the load from a single hot key.
 //!
 //! ```
 //! use placement::{Placement, Rendezvous, Trial};
@@ -44,29 +44,28 @@ pub use trial::{Figure, Property, Trial, Violation};
 
 use std::sync::Arc;
 
-/// A node's name, which is all that is known of it.
+/// A node's name, which is its only identity.
 pub type Name = Arc<str>;
 
-/// A hash of bytes under a seed, which is 0 or a hash itself.
+/// A seeded hash function. The seed is either 0 or itself a hash.
 pub type Hash = fn(bytes: &[u8], seed: u64) -> u64;
 
-/// XXH3 with 64 bits (Collet): fixed by its specification, the same on every machine and in every
-/// release, which the standard library's hashers do not promise.
+/// Computes the 64-bit XXH3 hash (Collet). Unlike the standard library's hashers, it is fixed by a
+/// specification, so it is the same on every machine and in every release.
 pub fn xxh3(bytes: &[u8], seed: u64) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(bytes, seed)
 }
 
-/// One of the points of a node: its number, hashed under the hash of the node's name.
+/// Returns one of a node's points: the hash of `number`, seeded with the hash of the node's name.
 ///
-/// Two simpler ways are traps. A label joined out of name and number needs a separator: `s1:1` with
-/// `11` and `s1:11` with `1` are the same text. And the number as seed of the name's hash is no
-/// seed: XXH3 adds it to the few bytes of a short name, and then `n60` and `n61` share points in
-/// all 64 bits.
+/// Two simpler schemes cause collisions. Concatenating the name and the number needs a separator:
+/// `s1:1` with `11` and `s1:11` with `1` give the same text. Using the number as the seed fails
+/// too: XXH3 adds the seed to the bytes of a short name, so `n60` and `n61` get identical points.
 pub fn point(hash: Hash, node: &str, number: u32) -> u64 {
     hash(&number.to_le_bytes(), hash(node.as_bytes(), 0))
 }
 
-/// Says which node has which key. It starts without nodes.
+/// A mapping from keys to nodes. It starts with no nodes.
 ///
 /// # Examples
 ///
@@ -99,46 +98,46 @@ pub fn point(hash: Hash, node: &str, number: u32) -> u64 {
 /// assert_eq!(nodes.owner(b"key").as_deref(), Some("a"));
 /// ```
 pub trait Placement {
-    /// A node comes, with its weight; one that is here already takes the weight.
+    /// Adds a node with the given weight, or updates the weight of an existing node.
     fn join(&mut self, node: &str, weight: u32);
 
-    /// A node goes, if it is here.
+    /// Removes a node, if it is present.
     fn leave(&mut self, node: &str);
 
-    /// Who has this key: nobody while there is no node.
+    /// Returns the node that owns `key`, or `None` if there are no nodes.
     fn owner(&self, key: &[u8]) -> Option<Name>;
 
-    /// The `count` nodes that keep copies of this key, its owner first; all if they are fewer.
+    /// Returns the `count` nodes that store `key`, owner first, or all nodes if there are fewer.
     fn replicas(&self, key: &[u8], count: usize) -> Vec<Name> {
         self.owner(key).into_iter().take(count).collect()
     }
 
-    /// Who has each of these keys, when they are all the keys there are: where loads are bounded,
-    /// one key's place depends on the others.
+    /// Returns the owner of each key, given that `keys` is the complete key set. With bounded
+    /// loads, a key's owner depends on the other keys.
     fn place(&self, keys: &[Vec<u8>]) -> Vec<Option<Name>> {
         keys.iter().map(|key| self.owner(key)).collect()
     }
 
-    /// What it claims, and is held to.
+    /// Returns the optional properties that this placement guarantees and is tested for.
     fn claims(&self) -> Claims;
 }
 
-/// What a placement claims beyond H1 (only the set of nodes counts), H3 (balance), H4 (few keys
-/// move) and H6 (every key has an owner), which nobody can do without.
+/// The optional guarantees of a placement. H1 (only the set of nodes matters), H3 (balance), H4
+/// (few keys move) and H6 (every key has an owner) are always required.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Claims {
-    /// Any node may leave and join. Else only the last by name.
+    /// Whether any node may join or leave. If `false`, only the last node in name order may.
     pub any_leaves: bool,
-    /// H2: a node that comes takes keys, one that goes gives keys, and no other key moves.
+    /// H2: keys move only to a joining node or from a leaving node.
     pub monotone: bool,
-    /// The points that a node has on a ring: its load then spreads by 1/√points around the average.
-    /// None if nothing but chance makes loads differ.
+    /// The number of points per node on a ring, which gives loads a relative spread of 1/√points.
+    /// `None` if loads differ only by sampling noise.
     pub points: Option<u32>,
-    /// H5: replicas stand on distinct nodes.
+    /// H5: replicas are on distinct nodes.
     pub replicas: bool,
     /// H7: a node's load is proportional to its weight.
     pub weights: bool,
-    /// H8: no load exceeds the average by more than this many per mille, rounded up.
+    /// H8: no load exceeds the average by more than this many thousandths, rounded up.
     pub epsilon: Option<u32>,
 }
 

@@ -1,9 +1,10 @@
-//! Exhibits: the article's ring, and the placement that consistent hashing was made to replace.
+//! Deliberately flawed placements: a broken ring from an article, and the modulo hashing that
+//! consistent hashing was designed to replace.
 
 use crate::{Claims, Hash, Name, Placement, xxh3};
 use std::collections::BTreeMap;
 
-/// The listing of an article.
+/// A "hash ring" as listed in an article.
 ///
 /// # What the article claims
 ///
@@ -11,10 +12,10 @@ use std::collections::BTreeMap;
 ///
 /// # What is wrong
 ///
-/// It is a table of the nodes' hashes, searched for one that *equals* the key's. There is no order,
-/// no next point and so no ring: a key has an owner only if it is a node's name. Nodes given to the
-/// constructor never get into the table; the article's program stops at them with a KeyError, here
-/// they are passed over.
+/// It is a table of node hashes that is searched for one *equal* to the key's hash. There is no
+/// order and no successor, and so no ring: a key has an owner only if it is a node's name. Nodes
+/// passed to the constructor are never added to the table. The article's program raises a
+/// `KeyError` on them; this version skips them.
 #[derive(Clone, Debug, Default)]
 pub struct ArticleRing {
     nodes: Vec<Name>,
@@ -22,7 +23,7 @@ pub struct ArticleRing {
 }
 
 impl ArticleRing {
-    /// With nodes from the start.
+    /// Creates a ring with the given initial nodes.
     pub fn new(nodes: impl IntoIterator<Item = Name>) -> Self {
         Self { nodes: nodes.into_iter().collect(), hash_table: BTreeMap::new() }
     }
@@ -51,15 +52,15 @@ impl Placement for ArticleRing {
     }
 }
 
-/// The key's hash modulo the number of nodes.
+/// Places each key by its hash modulo the number of nodes.
 ///
 /// # What is wrong
 ///
-/// Nothing, while nobody comes or goes. From 10 nodes to 11 it moves ten keys of eleven, and a
-/// cluster of caches is empty at once.
+/// Nothing, until the membership changes. Growing from 10 nodes to 11 moves ten of every eleven
+/// keys, which invalidates almost all of a cache cluster at once.
 #[derive(Clone, Debug)]
 pub struct Modulo {
-    /// Hashes keys.
+    /// The hash function for keys.
     pub hash: Hash,
     nodes: Vec<Name>,
 }

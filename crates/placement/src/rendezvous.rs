@@ -5,26 +5,26 @@
 //!
 //! # The rules
 //!
-//! - Every node has a score for every key, a hash of both. The highest score has the key; equal
-//!   scores are ordered by the nodes' names.
-//! - The next scores are its replicas.
+//! - Each node has a score for each key: a hash of both. The node with the highest score owns the
+//!   key, and ties are broken by node name.
+//! - The nodes with the next highest scores are its replicas.
 //!
-//! A node that goes takes only its own scores along, so only its keys move, and evenly. Finding an
-//! owner costs a hash for each node.
+//! Removing a node removes only its own scores, so only its keys move, and they spread evenly. A
+//! lookup costs one hash per node.
 //!
 //! # Deviations
 //!
-//! A node of weight w has w scores and its best counts, which makes its share w/W exactly. The
-//! usual formula, −w / ln(score), needs a logarithm, and that differs between machines.
+//! A node of weight w has w scores and uses the best, which makes its share exactly w/W. The usual
+//! formula, −w / ln(score), needs a logarithm, whose result differs between machines.
 
 use crate::{Claims, Hash, Name, Placement, point, xxh3};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The highest score wins.
+/// Rendezvous hashing: the node with the highest score for a key owns it.
 #[derive(Clone, Debug)]
 pub struct Rendezvous {
-    /// Hashes nodes, and keys with that hash as seed.
+    /// The hash function. A node's hash is the seed for hashing keys.
     pub hash: Hash,
     /// The seeds of each node's scores.
     seeds: BTreeMap<Name, Vec<u64>>,
@@ -37,12 +37,12 @@ impl Default for Rendezvous {
 }
 
 impl Rendezvous {
-    /// No nodes.
+    /// Creates a placement with no nodes.
     pub fn new(hash: Hash) -> Self {
         Self { hash, seeds: BTreeMap::new() }
     }
 
-    /// Every node with weight, and its score for this key.
+    /// Returns the score for `key` of every node with a nonzero weight.
     fn scores(&self, key: &[u8]) -> impl Iterator<Item = (u64, Reverse<&Name>)> {
         self.seeds.iter().filter_map(move |(node, seeds)| {
             let best = seeds.iter().map(|seed| (self.hash)(key, *seed)).max();

@@ -7,25 +7,25 @@
 //!
 //! - Nodes and keys are hashed onto one circle. Each node has κ points on it, its virtual nodes; a
 //!   node of weight w has w·κ.
-//! - A key belongs to the first point at or after its own; after the last point comes the first.
-//! - Its replicas are the first distinct *nodes* from there on: the next points may be the same
-//!   node's.
+//! - A key belongs to the first point at or after its hash, wrapping around at the end.
+//! - Its replicas are the first distinct *nodes* from there on, since consecutive points may belong
+//!   to the same node.
 //!
 //! # Deviations
 //!
-//! Points that fall together stand in the order of their nodes' names, so that the ring depends on
-//! the set of nodes and not on who came first; none of them is lost, so that one that goes uncovers
-//! the other.
+//! Colliding points are ordered by node name, so the ring depends only on the set of nodes and not
+//! on their join order. All colliding points are kept, so removing one uncovers the next.
 
 use crate::{Claims, Hash, Name, Placement, point, xxh3};
 use std::collections::BTreeSet;
 
-/// A ring of points. A node's share is within 1/√points of the average, two times in three.
+/// A consistent hash ring. With a probability of about two thirds, a node's share is within
+/// 1/√points of the average.
 #[derive(Clone, Debug)]
 pub struct Ring {
-    /// Points for each unit of weight. Set it before the first node joins.
+    /// The number of points per unit of weight. Set it before the first node joins.
     pub points: u32,
-    /// Hashes nodes and keys.
+    /// The hash function for nodes and keys.
     pub hash: Hash,
     circle: BTreeSet<(u64, Name)>,
     nodes: BTreeSet<Name>,
@@ -38,17 +38,17 @@ impl Default for Ring {
 }
 
 impl Ring {
-    /// An empty ring.
+    /// Creates an empty ring.
     pub fn new(points: u32, hash: Hash) -> Self {
         Self { points, hash, circle: BTreeSet::new(), nodes: BTreeSet::new() }
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn nodes(&self) -> usize {
         self.nodes.len()
     }
 
-    /// Every point once, from the key's on: the names of their nodes.
+    /// Walks once around the ring from the hash of `key`, and yields the node of each point.
     pub fn walk(&self, key: &[u8]) -> impl Iterator<Item = &Name> {
         let start = ((self.hash)(key, 0), Name::default());
         let wrapped = self.circle.range(..start.clone());

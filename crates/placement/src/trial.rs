@@ -1,14 +1,16 @@
-//! The trial: nine properties, of which each is judged alone.
+//! Property tests for placements. Each of nine properties is checked separately.
 //!
-//! H1, H2, H5, H6 and H8 are exact: one counterexample breaks them, and it is made small. H3, H4
-//! and H7 are figures over many memberships, held beside bounds. A load spreads by s around the
-//! average, in averages: s is 1/√V on a ring of V points a node, or √(N/m), the chance by which m
-//! keys fall on N nodes, if that is more. The bounds are 1 + 7·s for the highest load, above every
-//! maximum seen in 200 rings of each size (V from 40, N up to 50), and 1 + 3·s for the 99th
-//! percentile of what one node's change moves: 1.3/N on a ring of 100 points. Where loads are
-//! bounded by an ε below s, full nodes hand keys on, and it is 1 + 3·s²/ε.
+//! H1, H2, H5, H6 and H8 are exact: a single counterexample violates them, and it is shrunk. H3, H4
+//! and H7 are statistical: they compare measurements over many memberships with bounds.
 //!
-//! Everything is drawn from the seed: a trial says the same thing every time.
+//! Let s be the spread of a node's load, relative to the average. It is the larger of 1/√V, on a
+//! ring with V points per node, and √(N/m), the sampling noise of m keys on N nodes. The bound for
+//! the highest load is 1 + 7·s, which exceeds every maximum seen in 200 rings of each size (V from
+//! 40, N up to 50). The bound for the 99th percentile of the keys moved by one membership change is
+//! 1 + 3·s, or 1.3/N of all keys on a ring with 100 points per node. If loads are bounded by an ε
+//! below s, full nodes forward keys, and that bound is 1 + 3·s²/ε.
+//!
+//! All inputs are generated from the seed, so a trial is deterministic.
 
 mod exact;
 mod figures;
@@ -17,31 +19,31 @@ mod membership;
 use crate::{Name, Placement};
 use std::fmt;
 
-/// What is asked of a placement.
+/// A property of a placement.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Property {
-    /// H1: the place of a key depends on the set of nodes, not on how it came about.
+    /// H1: a key's owner depends only on the set of nodes, not on the order of joins and leaves.
     Set,
-    /// H2: who comes takes keys, who goes gives keys, and no other key moves.
+    /// H2: keys move only to a joining node or from a leaving node.
     Monotone,
     /// H3: the highest load is near the average.
     Balance,
-    /// H4: a change moves about as many keys as the node that comes or goes has.
+    /// H4: a membership change moves about as many keys as the joining or leaving node owns.
     Moves,
-    /// H5: replicas are as many distinct nodes as were asked for, or all, the owner first.
+    /// H5: a key's replicas are the requested number of distinct nodes, or all nodes, owner first.
     Replicas,
-    /// H6: without nodes no key has an owner; with one node or more, every key.
+    /// H6: no key has an owner if there are no nodes, and every key has one otherwise.
     Edges,
-    /// H7: loads are as weights.
+    /// H7: loads are proportional to weights.
     Weights,
     /// H8: no load is above ⌈(1+ε)·m/N⌉.
     Load,
-    /// H9: the same everywhere: the golden vectors hold, and two instances agree.
+    /// H9: the placement is reproducible: it matches the golden vectors, and two instances agree.
     Golden,
 }
 
 impl Property {
-    /// All nine.
+    /// All properties.
     pub const ALL: [Self; 9] = [
         Self::Set,
         Self::Monotone,
@@ -71,23 +73,23 @@ impl fmt::Display for Property {
     }
 }
 
-/// What was seen, beside what is allowed.
+/// A measurement and its upper bound.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Figure {
-    /// Seen.
+    /// The measured value.
     pub seen: f64,
-    /// The most that is allowed.
+    /// The highest allowed value.
     pub bound: f64,
 }
 
-/// A property that is broken.
+/// A violated property, with a counterexample.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Violation {
-    /// Which one.
+    /// The property that is violated.
     pub property: Property,
-    /// By which nodes and keys.
+    /// The nodes and keys that violate it.
     pub counterexample: String,
-    /// By how much, where it is a matter of how much.
+    /// The measurement that exceeded its bound, for a quantitative property.
     pub figure: Option<Figure>,
 }
 
@@ -101,19 +103,19 @@ impl fmt::Display for Violation {
     }
 }
 
-/// How much is tried.
+/// The settings for testing a placement.
 #[derive(Clone, Debug)]
 pub struct Trial {
-    /// Everything is drawn from it.
+    /// The seed from which all inputs are generated.
     pub seed: u64,
-    /// Memberships for each exact property.
+    /// The number of memberships per exact property.
     pub cases: u32,
-    /// Keys for each figure; a tenth of them for each exact property.
+    /// The number of keys per measurement. Exact properties use a tenth as many.
     pub keys: usize,
-    /// Memberships of each size for each figure.
+    /// The number of memberships of each size per statistical property.
     pub rounds: u32,
-    /// Keys and their owners among [`Trial::GOLDEN_NODES`], from another implementation or an
-    /// earlier release. Without them H9 only compares two instances.
+    /// Keys and their expected owners among [`Trial::GOLDEN_NODES`], taken from another
+    /// implementation or an earlier release. If empty, H9 only compares two instances.
     pub golden: &'static [(&'static str, &'static str)],
 }
 
@@ -124,22 +126,22 @@ impl Default for Trial {
 }
 
 impl Trial {
-    /// The nodes of the golden vectors. Two of them have one text as label of two points, if name
-    /// and number are joined with nothing between.
+    /// The nodes of the golden vectors. Two of them have colliding point labels if an
+    /// implementation concatenates the name and the number without a separator.
     pub const GOLDEN_NODES: [&'static str; 5] = ["ann", "bob", "cid", "s1:1", "s1:11"];
 
-    /// Every property that the placement breaks. `empty` is one without nodes, from which each try
-    /// begins.
+    /// Checks every property and returns the violations. `empty` creates the placement without
+    /// nodes from which each test case starts.
     pub fn violations<P: Placement>(&self, empty: impl Fn() -> P) -> Vec<Violation> {
         let judged = Property::ALL.into_iter().map(|property| self.judge(property, &empty));
         judged.filter_map(Result::err).collect()
     }
 
-    /// One property. What a placement does not claim holds.
+    /// Checks one property. A property that the placement does not claim passes.
     ///
     /// # Errors
     ///
-    /// How it is broken.
+    /// Returns the violation, with a counterexample.
     pub fn judge<P: Placement>(
         &self,
         property: Property,
@@ -171,7 +173,7 @@ impl Trial {
     }
 }
 
-/// H9.
+/// Checks H9.
 fn golden<P: Placement>(vectors: &[(&str, &str)], empty: &impl Fn() -> P) -> Result<(), Violation> {
     let nodes = Trial::GOLDEN_NODES.map(Name::from);
     let (one, two) = (membership::build(empty, &nodes), membership::build(empty, &nodes));

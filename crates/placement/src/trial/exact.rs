@@ -1,4 +1,4 @@
-//! The properties that one counterexample breaks: H1, H2, H5, H6, H8.
+//! The exact properties, which a single counterexample violates: H1, H2, H5, H6, H8.
 
 use super::membership::{Membership, any_membership, build, keys, text};
 use super::{Figure, Property, Trial, Violation};
@@ -7,10 +7,10 @@ use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, Test
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most nodes in a membership.
+/// The maximum number of nodes in a membership.
 const NODES: usize = 60;
 
-/// What breaks a property in one membership.
+/// A violation found in one membership.
 pub struct Broken {
     message: String,
     figure: Option<Figure>,
@@ -22,10 +22,10 @@ impl From<String> for Broken {
     }
 }
 
-/// One membership, judged.
+/// Checks a property for one membership.
 type Judge<E> = fn(&E, &Membership, &[Vec<u8>]) -> Result<(), Broken>;
 
-/// Looks for a membership that breaks the property, and makes it small. A panic breaks it too.
+/// Searches for a membership that violates the property, and shrinks it. A panic is a violation.
 pub fn search<P: Placement, E: Fn() -> P>(
     trial: &Trial,
     property: Property,
@@ -64,7 +64,7 @@ pub fn search<P: Placement, E: Fn() -> P>(
     }
 }
 
-/// The first key for which two placements differ in a way that is wrong.
+/// Returns the first key whose owner changed in a way that `wrong` rejects.
 fn moved<'a>(
     keys: &'a [Vec<u8>],
     before: &[Option<Name>],
@@ -77,7 +77,7 @@ fn moved<'a>(
     Some((key, from.clone(), to.clone()))
 }
 
-/// H1.
+/// Checks H1: join order does not matter.
 pub fn set<P: Placement>(
     empty: &impl Fn() -> P,
     members: &Membership,
@@ -114,7 +114,7 @@ pub fn set<P: Placement>(
     Ok(())
 }
 
-/// H2.
+/// Checks H2: monotonicity.
 pub fn monotone<P: Placement>(
     empty: &impl Fn() -> P,
     members: &Membership,
@@ -142,7 +142,7 @@ pub fn monotone<P: Placement>(
     Ok(())
 }
 
-/// H5.
+/// Checks H5: replicas.
 pub fn replicas<P: Placement>(
     empty: &impl Fn() -> P,
     members: &Membership,
@@ -156,7 +156,7 @@ pub fn replicas<P: Placement>(
             let distinct: BTreeSet<&Name> = replicas.iter().collect();
             let all = count.min(nodes.len());
             let members = replicas.iter().all(|node| nodes.contains(node));
-            // A key without an owner is the edges' business.
+            // A key without an owner is reported by `edges`, not here.
             let first = replicas.first().or(placement.owner(key).as_ref()).cloned();
             let owner = placement.owner(key).or(first.clone());
             if (replicas.len(), distinct.len(), members) != (all, all, true) || first != owner {
@@ -172,7 +172,7 @@ pub fn replicas<P: Placement>(
     Ok(())
 }
 
-/// H6.
+/// Checks H6: every key has an owner, unless there are no nodes.
 pub fn edges<P: Placement>(
     empty: &impl Fn() -> P,
     members: &Membership,
@@ -201,7 +201,7 @@ pub fn edges<P: Placement>(
     Ok(nobody(&placement, "the only node has gone")?)
 }
 
-/// H8.
+/// Checks H8: bounded load.
 pub fn load<P: Placement>(
     empty: &impl Fn() -> P,
     members: &Membership,

@@ -5,7 +5,7 @@ use super::{Figure, Property, Trial, Violation};
 use crate::{Claims, Name, Placement};
 use std::collections::BTreeMap;
 
-/// The spread of one node's load around the average, in averages.
+/// Returns the spread of one node's load, relative to the average load.
 fn spread(claims: &Claims, nodes: usize, keys: usize) -> f64 {
     let chance = (nodes as f64 / keys as f64).sqrt();
     claims.points.map_or(chance, |points| chance.max(1.0 / f64::from(points).sqrt()))
@@ -18,7 +18,7 @@ fn hold(property: Property, figure: Figure, who: impl Fn() -> String) -> Result<
     Err(Violation { property, counterexample: who(), figure: Some(figure) })
 }
 
-/// How many keys each node has. A key without an owner is nobody's here.
+/// Counts the keys of each node, ignoring keys without an owner.
 fn loads(places: Vec<Option<Name>>) -> BTreeMap<Name, usize> {
     let mut loads = BTreeMap::new();
     for node in places.into_iter().flatten() {
@@ -27,7 +27,7 @@ fn loads(places: Vec<Option<Name>>) -> BTreeMap<Name, usize> {
     loads
 }
 
-/// H3.
+/// Checks H3: balance.
 pub fn balance<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<(), Violation> {
     for round in 0..u64::from(trial.rounds) {
         for count in [3, 10, 50] {
@@ -45,11 +45,11 @@ pub fn balance<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<()
     Ok(())
 }
 
-/// The nodes between which [`moves`] sees one come and go.
+/// The cluster size at which [`moves`] removes a node.
 const NODES: usize = 10;
 
-/// H4. What one node moves when it goes, which by H1 is what it moves when it comes: the 99th
-/// percentile, in averages.
+/// Checks H4: the 99th percentile of the keys moved by removing one node, relative to the average
+/// load. By H1, adding that node moves the same keys.
 pub fn moves<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<(), Violation> {
     let claims = empty().claims();
     let mut moved = Vec::new();
@@ -79,7 +79,7 @@ pub fn moves<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<(), 
     })
 }
 
-/// H7.
+/// Checks H7: weights.
 pub fn weights<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<(), Violation> {
     for round in 0..u64::from(trial.rounds) {
         let members = nodes(trial.seed + round, 8, false);

@@ -1,10 +1,10 @@
-//! Who is a member, in which order they came, and which keys there are.
+//! Generators for memberships and keys.
 
 use crate::{Name, Placement};
 use proptest::collection::btree_set;
 use proptest::prelude::{Strategy, prop_oneof};
 
-/// Nodes in the order in which they join, one more that comes later, and a number to draw from.
+/// Nodes in join order, one more node that joins later, and a seed for further choices.
 #[derive(Clone, Debug)]
 pub struct Membership {
     pub nodes: Vec<Name>,
@@ -12,7 +12,7 @@ pub struct Membership {
     pub draw: u64,
 }
 
-/// Up to so many nodes. Where only the last by name may leave, the newcomer is the last by name.
+/// Generates up to `most` nodes. Unless `any_leaves`, the newcomer is the last in name order.
 pub fn any_membership(most: usize, any_leaves: bool) -> impl Strategy<Value = Membership> {
     let nodes = btree_set(any_name(), 2..=most).prop_map(|nodes| nodes.into_iter().collect());
     let shuffled = nodes.prop_shuffle();
@@ -23,8 +23,8 @@ pub fn any_membership(most: usize, any_leaves: bool) -> impl Strategy<Value = Me
     })
 }
 
-/// Names as people give them: short, with a port that runs into a number, with a long beginning
-/// that all have in common.
+/// Generates realistic names: short ones, ones that end in a port number, and ones with a long
+/// common prefix.
 fn any_name() -> impl Strategy<Value = Name> {
     prop_oneof![
         (0..200u32).prop_map(|n| format!("n{n}").into()),
@@ -33,13 +33,13 @@ fn any_name() -> impl Strategy<Value = Name> {
     ]
 }
 
-/// `count` nodes for one round of a figure, with short names, or ones with a long common beginning.
+/// Returns `count` names for one round of measurement. If `long`, they share a long prefix.
 pub fn nodes(round: u64, count: usize, long: bool) -> Vec<Name> {
     let beginning = if long { "rack-3.example.org/" } else { "" };
     (0..count).map(|n| format!("{beginning}{round:x}-{n:02}").into()).collect()
 }
 
-/// `count` keys.
+/// Returns `count` distinct keys.
 pub fn keys(draw: u64, count: usize) -> Vec<Vec<u8>> {
     (0..count).map(|n| format!("key {draw:x}.{n}").into_bytes()).collect()
 }
@@ -48,7 +48,7 @@ pub fn text(key: &[u8]) -> String {
     format!("“{}”", String::from_utf8_lossy(key))
 }
 
-/// A placement in which these have joined, one after the other.
+/// Creates a placement and adds `nodes` to it in order.
 pub fn build<P: Placement>(empty: &impl Fn() -> P, nodes: &[Name]) -> P {
     let mut placement = empty();
     for node in nodes {
