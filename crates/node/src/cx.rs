@@ -1,4 +1,4 @@
-//! The context of a handler: its node, its clocks and the effects that it asks for.
+//! The context of a handler: its node, its clocks and the effects that it requests.
 
 use crate::{Answer, Dice, Effect, Incarnation, Node, NodeId, Reason, RequestId, Step, StepId};
 use std::panic::Location;
@@ -7,21 +7,21 @@ use std::time::Duration;
 /// The values that an engine sets before it calls a handler.
 #[derive(Clone, Debug)]
 pub struct Context {
-    /// The node.
+    /// The node's ID.
     pub me: NodeId,
-    /// Its life.
+    /// The node's incarnation.
     pub incarnation: Incarnation,
-    /// Its monotonic clock, in nanoseconds.
+    /// The node's monotonic clock, in nanoseconds.
     pub now_nanos: u64,
-    /// Its wall clock, in nanoseconds since the Unix epoch.
+    /// The node's wall clock, in nanoseconds since the Unix epoch.
     pub wall_nanos: u64,
-    /// The random numbers of this handler call.
+    /// The RNG of this handler call.
     pub dice: Dice,
-    /// The number of the next step of this life.
+    /// The sequence number of the next step in this incarnation.
     pub next_step: u32,
-    /// The handler looked at the monotonic clock.
+    /// Whether the handler read the monotonic clock.
     pub read_now: bool,
-    /// The handler looked at the wall clock.
+    /// Whether the handler read the wall clock.
     pub read_wall: bool,
 }
 
@@ -40,7 +40,8 @@ impl Default for Context {
     }
 }
 
-/// A handler's view of its machine. It collects effects; nothing happens before the handler ends.
+/// A handler's view of its machine. It collects effects, which are applied after the handler
+/// returns.
 pub struct Cx<N: Node> {
     /// The values that the engine set for this call.
     pub context: Context,
@@ -54,65 +55,66 @@ impl<N: Node> Default for Cx<N> {
 }
 
 impl<N: Node> Cx<N> {
-    /// A context for an engine, or for a unit test of a handler.
+    /// Creates a context, for an engine or for a unit test of a handler.
     pub fn new(context: Context) -> Self {
         Self { context, effects: Vec::new() }
     }
 
-    /// The node that is running.
+    /// Returns the ID of the running node.
     pub fn me(&self) -> NodeId {
         self.context.me
     }
 
-    /// Which life this is: 1 at first boot.
+    /// Returns the node's incarnation, which is 1 at first boot.
     pub fn incarnation(&self) -> Incarnation {
         self.context.incarnation
     }
 
-    /// The node's monotonic clock. It runs at its own rate, continues through crashes and pauses,
-    /// and restarts from 0 at a reboot. So do not store its times in the log.
+    /// Reads the node's monotonic clock. It runs at its own rate, continues through crashes and
+    /// pauses, and restarts from 0 at a reboot, so do not store its readings in the log.
     pub fn now(&mut self) -> Duration {
         self.context.read_now = true;
         Duration::from_nanos(self.context.now_nanos)
     }
 
-    /// The node's wall clock since the Unix epoch: it may be off, drift and jump, also back.
+    /// Reads the node's wall clock, as the time since the Unix epoch. It may be skewed, drift, and
+    /// jump in either direction.
     pub fn wall(&mut self) -> Duration {
         self.context.read_wall = true;
         Duration::from_nanos(self.context.wall_nanos)
     }
 
-    /// Randomness for the protocol: jitter, election timeouts.
+    /// Returns the RNG for the protocol's random choices, such as jitter and election timeouts.
     pub fn dice(&mut self) -> &mut Dice {
         &mut self.context.dice
     }
 
-    /// See [`Effect::Persist`].
+    /// Appends a record to the log without syncing it. See [`Effect::Persist`].
     #[track_caller]
     pub fn persist(&mut self, record: N::Record) {
         self.push(Effect::Persist(record));
     }
 
-    /// See [`Effect::Force`].
+    /// Appends a record to the log and syncs the log. See [`Effect::Force`].
     #[track_caller]
     pub fn force(&mut self, record: N::Record) {
         self.push(Effect::Force(record));
     }
 
-    /// See [`Effect::Snapshot`].
+    /// Atomically replaces the log with `records`. See [`Effect::Snapshot`].
     #[track_caller]
     pub fn snapshot(&mut self, records: Vec<N::Record>) {
         self.push(Effect::Snapshot(records));
     }
 
-    /// See [`Effect::Send`].
+    /// Sends a message to a node. See [`Effect::Send`].
     #[track_caller]
     pub fn send(&mut self, to: NodeId, msg: N::Msg) {
         self.push(Effect::Send(to, msg));
     }
 
-    /// Calls `on_timer` after this time. An equal timer that is already set starts again. The timer
-    /// has the same origin as the current event, such as a client's operation.
+    /// Schedules a call of `on_timer` after the delay `after`. If an equal timer is already set, it
+    /// is reset. The timer has the same origin as the current event, such as a client's operation.
     #[track_caller]
     pub fn set_timer(&mut self, after: Duration, timer: N::Timer) {
         self.push(Effect::SetTimer { after, timer, background: false });
@@ -125,7 +127,7 @@ impl<N: Node> Cx<N> {
         self.push(Effect::SetTimer { after, timer, background: true });
     }
 
-    /// See [`Effect::CancelTimer`].
+    /// Cancels a timer, if it is set. See [`Effect::CancelTimer`].
     #[track_caller]
     pub fn cancel_timer(&mut self, timer: N::Timer) {
         self.push(Effect::CancelTimer(timer));
@@ -138,13 +140,13 @@ impl<N: Node> Cx<N> {
         self.push(Effect::Reply(request, Answer::Ok(ret)));
     }
 
-    /// Tells a client that its operation never takes effect.
+    /// Tells a client that its operation failed and will never take effect.
     #[track_caller]
     pub fn fail(&mut self, request: RequestId, reason: impl Into<Reason>) {
         self.push(Effect::Reply(request, Answer::Fail(reason.into())));
     }
 
-    /// Sends a client on to another node.
+    /// Redirects a client to the node `hint`, or to the next node if `hint` is `None`.
     #[track_caller]
     pub fn retry(&mut self, request: RequestId, hint: Option<NodeId>) {
         self.push(Effect::Reply(request, Answer::Retry(hint)));
@@ -159,30 +161,31 @@ impl<N: Node> Cx<N> {
         step
     }
 
-    /// Records how an operation begun with [`Cx::invoke`] ended.
+    /// Records the outcome of an operation begun with [`Cx::invoke`].
     #[track_caller]
     pub fn complete(&mut self, step: StepId, outcome: Step<N::Ret>) {
         self.push(Effect::Complete(step, outcome));
     }
 
-    /// Counts a situation that a good search should reach. `Shape::marks` makes it required.
+    /// Records a coverage mark: a situation that a good search should reach. List the label in
+    /// `Shape::marks` to require it.
     #[track_caller]
     pub fn mark(&mut self, label: &'static str) {
         self.push(Effect::Mark(label));
     }
 
-    /// A copy of the effects so far, for a unit test.
+    /// Returns a copy of the effects collected so far, for a unit test.
     pub fn effects(&self) -> Vec<Effect<N>> {
         self.effects.iter().map(|(effect, _)| effect.clone()).collect()
     }
 
-    /// Takes the effects so far, for a unit test.
+    /// Removes and returns the effects collected so far, for a unit test.
     pub fn take(&mut self) -> Vec<Effect<N>> {
         self.effects.drain(..).map(|(effect, _)| effect).collect()
     }
 
-    /// The effects with the places in the source that made them: an engine swaps this buffer
-    /// against an empty one, applies it, and gives it back.
+    /// Returns the buffer of effects and their source locations. An engine swaps it for an empty
+    /// one, applies the effects, and swaps it back.
     pub fn buffer(&mut self) -> &mut Vec<(Effect<N>, &'static Location<'static>)> {
         &mut self.effects
     }

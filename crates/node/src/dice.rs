@@ -11,30 +11,30 @@ pub const fn mix(key: u64, address: u64) -> u64 {
     x ^ (x >> 31)
 }
 
-/// The random numbers of one handler call. They depend on the run, the node and the call's cause,
-/// so draws made for other causes never change them.
+/// The RNG of one handler call. Its output depends on the run, the node and the call's cause, so
+/// draws made for other causes never change it.
 #[derive(Clone, Debug)]
 pub struct Dice {
     key: u64,
-    /// What the first draw will mix into the key.
+    /// The address that the first draw mixes into the key.
     address: Option<[u64; 2]>,
     drawn: u64,
 }
 
 impl Dice {
-    /// Dice with a key of their own.
+    /// Creates an RNG with the given key.
     pub const fn new(key: u64) -> Self {
         Self { key, address: None, drawn: 0 }
     }
 
-    /// The dice whose key is `key` mixed with both words. Most handlers draw nothing, so the mixing
-    /// waits for the first draw.
+    /// Creates an RNG whose key is `key` mixed with both words of `address`. Most handlers draw
+    /// nothing, so the mixing is deferred until the first draw.
     #[inline]
     pub const fn at(key: u64, address: [u64; 2]) -> Self {
         Self { key, address: Some(address), drawn: 0 }
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 random bits.
     pub fn bits(&mut self) -> u64 {
         if let Some([first, second]) = self.address.take() {
             self.key = mix(mix(self.key, first), second);
@@ -43,7 +43,8 @@ impl Dice {
         mix(self.key, self.drawn)
     }
 
-    /// A number below `bound`; 0 when `bound` is 0. The bias is below 2⁻³² for bounds below 2³².
+    /// Returns a random number in `0..bound`, or 0 if `bound` is 0. The bias is below 2⁻³² for
+    /// bounds below 2³².
     pub fn below(&mut self, bound: u64) -> u64 {
         let wide = u128::from(self.bits()) * u128::from(bound);
         (wide >> 64) as u64

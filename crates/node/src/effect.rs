@@ -1,4 +1,4 @@
-//! What a node answers with: effects, as data.
+//! Effects: the outputs of a node's handlers, as data.
 
 use crate::{Node, NodeId, RequestId, StepId};
 use derive_where::derive_where;
@@ -7,70 +7,70 @@ use std::borrow::Cow;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
-/// Why something failed, in a few words for a person.
+/// A short, human-readable reason for a failure.
 pub type Reason = Cow<'static, str>;
 
-/// A node's answer to a request. A node that stays silent leaves its client in doubt.
+/// A node's reply to a request. Without a reply, the outcome is unknown to the client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Answer<Ret> {
-    /// It took effect.
+    /// The operation took effect and returned this result.
     Ok(Ret),
-    /// It never takes effect. The harness records that only while no other copy of the request
-    /// can still take effect.
+    /// The operation failed and will never take effect. The harness records the failure only if no
+    /// other copy of the request can still take effect.
     Fail(Reason),
     /// Redirects the client: it sends the same request to the given node, or else to the next one.
     /// The history records nothing.
     Retry(Option<NodeId>),
 }
 
-/// How a role's own step ended.
+/// The outcome of a step: an operation that a node invoked itself.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Step<Ret> {
-    /// It took effect.
+    /// The step took effect and returned this result.
     Ok(Ret),
-    /// It never takes effect.
+    /// The step failed and will never take effect.
     Fail(Reason),
-    /// The role does not know.
+    /// The outcome is unknown.
     Info,
 }
 
-/// One thing that a node wants done. Effects of a handler are applied in order, one by one, after
-/// the handler has run to its end.
+/// An action that a node requests. A handler's effects are applied one by one, in order, after the
+/// handler has returned.
 #[derive_where(Clone, PartialEq, Eq, Debug)]
 pub enum Effect<N: Node> {
     /// Append to the log without a sync. A power loss may lose the record.
     Persist(N::Record),
-    /// Append to the log and sync all of it, before any later effect. A failed sync crashes the
+    /// Append to the log and sync the whole log, before any later effect. A failed sync crashes the
     /// node.
     Force(N::Record),
     /// Replace the whole log atomically, and sync.
     Snapshot(Vec<N::Record>),
     /// Send a message.
     Send(NodeId, N::Msg),
-    /// Wake this incarnation after a time on its own monotonic clock. Timers are keyed by value:
-    /// an equal one is armed again.
+    /// Wake this incarnation after a delay on its monotonic clock. Timers are keyed by value, so
+    /// setting an equal timer resets it.
     SetTimer {
-        /// How long, on the node's own clock.
+        /// The delay, measured on the node's own clock.
         after: Duration,
         /// The value that `on_timer` receives.
         timer: N::Timer,
-        /// It serves many operations (a heartbeat, a retry loop) and belongs to the boot, not to
-        /// the operation whose handler set it.
+        /// Whether the timer serves many operations, like a heartbeat or a retry loop. Its origin
+        /// is then the node's start, not the operation whose handler set it.
         background: bool,
     },
-    /// Forget an equal timer, if one is set.
+    /// Cancel an equal timer, if one is set.
     CancelTimer(N::Timer),
-    /// Answer a client.
+    /// Reply to a client.
     Reply(RequestId, Answer<N::Ret>),
-    /// A role begins a step of its own.
+    /// Record in the history that the node begins an operation of its own.
     Invoke(StepId, N::Op),
-    /// A role's step has ended.
+    /// Record the outcome of such an operation.
     Complete(StepId, Step<N::Ret>),
-    /// Something worth counting has happened: "in-doubt participant restarted".
+    /// Count a situation for coverage, such as "in-doubt participant restarted".
     Mark(&'static str),
 }
 
-/// The kind of an effect, as faults are placed on it and stories name it.
+/// The kind of an effect, used to target faults and to name effects in stories.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum EffectKind {
     /// [`Effect::Persist`]
@@ -96,7 +96,7 @@ pub enum EffectKind {
 }
 
 impl<N: Node> Effect<N> {
-    /// Its kind.
+    /// Returns the kind of this effect.
     pub fn kind(&self) -> EffectKind {
         match self {
             Self::Persist(_) => EffectKind::Persist,
@@ -112,7 +112,7 @@ impl<N: Node> Effect<N> {
         }
     }
 
-    /// The protocol's value inside the effect, if it has one.
+    /// Returns the protocol's value inside this effect, if any.
     pub fn carried(&self) -> Option<&dyn fmt::Debug> {
         match self {
             Self::Persist(record) | Self::Force(record) => Some(record),
@@ -125,14 +125,14 @@ impl<N: Node> Effect<N> {
         }
     }
 
-    /// The variant name of what it carries: "Prepare" of `Send(n1, Prepare { .. })`. Empty where
-    /// it carries nothing of the protocol's.
+    /// Returns the variant name of the carried value, such as "Prepare" for
+    /// `Send(n1, Prepare { .. })`. The name is empty if the effect carries no protocol value.
     pub fn variant(&self) -> String {
         self.carried().map_or_else(String::new, name)
     }
 }
 
-/// The variant (or type) name with which the `Debug` text of `value` begins.
+/// Returns the variant or type name at the start of the `Debug` output of `value`.
 pub fn variant(value: &impl fmt::Debug) -> String {
     name(value)
 }

@@ -1,15 +1,15 @@
-//! Names of nodes, incarnations, requests and steps.
+//! Identifiers of nodes, incarnations, requests and steps.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A machine of the cluster. Servers come first; clients' machines have the numbers after them.
+/// The ID of a machine in the cluster. Servers are numbered first, then client machines.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeId(pub u16);
 
 impl NodeId {
-    /// The number as an index.
+    /// Returns the ID as an index.
     pub fn index(self) -> usize {
         usize::from(self.0)
     }
@@ -27,16 +27,16 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Which life of a node: 1 at first boot, one more at every restart. The engine keeps it and
-/// forces it before anything else leaves the node.
+/// A node's incarnation number: 1 at first boot, incremented at every restart. The engine stores
+/// it, and syncs it to disk before the node produces any output.
 pub type Incarnation = u32;
 
-/// A client's operation; the same over all retries and duplicates.
+/// The ID of a client's operation. Retries and duplicates share it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The client's machine: where the answer goes.
+    /// The client's machine, which receives the reply.
     pub client: NodeId,
-    /// The operation; increasing for each client.
+    /// The operation's sequence number, which increases for each client.
     pub call: u32,
 }
 
@@ -46,11 +46,11 @@ impl fmt::Debug for RequestId {
     }
 }
 
-/// A role's own step, opened by [`Cx::invoke`](crate::Cx::invoke).
+/// The ID of an operation that a node began itself with [`Cx::invoke`](crate::Cx::invoke).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct StepId {
-    /// The life that opened it.
+    /// The incarnation that began the operation.
     pub incarnation: Incarnation,
-    /// Its number in that life.
+    /// The operation's sequence number within that incarnation.
     pub nth: u32,
 }

@@ -1,8 +1,8 @@
-//! Maps and sets for what a node remembers: a sorted vector, with the interface of `BTreeMap`.
+//! Maps and sets for node state, backed by a sorted vector, with the interface of `BTreeMap`.
 //!
 //! They save build time. A protocol has a dozen maps of different types, and each `BTreeMap`
 //! compiles to 5,000 lines of machine code; these need a tenth of that. Both iterate in the same
-//! order and are written out alike. `insert` and `remove` move all later keys, so use `BTreeMap`
+//! order and serialize identically. `insert` and `remove` move all later keys, so use `BTreeMap`
 //! for many thousands of keys in random order. `collect`, `extend` and deserialisation sort once.
 
 mod set;
@@ -18,7 +18,7 @@ use std::marker::PhantomData;
 use std::ops::{Bound, Index, RangeBounds};
 use std::{iter, slice, vec};
 
-/// Values by key, in the order of their keys.
+/// An ordered map backed by a sorted vector.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Map<K, V>(Vec<(K, V)>);
 
@@ -29,17 +29,17 @@ pub type IterMut<'a, K, V> =
     iter::Map<slice::IterMut<'a, (K, V)>, fn(&'a mut (K, V)) -> (&'a K, &'a mut V)>;
 
 impl<K, V> Map<K, V> {
-    /// An empty map.
+    /// Creates an empty map.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// How many keys there are.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether the map is empty.
+    /// Returns `true` if the map has no entries.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -49,27 +49,27 @@ impl<K, V> Map<K, V> {
         self.0.clear();
     }
 
-    /// Every key with its value.
+    /// Iterates over the entries in key order.
     pub fn iter(&self) -> Iter<'_, K, V> {
         self.0.iter().map(|(key, value)| (key, value))
     }
 
-    /// Every key with its mutable value.
+    /// Iterates over the entries in key order, with mutable values.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
         self.0.iter_mut().map(|(key, value)| (&*key, value))
     }
 
-    /// Every key.
+    /// Iterates over the keys in order.
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + ExactSizeIterator + Clone {
         self.0.iter().map(|(key, _)| key)
     }
 
-    /// Every value, in the order of the keys.
+    /// Iterates over the values in key order.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + ExactSizeIterator + Clone {
         self.0.iter().map(|(_, value)| value)
     }
 
-    /// Every value, mutable.
+    /// Iterates mutably over the values in key order.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> + ExactSizeIterator {
         self.0.iter_mut().map(|(_, value)| value)
     }
@@ -91,7 +91,7 @@ impl<K, V> Map<K, V> {
 }
 
 impl<K: Ord, V> Map<K, V> {
-    /// Where the key is, or where it would be.
+    /// Returns the index of `key`, or the index at which to insert it.
     fn place<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
@@ -99,7 +99,7 @@ impl<K: Ord, V> Map<K, V> {
         self.0.binary_search_by(|(other, _)| other.borrow().cmp(key))
     }
 
-    /// The value of a key.
+    /// Returns a reference to the value of `key`.
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -107,7 +107,7 @@ impl<K: Ord, V> Map<K, V> {
         self.place(key).ok().map(|at| &self.0[at].1)
     }
 
-    /// The mutable value of a key.
+    /// Returns a mutable reference to the value of `key`.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -115,7 +115,7 @@ impl<K: Ord, V> Map<K, V> {
         self.place(key).ok().map(|at| &mut self.0[at].1)
     }
 
-    /// Whether the key is there.
+    /// Returns `true` if the map contains `key`.
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -150,7 +150,7 @@ impl<K: Ord, V> Map<K, V> {
         });
     }
 
-    /// Takes a key out.
+    /// Removes `key` and returns its value, if it was present.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -158,12 +158,13 @@ impl<K: Ord, V> Map<K, V> {
         self.place(key).ok().map(|at| self.0.remove(at).1)
     }
 
-    /// The place of a key, to be filled or changed.
+    /// Returns the entry of `key`, for in-place insertion or update.
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
         Entry { place: self.place(&key), map: &mut self.0, key }
     }
 
-    /// The keys from one to another. Nothing if the second is before the first.
+    /// Iterates over the entries whose keys are in `range`. A range that ends before it starts is
+    /// empty.
     pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
@@ -184,7 +185,7 @@ impl<K: Ord, V> Map<K, V> {
     }
 }
 
-/// The place of a key, which may have a value.
+/// An entry of a map, which may be vacant or occupied.
 pub struct Entry<'m, K, V> {
     map: &'m mut Vec<(K, V)>,
     place: Result<usize, usize>,
@@ -321,7 +322,7 @@ impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for M
     }
 }
 
-/// Reads a map.
+/// The serde visitor for a map.
 struct Pairs<K, V>(PhantomData<(K, V)>);
 
 impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Visitor<'de> for Pairs<K, V> {

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 use std::fmt::{self, Debug};
 use std::str::FromStr;
 
-/// Which rule is broken.
+/// The kind of mistake that a mutation plants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum MutationKind {
-    /// A `Force` never happens.
+    /// A `Force` is dropped.
     DropForce,
     /// A `Force` becomes a `Persist`: written, but not synced.
     PersistInsteadOfForce,
-    /// Messages and replies leave before the `Force` that they should wait for.
+    /// Messages and replies are sent before the `Force` that they should wait for.
     SendBeforeForce,
     /// A timer is never set.
     ForgetTimer,
@@ -24,19 +24,19 @@ pub enum MutationKind {
     LoseOnRestart,
 }
 
-/// A planted bug: a kind, and the variant it is confined to, if any. Its text is
-/// `send_before_force`, or `send_before_force(Commit)` for one record, message or timer only.
+/// A planted bug, optionally restricted to one variant. It is written `send_before_force`, or
+/// `send_before_force(Commit)` to affect only one kind of record, message or timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Mutation {
-    /// The broken rule.
+    /// The kind of mistake.
     pub kind: MutationKind,
-    /// The variant name of the record, message or timer it is confined to.
+    /// The variant name of the record, message or timer that the bug is restricted to.
     pub only: Option<String>,
 }
 
 impl MutationKind {
-    /// Every kind, in the order in which lists show them.
+    /// All kinds, in display order.
     pub const ALL: [Self; 6] = [
         Self::DropForce,
         Self::PersistInsteadOfForce,
@@ -46,7 +46,7 @@ impl MutationKind {
         Self::LoseOnRestart,
     ];
 
-    /// The name on command lines and in files.
+    /// Returns the name used on the command line and in files.
     pub fn name(self) -> &'static str {
         match self {
             Self::DropForce => "drop_force",
@@ -58,7 +58,7 @@ impl MutationKind {
         }
     }
 
-    /// What it does, in one line.
+    /// Returns a one-line description.
     pub fn describe(self) -> &'static str {
         match self {
             Self::DropForce => "a forced record is never written",
@@ -71,13 +71,13 @@ impl MutationKind {
     }
 }
 
-/// What a planted bug does to an effect.
+/// The change that a planted bug makes to an effect.
 enum Fate {
     Stays,
     Gone,
-    /// A force is written and not synced.
+    /// A `Force` becomes a `Persist`.
     Unsynced,
-    /// It comes after everything else.
+    /// The effect is moved after all others.
     Late,
 }
 
@@ -88,20 +88,20 @@ impl From<MutationKind> for Mutation {
 }
 
 impl Mutation {
-    /// Runs `on_start` under the bug.
+    /// Runs `on_start` with the bug applied.
     pub fn on_start<N: Node>(&self, node: &mut N, log: &[N::Record], cx: &mut Cx<N>) {
         let log = if self.kind == MutationKind::LoseOnRestart { &[] } else { log };
         node.on_start(log, cx);
         self.transform(cx.buffer());
     }
 
-    /// Runs `on_request` under the bug.
+    /// Runs `on_request` with the bug applied.
     pub fn on_request<N: Node>(&self, node: &mut N, id: RequestId, op: N::Op, cx: &mut Cx<N>) {
         node.on_request(id, op, cx);
         self.transform(cx.buffer());
     }
 
-    /// Runs `on_message` under the bug.
+    /// Runs `on_message` with the bug applied.
     pub fn on_message<N: Node>(&self, node: &mut N, from: NodeId, msg: N::Msg, cx: &mut Cx<N>) {
         if self.kind == MutationKind::HandleTwice && self.covers(&msg) {
             node.on_message(from, msg.clone(), cx);
@@ -110,13 +110,13 @@ impl Mutation {
         self.transform(cx.buffer());
     }
 
-    /// Runs `on_timer` under the bug.
+    /// Runs `on_timer` with the bug applied.
     pub fn on_timer<N: Node>(&self, node: &mut N, timer: N::Timer, cx: &mut Cx<N>) {
         node.on_timer(timer, cx);
         self.transform(cx.buffer());
     }
 
-    /// Does to each effect what [`Mutation::fate`] says.
+    /// Applies [`Mutation::fate`] to each effect.
     fn transform<N: Node, L>(&self, effects: &mut Vec<(Effect<N>, L)>) {
         let (mut late, mut at) = (Vec::new(), 0);
         while let Some((effect, _)) = effects.get_mut(at) {
@@ -137,7 +137,7 @@ impl Mutation {
 
     fn fate(&self, kind: EffectKind, carried: Option<&dyn Debug>) -> Fate {
         let covered = match kind {
-            // It has many records, and no name.
+            // A snapshot has many records, and so no single variant name.
             EffectKind::Snapshot => self.only.is_none(),
             EffectKind::Force | EffectKind::SetTimer => carried.is_some_and(|it| self.covers(it)),
             _ => false,
@@ -167,7 +167,7 @@ impl fmt::Display for Mutation {
     }
 }
 
-/// A text that names no planted bug.
+/// The error for a string that does not name a mutation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnknownMutation(pub String);
 

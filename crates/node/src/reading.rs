@@ -1,5 +1,5 @@
-//! What `#[derive(macros::Deserialize)]` calls. A type is read as serde's own derive reads it, by
-//! code that is written once and not for each type.
+//! Runtime support for `#[derive(macros::Deserialize)]`. It behaves like serde's own derive, but
+//! the code is written once instead of being generated for each type.
 
 use serde::de::{
     Deserialize, DeserializeSeed, Deserializer, EnumAccess, Error, Expected, IgnoredAny, MapAccess,
@@ -24,7 +24,7 @@ pub fn record<'de, D: Deserializer<'de>, F: Fields<'de>>(
     from.deserialize_struct(name, names, Whole::new("struct", name, Some(names)))
 }
 
-/// Reads a struct whose fields have no names.
+/// Reads a tuple struct.
 ///
 /// # Errors
 /// If the input is not such a struct.
@@ -35,7 +35,7 @@ pub fn tuple<'de, D: Deserializer<'de>, F: Fields<'de>>(
     from.deserialize_tuple_struct(name, F::COUNT, Whole::new("tuple struct", name, None))
 }
 
-/// Reads a struct of one field that has no name, as what the field is.
+/// Reads a newtype struct and returns its field.
 ///
 /// # Errors
 /// If the input does not fit the field.
@@ -46,7 +46,7 @@ pub fn newtype<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from.deserialize_newtype_struct(name, Newtype(name, PhantomData))
 }
 
-/// Reads a struct without fields.
+/// Reads a unit struct.
 ///
 /// # Errors
 /// If the input is not such a struct.
@@ -62,21 +62,21 @@ pub fn choice<'de, D: Deserializer<'de>, T: Choice<'de>>(from: D) -> Result<T, D
     from.deserialize_enum(T::NAME, T::VARIANTS, Chosen(PhantomData))
 }
 
-/// An enum, variant by variant.
+/// An enum that can be deserialized by variant index.
 pub trait Choice<'de>: Sized {
-    /// Its name.
+    /// The name of the enum.
     const NAME: &'static str;
-    /// Those of its variants.
+    /// The names of its variants.
     const VARIANTS: Names;
 
-    /// Reads what the variant of this number carries.
+    /// Reads the fields of the variant with index `number`.
     ///
     /// # Errors
     /// If the input does not fit the variant.
     fn read<A: VariantAccess<'de>>(number: usize, variant: A) -> Result<Self, A::Error>;
 }
 
-/// The named fields of a variant.
+/// Reads the fields of a struct variant.
 ///
 /// # Errors
 /// If the input does not fit the variant.
@@ -88,7 +88,7 @@ pub fn record_variant<'de, A: VariantAccess<'de>, F: Fields<'de>>(
     variant.struct_variant(names, Whole::new("struct variant", name, Some(names)))
 }
 
-/// The fields of a variant that have no names.
+/// Reads the fields of a tuple variant.
 ///
 /// # Errors
 /// If the input does not fit the variant.
@@ -101,12 +101,12 @@ pub fn tuple_variant<'de, A: VariantAccess<'de>, F: Fields<'de>>(
 
 /// Fields as nested pairs: `(first, (second, ()))`.
 pub trait Fields<'de>: Sized {
-    /// How many there are.
+    /// The number of fields.
     const COUNT: usize;
-    /// Those that have been read.
+    /// The fields that have been read so far.
     type Read: Default;
 
-    /// Reads them in order, this one as the number `at`.
+    /// Reads the fields from a sequence. `at` is the index of the first one, for error messages.
     ///
     /// # Errors
     /// If a value does not fit its field, or the input ends early.
@@ -116,7 +116,7 @@ pub trait Fields<'de>: Sized {
         whole: &dyn Expected,
     ) -> Result<Self, A::Error>;
 
-    /// Reads the field of this number, or passes over one that is not known.
+    /// Reads the field with index `number`, or skips the value of an unknown field.
     ///
     /// # Errors
     /// If the value does not fit the field, or the field is repeated.
@@ -127,10 +127,10 @@ pub trait Fields<'de>: Sized {
         from: &mut A,
     ) -> Result<(), A::Error>;
 
-    /// All of them.
+    /// Assembles the fields that were read.
     ///
     /// # Errors
-    /// If a field is missing that is not an `Option`.
+    /// If a field that is not an `Option` is missing.
     fn all<E: Error>(read: Self::Read, names: Names) -> Result<Self, E>;
 }
 
@@ -200,7 +200,7 @@ impl<'de, T: Deserialize<'de>, Rest: Fields<'de>> Fields<'de> for (T, Rest) {
     }
 }
 
-/// What stands in place of a field that is missing: nothing, for an `Option`.
+/// The deserializer for a missing field: `None` for an `Option`, and an error otherwise.
 struct Missing<E>(&'static str, PhantomData<E>);
 
 impl<'de, E: Error> Deserializer<'de> for Missing<E> {
@@ -220,7 +220,7 @@ impl<'de, E: Error> Deserializer<'de> for Missing<E> {
     }
 }
 
-/// What is read, for errors: "struct variant Op::Put", and with how many fields.
+/// The expected type and its field count, for error messages: "struct variant Op::Put with …".
 struct Count(&'static str, &'static str, usize);
 
 impl Expected for Count {
@@ -230,7 +230,7 @@ impl Expected for Count {
     }
 }
 
-/// Reads fields: by their names if they have any, or in order.
+/// The visitor for a list of fields, given by name or in order.
 struct Whole<F> {
     kind: &'static str,
     name: &'static str,
@@ -267,7 +267,7 @@ impl<'de, F: Fields<'de>> Visitor<'de> for Whole<F> {
     }
 }
 
-/// Reads a struct without fields.
+/// The visitor for a unit struct.
 struct Unit(&'static str);
 
 impl Visitor<'_> for Unit {
@@ -282,7 +282,7 @@ impl Visitor<'_> for Unit {
     }
 }
 
-/// Reads the one field of a struct.
+/// The visitor for a newtype struct.
 struct Newtype<T>(&'static str, PhantomData<T>);
 
 impl<'de, T: Deserialize<'de>> Visitor<'de> for Newtype<T> {
@@ -302,7 +302,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Newtype<T> {
     }
 }
 
-/// Reads an enum.
+/// The visitor for an enum.
 struct Chosen<T>(PhantomData<T>);
 
 impl<'de, T: Choice<'de>> Visitor<'de> for Chosen<T> {
@@ -318,7 +318,7 @@ impl<'de, T: Choice<'de>> Visitor<'de> for Chosen<T> {
     }
 }
 
-/// Reads a name, as its number among these. That of an unknown field is the one behind the last.
+/// Reads a field or variant name as its index in `names`. An unknown field gets `names.len()`.
 #[derive(Clone, Copy)]
 struct Name {
     names: Names,

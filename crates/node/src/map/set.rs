@@ -1,4 +1,4 @@
-//! Keys without values.
+//! An ordered set backed by a sorted vector.
 
 use super::Map;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -16,17 +16,17 @@ pub type Iter<'a, T> = iter::Map<slice::Iter<'a, (T, ())>, fn(&'a (T, ())) -> &'
 pub type IntoIter<T> = iter::Map<vec::IntoIter<(T, ())>, fn((T, ())) -> T>;
 
 impl<T> Set<T> {
-    /// An empty set.
+    /// Creates an empty set.
     pub const fn new() -> Self {
         Self(Map::new())
     }
 
-    /// How many there are.
+    /// Returns the number of values.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether the set is empty.
+    /// Returns `true` if the set has no values.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -36,7 +36,7 @@ impl<T> Set<T> {
         self.0.clear();
     }
 
-    /// Every value, in order.
+    /// Iterates over the values in order.
     pub fn iter(&self) -> Iter<'_, T> {
         self.0.0.iter().map(|(value, ())| value)
     }
@@ -48,7 +48,7 @@ impl<T> Set<T> {
 }
 
 impl<T: Ord> Set<T> {
-    /// Whether it is there.
+    /// Returns `true` if the set contains `value`.
     pub fn contains<Q: Ord + ?Sized>(&self, value: &Q) -> bool
     where
         T: Borrow<Q>,
@@ -61,7 +61,7 @@ impl<T: Ord> Set<T> {
         self.0.insert(value, ()).is_none()
     }
 
-    /// Takes it out; `false` if it was not there.
+    /// Removes a value. Returns `false` if it was not present.
     pub fn remove<Q: Ord + ?Sized>(&mut self, value: &Q) -> bool
     where
         T: Borrow<Q>,

@@ -1,4 +1,4 @@
-//! A few machines, and what is under way between them.
+//! Several machines and the messages in flight between them.
 
 use super::{Machine, sent};
 use crate::{Effect, Node, NodeId, RequestId, variant};
@@ -17,7 +17,7 @@ pub struct Cluster<N: Node> {
 }
 
 impl<N: Node> Cluster<N> {
-    /// A machine for each configuration, all started.
+    /// Creates and starts one machine for each configuration.
     pub fn new(configs: impl IntoIterator<Item = N::Config>) -> Self {
         let mut cluster = Self { machines: Vec::new(), wire: Vec::new() };
         for (id, config) in (0..).map(NodeId).zip(configs) {
@@ -27,12 +27,12 @@ impl<N: Node> Cluster<N> {
         cluster
     }
 
-    /// A client asks this node.
+    /// Delivers a client's request to node `id`.
     pub fn request(&mut self, id: NodeId, request: RequestId, op: N::Op) -> Vec<Effect<N>> {
         self.step(id, |machine| machine.request(request, op))
     }
 
-    /// The message at this place on the wire arrives.
+    /// Delivers the message at index `place` of the wire.
     pub fn deliver(&mut self, place: usize) -> Vec<Effect<N>> {
         let (from, to, msg) = self.wire.remove(place);
         if to.index() >= self.machines.len() {
@@ -50,7 +50,7 @@ impl<N: Node> Cluster<N> {
         place.inspect(|place| _ = self.deliver(*place)).is_some()
     }
 
-    /// Everything arrives, oldest first, until nothing is under way.
+    /// Delivers messages, oldest first, until none is in flight.
     ///
     /// # Panics
     ///
@@ -65,13 +65,13 @@ impl<N: Node> Cluster<N> {
         panic!("messages never end: {:?}", self.wire);
     }
 
-    /// A timer of this node runs out: see [`Machine::fire`].
+    /// Fires a timer of node `id`. See [`Machine::fire`].
     #[track_caller]
     pub fn fire(&mut self, id: NodeId, timer: N::Timer) -> Vec<Effect<N>> {
         self.step(id, |machine| machine.fire(timer))
     }
 
-    /// This node's oldest timer of this kind runs out. Whether there was one.
+    /// Fires the oldest timer of this kind at node `id`. Returns whether there was one.
     #[must_use]
     pub fn expire(&mut self, id: NodeId, kind: &str) -> bool {
         let timers = &self[id].timers;
@@ -79,12 +79,12 @@ impl<N: Node> Cluster<N> {
         timer.map(|timer| self.fire(id, timer)).is_some()
     }
 
-    /// See [`Machine::start`].
+    /// Starts node `id`. See [`Machine::start`].
     pub fn start(&mut self, id: NodeId) -> Vec<Effect<N>> {
         self.step(id, Machine::start)
     }
 
-    /// See [`Machine::restart`].
+    /// Restarts node `id`. See [`Machine::restart`].
     pub fn restart(&mut self, id: NodeId) -> Vec<Effect<N>> {
         self.step(id, Machine::restart)
     }
@@ -101,7 +101,7 @@ impl<N: Node> Cluster<N> {
         effects
     }
 
-    /// What this node has sent since it had done so much goes on the wire.
+    /// Puts on the wire the messages that the node sent after its first `before` effects.
     fn post(&mut self, id: NodeId, before: usize) {
         let sent = sent(&self[id].done[before..]);
         self.wire.extend(sent.into_iter().map(|(to, msg)| (id, to, msg)));

@@ -5,47 +5,47 @@ use std::time::Duration;
 
 /// A machine that a test drives step by step. The test may read and set its fields between steps.
 ///
-/// Each step returns what the node has done, in order. One that is down does nothing.
+/// Each step returns the node's effects in order. A machine that is down does nothing.
 pub struct Machine<N: Node> {
-    /// Its number in the cluster.
+    /// The node's ID.
     pub id: NodeId,
-    /// What its node is started with.
+    /// The configuration that the node starts with.
     pub config: N::Config,
     /// The node. While the machine is down, this is a fresh one.
     pub node: N,
-    /// Whether it runs.
+    /// Whether the machine is running.
     pub up: bool,
-    /// Its life: 1 after the first start.
+    /// The node's incarnation, which is 1 after the first start.
     pub incarnation: Incarnation,
-    /// All that is written.
+    /// All written records, synced or not.
     pub log: Vec<N::Record>,
     /// How many records at the beginning of the log are synced.
     pub synced: usize,
     /// The timers that are set, in the order in which they were set.
     pub timers: Vec<N::Timer>,
-    /// Its monotonic clock.
+    /// The monotonic clock.
     pub now: Duration,
-    /// Its wall clock, since the Unix epoch.
+    /// The wall clock, as the time since the Unix epoch.
     pub wall: Duration,
-    /// The random numbers. Every handler call gets the same ones.
+    /// The RNG. Every handler call gets a fresh clone of it.
     pub dice: Dice,
-    /// Everything that it has done in all its lives.
+    /// All effects that were applied, across all incarnations.
     pub done: Vec<Effect<N>>,
-    /// The kinds of effects that a step does not return. They are done all the same.
+    /// The kinds of effects that a step omits from its result. They are still applied.
     pub ignore: &'static [EffectKind],
-    /// In the next step the machine crashes after so many effects. Nothing that it has written by
-    /// then is lost, unless [`crash`](Self::crash) or [`restart`](Self::restart) comes next.
+    /// If set, the machine crashes in the next step after this many effects. Unsynced records
+    /// survive, unless [`crash`](Self::crash) or [`restart`](Self::restart) is called next.
     pub crash_after: Option<usize>,
     next_step: u32,
 }
 
 impl<N: Node> Machine<N> {
-    /// A machine that has been started for the first time.
+    /// Creates and starts a machine with an empty log.
     pub fn new(id: NodeId, config: N::Config) -> Self {
         Self::with_log(id, config, Vec::new())
     }
 
-    /// A machine that has been started with the log of earlier lives.
+    /// Creates and starts a machine with the log of earlier incarnations.
     pub fn with_log(id: NodeId, config: N::Config, log: Vec<N::Record>) -> Self {
         let mut machine = Self {
             id,
@@ -68,17 +68,17 @@ impl<N: Node> Machine<N> {
         machine
     }
 
-    /// A client asks.
+    /// Delivers a client's request.
     pub fn request(&mut self, request: RequestId, op: N::Op) -> Vec<Effect<N>> {
         self.step(|node, cx| node.on_request(request, op, cx))
     }
 
-    /// A message arrives.
+    /// Delivers a message.
     pub fn deliver(&mut self, from: NodeId, msg: N::Msg) -> Vec<Effect<N>> {
         self.step(|node, cx| node.on_message(from, msg, cx))
     }
 
-    /// A timer runs out.
+    /// Fires a timer.
     ///
     /// # Panics
     ///
@@ -92,7 +92,7 @@ impl<N: Node> Machine<N> {
         self.step(|node, cx| node.on_timer(timer, cx))
     }
 
-    /// Stops it. Of what is written and not synced, the first `keep` records survive.
+    /// Crashes the machine. Only the first `keep` unsynced records survive.
     pub fn crash(&mut self, keep: usize) {
         self.log.truncate(self.synced.saturating_add(keep));
         self.node = N::new(self.id, &self.config);
@@ -100,7 +100,7 @@ impl<N: Node> Machine<N> {
         self.timers.clear();
     }
 
-    /// Starts it with all that its log holds, synced or not. If it runs, it is stopped first.
+    /// Starts the machine with its whole log, synced or not. A running machine is stopped first.
     pub fn start(&mut self) -> Vec<Effect<N>> {
         self.crash(usize::MAX);
         self.up = true;
@@ -111,7 +111,7 @@ impl<N: Node> Machine<N> {
         self.step(|node, cx| node.on_start(&log, cx))
     }
 
-    /// Loses what is not synced, and starts again.
+    /// Crashes the machine, discarding all unsynced records, and starts it again.
     pub fn restart(&mut self) -> Vec<Effect<N>> {
         self.crash(0);
         self.start()
@@ -171,12 +171,12 @@ impl<N: Node> Machine<N> {
 }
 
 impl<N: Observe> Machine<N> {
-    /// The durable state of its synced records.
+    /// Returns the durable state of the synced records.
     pub fn durable(&self) -> N::Durable {
         N::durable(&self.log[..self.synced.min(self.log.len())])
     }
 
-    /// What its node believes.
+    /// Returns the node's visible state.
     pub fn view(&self) -> N::View {
         self.node.view()
     }

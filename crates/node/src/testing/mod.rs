@@ -1,8 +1,8 @@
-//! A test bench for protocols: a [`Machine`] runs one node, a [`Cluster`] a few.
+//! Unit testing for protocols: a [`Machine`] runs one node, and a [`Cluster`] runs several.
 //!
-//! There is no engine, and time stands still. Each step is a call of the test: it hands the node a
-//! request, a message or a timer, and gets back what the node has done. Between two steps, or in
-//! the middle of one, it can crash the machine and start it again with what the disk has kept.
+//! There is no engine, and time does not advance. The test drives each step: it gives the node a
+//! request, a message or a timer, and gets back the node's effects. Between two steps, or in the
+//! middle of one, it can crash the machine and restart it from its disk.
 //!
 //! ```
 //! use node::testing::Machine;
@@ -62,7 +62,7 @@ pub use machine::Machine;
 
 use crate::{Answer, Effect, Node, NodeId, RequestId};
 
-/// The messages among these effects, and to whom they go.
+/// Returns the messages among `effects`, each with its destination.
 pub fn sent<N: Node>(effects: &[Effect<N>]) -> Vec<(NodeId, N::Msg)> {
     let message = |effect: &Effect<N>| match effect {
         Effect::Send(to, msg) => Some((*to, msg.clone())),
@@ -71,7 +71,7 @@ pub fn sent<N: Node>(effects: &[Effect<N>]) -> Vec<(NodeId, N::Msg)> {
     effects.iter().filter_map(message).collect()
 }
 
-/// The records among these effects that were written and synced, one by one.
+/// Returns the records of the `Force` effects among `effects`.
 pub fn forced<N: Node>(effects: &[Effect<N>]) -> Vec<N::Record> {
     let record = |effect: &Effect<N>| match effect {
         Effect::Force(record) => Some(record.clone()),
@@ -80,7 +80,7 @@ pub fn forced<N: Node>(effects: &[Effect<N>]) -> Vec<N::Record> {
     effects.iter().filter_map(record).collect()
 }
 
-/// What clients were told.
+/// Returns the replies to clients among `effects`.
 pub fn answers<N: Node>(effects: &[Effect<N>]) -> Vec<(RequestId, Answer<N::Ret>)> {
     let answer = |effect: &Effect<N>| match effect {
         Effect::Reply(request, answer) => Some((*request, answer.clone())),
