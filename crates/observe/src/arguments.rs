@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// What a run is made of.
+/// The settings of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Args)]
 pub struct Plan {
     /// How long to inject faults; a short period without faults follows
@@ -16,7 +16,7 @@ pub struct Plan {
     #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 5)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=100))]
     pub clients: u16,
-    /// The maximum number of operations per client and second
+    /// The maximum number of operations per second, for each client
     #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 100)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     pub rate: u32,
@@ -26,7 +26,7 @@ pub struct Plan {
     /// Allow only these kinds of faults, separated by commas, or `none` [default: the trial's]
     #[arg(long, value_name = "KINDS", value_parser = faults)]
     pub faults: Option<Faults>,
-    /// Where the history is written [default: below target/tribunal/observe]
+    /// The file to write the history to [default: in target/tribunal/observe]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
 }
@@ -44,32 +44,32 @@ impl Default for Plan {
     }
 }
 
-/// Kinds of faults.
+/// A list of fault kinds.
 pub type Faults = Vec<Fault>;
 
-/// What can be done to a server, its clients, and the ways between them.
+/// A kind of fault that affects a server, its clients or the network between them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Fault {
-    /// SIGKILL to a server, which is started again.
+    /// Kills a server with SIGKILL and restarts it.
     Crash,
-    /// SIGSTOP to a server, and SIGCONT.
+    /// Pauses a server with SIGSTOP and resumes it with SIGCONT.
     Pause,
-    /// Nothing passes between some clients and their server.
+    /// Partitions some clients from their server.
     Cut,
-    /// All clients but one stand still, for longer than any lease, and hear nothing.
+    /// Freezes and disconnects all clients but one, for longer than any lease.
     Stall,
-    /// The first server no longer reaches its replica and is killed; the replica takes its place.
+    /// Partitions the primary from its replica, kills the primary and promotes the replica.
     FailOver,
-    /// SIGKILL to a server, and what it had not synced is gone.
+    /// Kills a server with SIGKILL and discards its unsynced writes.
     PowerLoss,
 }
 
 impl Fault {
-    /// All of them.
+    /// All fault kinds.
     pub const ALL: [Self; 6] =
         [Self::Crash, Self::Pause, Self::Cut, Self::Stall, Self::FailOver, Self::PowerLoss];
 
-    /// Its name on a command line.
+    /// Returns the name used on the command line.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Crash => "crash",
@@ -101,7 +101,7 @@ impl FromStr for Fault {
     }
 }
 
-/// The most similar name, as part of an error message. Empty if none is similar.
+/// Suggests the most similar name, for an error message. The result is empty if none is similar.
 pub(crate) fn proposal(names: impl IntoIterator<Item = &'static str>, name: &str) -> String {
     let likeness = |other: &&str| strsim::jaro_winkler(other, name);
     let nearest = names.into_iter().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));

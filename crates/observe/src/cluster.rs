@@ -1,4 +1,4 @@
-//! The servers of a run, their folders and their proxies.
+//! The servers of a run, with their data directories and proxies.
 
 use crate::error::Error;
 use crate::process::Process;
@@ -13,42 +13,42 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// How long a server may take until it answers.
+/// The timeout for a server to become ready.
 const START: Duration = Duration::from_secs(60);
-/// How long a connection may take.
+/// The timeout for one connection attempt.
 const CONNECT: Duration = Duration::from_secs(1);
-/// How often somebody looks whether a server is there.
+/// The interval between readiness checks.
 const LOOK: Duration = Duration::from_millis(50);
-/// How often a server may end by itself before the run is given up.
+/// The number of unexpected server exits that a run tolerates.
 const PATIENCE: usize = 10;
 
-/// The folders' name, before the number of our process.
+/// The prefix of a run's temporary directory, which is followed by our process ID.
 const FOLDER: &str = "tribunal-observe-";
 
-/// The servers of a run. They end with this value, and their folders go.
+/// The servers of a run. Dropping the cluster kills them and deletes their directories.
 pub(crate) struct Cluster<'a, S> {
     service: &'a S,
     recorder: &'a Recorder,
     servers: Vec<Server>,
-    /// Each client's way to its server.
+    /// The proxy between each client and its server.
     pub(crate) clients: Vec<Way>,
-    /// The ways of the servers to each other.
+    /// The proxies through which the servers reach each other.
     pub(crate) ways: Vec<Way>,
-    /// Whom clients ask, where there is a first one.
+    /// The index of the primary, if the service has one.
     pub(crate) first: Cell<usize>,
-    /// Behind the servers, for it goes when they have ended.
+    /// Declared after `servers`, so that the directory is deleted after they have exited.
     _folder: Folder,
 }
 
 struct Server {
     folder: PathBuf,
     ports: [u16; 3],
-    /// None while a fault keeps it down.
+    /// `None` while a fault keeps the server down.
     process: RefCell<Option<Process>>,
 }
 
 impl<'a, S: Service> Cluster<'a, S> {
-    /// Starts all servers, and waits until they answer.
+    /// Starts all servers and waits until they are ready.
     pub(crate) async fn start(
         service: &'a S,
         recorder: &'a Recorder,
@@ -84,7 +84,7 @@ impl<'a, S: Service> Cluster<'a, S> {
         self.servers.len()
     }
 
-    /// The clients that ask this server.
+    /// Returns the clients that are connected to this server.
     pub(crate) fn clients_of(&self, server: usize) -> Vec<u16> {
         let all = 0..self.clients.len() as u16;
         match self.service.has_first() {
@@ -110,7 +110,7 @@ impl<'a, S: Service> Cluster<'a, S> {
         }
     }
 
-    /// Starts who does not run.
+    /// Starts every server that is down.
     pub(crate) fn start_all(&self) -> Result<(), Error> {
         let down = |server: &usize| self.servers[*server].process.borrow().is_none();
         (0..self.len()).filter(down).try_for_each(|server| self.start_one(server))
@@ -126,18 +126,18 @@ impl<'a, S: Service> Cluster<'a, S> {
     }
 
     pub(crate) fn kill(&self, server: usize) {
-        // Dropping it kills it.
+        // Dropping the process kills it.
         self.servers[server].process.borrow_mut().take();
     }
 
-    /// Stops a server, or lets it go on.
+    /// Pauses or resumes a server.
     pub(crate) fn pause(&self, server: usize, pause: bool) {
         if let Some(process) = &mut *self.servers[server].process.borrow_mut() {
             if pause { process.stop() } else { process.go_on() }
         }
     }
 
-    /// Starts again who has ended by itself. One that does nothing else is no server.
+    /// Restarts servers that exited unexpectedly. Fails if that happens too often.
     pub(crate) fn look_after(&self) -> Result<(), Error> {
         for (number, server) in self.servers.iter().enumerate() {
             let words = |process: &mut Process| process.has_ended().then(|| process.last_words());
@@ -153,7 +153,7 @@ impl<'a, S: Service> Cluster<'a, S> {
         Ok(())
     }
 
-    /// Waits until all servers answer.
+    /// Waits until all servers are ready.
     pub(crate) async fn all_answer(&self) -> Result<(), Error> {
         for server in 0..self.len() {
             self.answers(server).await?;
@@ -161,7 +161,7 @@ impl<'a, S: Service> Cluster<'a, S> {
         Ok(())
     }
 
-    /// Waits until a server answers.
+    /// Waits until a server accepts a connection.
     pub(crate) async fn answers(&self, server: usize) -> Result<(), Error> {
         let begin = Instant::now();
         loop {
@@ -181,9 +181,9 @@ impl<'a, S: Service> Cluster<'a, S> {
     }
 }
 
-/// Ports on which nobody listens, three for each server.
+/// Finds three unused ports for each server.
 fn free_ports(servers: usize) -> io::Result<Vec<[u16; 3]>> {
-    // All are held until all are known, or one would be given twice.
+    // Keep all listeners open until the end, or the OS could assign a port twice.
     let held: Vec<TcpListener> =
         (0..servers * 3).map(|_| TcpListener::bind(("127.0.0.1", 0))).collect::<Result<_, _>>()?;
     let ports: Vec<u16> =
@@ -191,7 +191,7 @@ fn free_ports(servers: usize) -> io::Result<Vec<[u16; 3]>> {
     Ok(ports.chunks_exact(3).map(|ports| [ports[0], ports[1], ports[2]]).collect())
 }
 
-/// Makes a folder that of a user.
+/// Makes `user` the owner of a directory.
 fn give(folder: &Path, user: &str) -> io::Result<()> {
     let users = fs::read_to_string("/etc/passwd")?;
     let mut users = users.lines().map(|line| line.split(':').collect::<Vec<_>>());
@@ -202,13 +202,13 @@ fn give(folder: &Path, user: &str) -> io::Result<()> {
     std::os::unix::fs::chown(folder, Some(user), Some(group))
 }
 
-/// A folder that goes with this value.
+/// A temporary directory that is deleted on drop.
 struct Folder(PathBuf);
 
 impl Folder {
     fn new() -> io::Result<Self> {
         let all = std::env::temp_dir();
-        // Who was killed has left theirs behind.
+        // Delete the directories that killed processes left behind.
         for entry in fs::read_dir(&all)?.flatten() {
             let name = entry.file_name();
             let process = name.to_str().and_then(|name| name.strip_prefix(FOLDER));

@@ -5,40 +5,40 @@ use history::jsonl::WriteError;
 use std::io;
 use std::path::PathBuf;
 
-/// Why there is no verdict.
+/// An error that prevents a verdict.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A file, a folder, a port or a program.
+    /// An I/O error on a file, directory, port or process.
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The history cannot be written.
     #[error("{}: {source}", .out.display())]
     History {
-        /// Where it should be.
+        /// The path of the history file.
         out: PathBuf,
-        /// What is wrong.
+        /// The underlying error.
         source: WriteError,
     },
-    /// A server does not come up.
+    /// A server did not become ready in time.
     #[error("server {server} does not answer: {why}; its output: {said}")]
     Silent {
-        /// Its number.
+        /// The index of the server.
         server: usize,
-        /// What a client is told.
+        /// The error from the last connection attempt.
         why: String,
-        /// Its last words.
+        /// The last lines of the server's output.
         said: String,
     },
-    /// Somebody ended it before there was anything to see.
+    /// The run was interrupted before all servers were ready.
     #[error("interrupted before every server was up: no history is written")]
     Early,
-    /// A server ends by itself, again and again.
+    /// Servers exited unexpectedly too many times.
     #[error("{0}")]
     Ended(String),
-    /// What is needed beforehand was refused.
+    /// The server could not be prepared, or a replica could not be promoted.
     #[error("cannot prepare the server: {}", .0.why())]
     Unprepared(Failure),
-    /// The history cannot be judged.
+    /// The history could not be checked.
     #[error("{0}")]
     Unjudged(String),
 }

@@ -1,46 +1,46 @@
-//! The resource that a lock guards: a total outside the server, which can check fences.
+//! The resource that a lock protects: a counter outside the server, which can check fencing tokens.
 
 use crate::{Failure, Value, json};
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How long a lock is held at most without a sign of life. A client that stalls does so for longer.
+/// The longest time for which a lock is held without renewal. A stalled client stalls for longer.
 pub const LEASE: Duration = Duration::from_secs(2);
 
-/// How long most work takes that is done under a lock.
+/// The usual duration of a critical section.
 const WORK: Duration = Duration::from_millis(5);
-/// And how long one in eight takes.
+/// The duration of every eighth critical section.
 const LONG_WORK: Duration = Duration::from_millis(250);
 
-/// A total that only the holder of a lock should change: it is read, and written after a while.
+/// A counter that only the lock holder should change. An update reads it, waits, and writes it.
 #[derive(Debug, Default)]
 pub struct Guarded {
     total: Cell<i64>,
-    /// How often it was read.
+    /// The number of reads so far.
     reads: Cell<u64>,
-    /// The greatest fence that it has seen, if it looks at them.
+    /// The highest fencing token seen, or `None` if tokens are not checked.
     fence: Option<Cell<u64>>,
-    /// How long some work takes, if not [`LONG_WORK`].
+    /// The duration of a long critical section, if not [`LONG_WORK`].
     work: Option<Duration>,
 }
 
 impl Guarded {
-    /// A total that refuses whoever comes with a smaller fence than somebody before.
+    /// Creates a counter that rejects any fencing token lower than one it has already seen.
     pub fn fenced() -> Self {
         Self { fence: Some(Cell::new(0)), ..Self::default() }
     }
 
-    /// A total that takes anybody, and some of them so long.
+    /// Creates a counter without fencing, on which every eighth update takes `work`.
     pub fn taking(work: Duration) -> Self {
         Self { work: Some(work), ..Self::default() }
     }
 
-    /// Reads the total, works, and writes it; answers with what it was. Each access shows the
-    /// fence that came with the lock.
+    /// Reads the counter, waits, writes it back with `amount` added, and returns the previous
+    /// value. Both accesses present `fence`, the fencing token that came with the lock.
     ///
     /// # Errors
-    /// When the fence is an old one: then nothing is written.
+    /// Fails without writing if the fencing token is stale.
     pub async fn add(&self, amount: i64, fence: u64) -> Result<Value, Failure> {
         self.admit(fence)?;
         let total = self.total.get();

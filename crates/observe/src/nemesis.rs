@@ -1,4 +1,4 @@
-//! Injects faults one after the other: kills, pauses and cuts.
+//! Injects faults one at a time: crashes, pauses and partitions.
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -9,19 +9,19 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// What faults act on.
+/// The fault injector, with the parts of a run that it acts on.
 pub(crate) struct Nemesis<'a, S> {
     pub(crate) service: &'a S,
     pub(crate) cluster: &'a Cluster<'a, S>,
     pub(crate) recorder: &'a Recorder,
-    /// For each client whether it stands still.
+    /// Whether each client is stalled.
     pub(crate) stalled: &'a [watch::Sender<bool>],
 }
 
 impl<S: Service> Nemesis<'_, S> {
-    /// Strikes until it is dropped, between two faults or within one: then [`Self::heal`].
+    /// Injects faults until the future is dropped, possibly mid-fault. Call [`Self::heal`] next.
     pub(crate) async fn strike(&self, kinds: &[Fault], mut dice: Dice) -> Result<(), Error> {
-        // Each kind comes before any comes again.
+        // Cycle through the kinds, so that each occurs before any repeats.
         for turn in 0.. {
             self.rest(millis(&mut dice, 300..1200)).await?;
             match kinds.get(turn % kinds.len().max(1)) {
@@ -32,13 +32,13 @@ impl<S: Service> Nemesis<'_, S> {
         Ok(())
     }
 
-    /// Lets time pass, in which servers should stand.
+    /// Waits for `time`, then restarts any server that exited unexpectedly.
     pub(crate) async fn rest(&self, time: Duration) -> Result<(), Error> {
         sleep(time).await;
         self.cluster.look_after()
     }
 
-    /// All that faults have changed is as before.
+    /// Undoes all active faults and waits until every server is ready.
     pub(crate) async fn heal(&self) -> Result<(), Error> {
         for server in 0..self.cluster.len() {
             self.cluster.pause(server, false);
@@ -58,14 +58,14 @@ impl<S: Service> Nemesis<'_, S> {
         let Self { cluster, recorder, .. } = self;
         let all: Vec<u16> = (0..cluster.clients.len() as u16).collect();
         let server = dice.below(cluster.len() as u64) as usize;
-        // A first one is asked by all, and the others matter only through it.
+        // Target the primary if there is one: all clients use it, and replicas only follow it.
         let server = if self.service.has_first() { cluster.first.get() } else { server };
         let client = dice.below(all.len() as u64) as usize;
         let clients = match kind {
             Fault::Crash | Fault::Pause | Fault::PowerLoss => cluster.clients_of(server),
             Fault::Cut if dice.below(2) == 0 => all[client..].to_vec(),
             Fault::Cut | Fault::FailOver => all,
-            // Whoever is left needs what the others hold.
+            // One client keeps running, to contend for the locks that the others hold.
             Fault::Stall => all.into_iter().filter(|one| usize::from(*one) != client).collect(),
         };
         let mark = recorder.mark(&clients);
@@ -117,7 +117,7 @@ impl<S: Service> Nemesis<'_, S> {
         Ok(())
     }
 
-    /// The first server's replica falls behind, and takes its place.
+    /// Lets the primary's replica fall behind, then kills the primary and promotes the replica.
     async fn fail_over(&self, old: usize, dice: &mut Dice) -> Result<(), Error> {
         let Self { cluster, recorder, service, .. } = self;
         let new = (old + 1) % cluster.len();

@@ -1,4 +1,4 @@
-//! A server's process. It always ends when this process does.
+//! Server processes, which never outlive this process.
 
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsStr;
@@ -8,8 +8,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// A server's process. It is killed when this value is dropped, and by the system when the thread
-/// ends that has started it.
+/// A server process. It is killed on drop, and by the OS when the thread that started it exits.
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
@@ -17,9 +16,9 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts a command through `setpriv`, which asks the system for that, and changes the user:
-    /// to do it here would take `unsafe`. What the server says goes to a file. It stands in a
-    /// process group of its own, so that a terminal's Ctrl-C reaches only us.
+    /// Starts a command through `setpriv`, which sets the parent-death signal and switches the
+    /// user; doing that here would need `unsafe`. The server's output goes to the file `errors`. It
+    /// runs in its own process group, so that Ctrl-C in a terminal reaches only us.
     pub(crate) fn start(
         command: &Command,
         user: Option<&str>,
@@ -56,12 +55,12 @@ impl Process {
         Ok(Self { child, errors })
     }
 
-    /// Whether it has ended.
+    /// Returns `true` if the process has exited.
     pub(crate) fn has_ended(&mut self) -> bool {
         !matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// The last lines that it has said.
+    /// Returns the last lines of the process's output.
     pub(crate) fn last_words(&self) -> String {
         let text = fs::read(&self.errors).unwrap_or_default();
         let text = String::from_utf8_lossy(&text);
@@ -69,26 +68,26 @@ impl Process {
         lines.into_iter().rev().collect::<Vec<_>>().join(" / ")
     }
 
-    /// Sends SIGKILL to it and to what it has started, and waits for its end.
+    /// Sends SIGKILL to the process and its descendants, and waits for it to exit.
     pub(crate) fn kill(&mut self) {
-        // Who is stopped starts nobody else.
+        // Stop them first, so that they cannot spawn more children.
         self.send(Signal::STOP);
         self.send(Signal::KILL);
         let _ended = self.child.wait();
     }
 
-    /// Stops it and what it has started in their tracks.
+    /// Sends SIGSTOP to the process and its descendants.
     pub(crate) fn stop(&mut self) {
         self.send(Signal::STOP);
     }
 
-    /// Lets them go on.
+    /// Sends SIGCONT to the process and its descendants.
     pub(crate) fn go_on(&mut self) {
         self.send(Signal::CONT);
     }
 
     fn send(&mut self, signal: Signal) {
-        // Only to a child that has not been waited for: its number is still its own.
+        // Once a child has been reaped, its PID may belong to another process.
         if !self.has_ended() {
             signal_family(Pid::from_child(&self.child), signal);
         }
@@ -101,7 +100,7 @@ impl Drop for Process {
     }
 }
 
-/// Sends a signal to a process, and then to all whose parents it has reached.
+/// Sends a signal to a process and then to all its descendants.
 fn signal_family(parent: Pid, signal: Signal) {
     let children = children(parent);
     let _gone = kill_process(parent, signal);
@@ -121,7 +120,7 @@ fn children(parent: Pid) -> Vec<Pid> {
     numbers.filter_map(Pid::from_raw).collect()
 }
 
-/// Whether there is a program of this name, for `setpriv` says it less well.
+/// Returns `true` if the program exists. Checking first gives a clearer error than `setpriv` does.
 fn is_there(program: &OsStr) -> bool {
     let program = Path::new(program);
     let folders = std::env::var_os("PATH").unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The verb as a program of its own.
+//! The `observe` subcommand as a standalone program.
 
 use crate::arguments::Plan;
 use crate::servers;
@@ -8,14 +8,14 @@ use check::{FILE, HOLDS};
 use clap::Parser;
 use std::process::ExitCode;
 
-/// The command line, which has the other verbs too.
+/// The `tribunal` command line, reduced to the `observe` subcommand.
 #[derive(Parser)]
 #[command(name = "tribunal")]
 enum Program {
     Observe(Arguments),
 }
 
-/// Does what this process was called with.
+/// Parses this process's arguments and runs `tribunal observe`.
 pub fn program() -> ExitCode {
     let Program::Observe(arguments) = match Program::try_parse() {
         Ok(program) => program,

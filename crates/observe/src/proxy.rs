@@ -1,7 +1,7 @@
 //! A proxy in front of a server, whose connections can be cut.
 //!
-//! The real engine's proxy carries frames of the shell and draws a fate for each. These servers
-//! speak what they like, so this one carries bytes, and knows only whether they pass.
+//! The real engine's proxy understands the shell's frames and decides the fate of each. These
+//! servers use their own protocols, so this proxy forwards raw bytes and can only block them.
 
 use std::cell::Cell;
 use std::io;
@@ -13,19 +13,19 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// How long accepting rests when the system has no sockets left.
+/// The delay before retrying a failed `accept`, as when the system has run out of sockets.
 const REST: Duration = Duration::from_millis(20);
 
-/// A way to a server. It ends with the `LocalSet` in which it was opened.
+/// A TCP proxy to a server. It runs until the `LocalSet` in which it was opened is dropped.
 pub(crate) struct Way {
-    /// Where it begins.
+    /// The address that the proxy listens on.
     pub(crate) address: SocketAddr,
     port: Rc<Cell<u16>>,
     cut: watch::Sender<bool>,
 }
 
 impl Way {
-    /// Opens a way to this port.
+    /// Starts a proxy that forwards to `port`.
     pub(crate) async fn open(port: u16) -> io::Result<Self> {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
         let address = listener.local_addr()?;
@@ -35,12 +35,12 @@ impl Way {
         Ok(Self { address, port, cut })
     }
 
-    /// New connections lead there.
+    /// Forwards new connections to `port`.
     pub(crate) fn lead_to(&self, port: u16) {
         self.port.set(port);
     }
 
-    /// Nothing passes, or all that was held back, as when a network has healed.
+    /// Blocks or unblocks traffic. Bytes that were held back are delivered when it is unblocked.
     pub(crate) fn cut(&self, cut: bool) {
         self.cut.send_replace(cut);
     }
@@ -57,7 +57,7 @@ async fn accept(listener: TcpListener, port: Rc<Cell<u16>>, cut: watch::Receiver
     }
 }
 
-/// One connection. Where nobody listens it ends at once.
+/// Proxies one connection. It is closed immediately if the server is not listening.
 async fn connect(near: TcpStream, port: Rc<Cell<u16>>, mut cut: watch::Receiver<bool>) {
     if !until(&mut cut, false).await {
         return;
@@ -77,12 +77,12 @@ async fn carry(mut read: OwnedReadHalf, mut write: OwnedWriteHalf, mut cut: watc
             return;
         }
     }
-    // That there is no more is news too. Dropping the half says it.
+    // A partition delays EOF too. Dropping the write half sends it.
     until(&mut cut, false).await;
 }
 
-/// Waits until something is so; false when nobody can make it so any more. It holds on to nothing,
-/// for that would keep whoever changes it waiting.
+/// Waits until the watched flag equals `is`. Returns `false` if the sender was dropped. It does not
+/// return the borrow of the value, which would block the sender.
 pub(crate) async fn until(told: &mut watch::Receiver<bool>, is: bool) -> bool {
     told.wait_for(|now| *now == is).await.is_ok()
 }

@@ -1,4 +1,4 @@
-//! The history: written down while it happens, so that it is there however the run ends.
+//! Writes the history as it happens, so that it survives however the run ends.
 
 use crate::{Failure, Fault, Operation, Value};
 use history::jsonl::{WriteError, Writer};
@@ -10,43 +10,43 @@ use std::io;
 use std::path::Path;
 use tokio::time::Instant;
 
-/// What has come of a run, in numbers.
+/// The statistics of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Tally {
-    /// Operations that took effect.
+    /// The number of operations that succeeded.
     pub ok: u32,
-    /// Operations that never do.
+    /// The number of operations that definitely failed.
     pub failed: u32,
-    /// Operations of unknown outcome.
+    /// The number of operations with an unknown outcome.
     pub unknown: u32,
-    /// For each kind of fault how often it struck, and how often an operation was open meanwhile.
+    /// For each kind of fault, how many were injected, and how many overlapped an operation.
     pub faults: BTreeMap<Fault, (u32, u32)>,
-    /// The last words of servers that have ended by themselves.
+    /// A message for each unexpected server exit, with the last lines of the server's output.
     pub ended: Vec<String>,
 }
 
 impl Tally {
-    /// All operations that have ended.
+    /// Returns the total number of completed operations.
     pub fn operations(&self) -> u32 {
         self.ok + self.failed + self.unknown
     }
 }
 
-/// Writes down what clients see and what is done to them.
+/// Records operations and faults in the history file.
 pub(crate) struct Recorder {
     file: File,
-    /// There from [`begin`](Self::begin) on.
+    /// `None` until [`begin`](Self::begin) is called.
     writer: RefCell<Option<Writer<File>>>,
     begin: Instant,
     begun: Cell<u32>,
-    /// For each client, how many operations it has begun and ended.
+    /// For each client, the number of invoked and of completed operations.
     clients: Vec<(Cell<u32>, Cell<u32>)>,
     pub(crate) tally: RefCell<Tally>,
-    /// Why the history is not whole.
+    /// The write error that left the history incomplete, if any.
     pub(crate) broken: RefCell<Option<WriteError>>,
 }
 
-/// An operation that has begun.
+/// A pending operation.
 pub(crate) struct Open {
     op: u32,
     client: u16,
@@ -55,7 +55,7 @@ pub(crate) struct Open {
 }
 
 impl Recorder {
-    /// What stands in the file stays there until it [begins](Self::begin).
+    /// Opens the history file. Its contents are kept until [`begin`](Self::begin) is called.
     pub(crate) fn new(out: &Path, clients: u16) -> io::Result<Self> {
         Ok(Self {
             file: File::options().write(true).create(true).truncate(false).open(out)?,
@@ -68,7 +68,7 @@ impl Recorder {
         })
     }
 
-    /// The servers are up, and there will be a history.
+    /// Truncates the file and starts the history. Call this once the servers are ready.
     pub(crate) fn begin(&self) -> io::Result<()> {
         if self.file.metadata()?.is_file() {
             self.file.set_len(0)?;
@@ -83,7 +83,7 @@ impl Recorder {
 
     fn put(&self, write: impl FnOnce(&mut Writer<File>) -> Result<(), WriteError>) {
         let mut broken = self.broken.borrow_mut();
-        // What follows a gap would be a lie.
+        // Stop after the first error: a history with a gap could get a wrong verdict.
         if let (None, Some(writer)) = (&*broken, &mut *self.writer.borrow_mut()) {
             *broken = write(writer).err();
         }
@@ -95,7 +95,7 @@ impl Recorder {
         self.put(|file| file.event(&event));
     }
 
-    /// An operation begins, before anything of it leaves the client.
+    /// Records an invocation. Call this before the client sends anything.
     pub(crate) fn invoke<Op: Operation>(&self, client: u16, process: u32, op: &Op) -> Open {
         let begun = &self.clients[usize::from(client)].0;
         let open = Open { op: self.begun.get(), client, process, call: begun.get() };
@@ -105,7 +105,7 @@ impl Recorder {
         open
     }
 
-    /// It ends.
+    /// Records the completion of an operation.
     pub(crate) fn complete<Op: Operation>(&self, open: &Open, told: Result<Value, Failure>) {
         let ended = &self.clients[usize::from(open.client)].1;
         ended.set(ended.get() + 1);
@@ -121,25 +121,25 @@ impl Recorder {
         self.event::<Op>(open, what);
     }
 
-    /// A fault strikes or ends.
+    /// Records the start or the end of a fault.
     pub(crate) fn fault(&self, told: &str) {
         let now = self.now();
         self.put(|file| file.fault(now, told));
     }
 
-    /// A server has ended by itself.
+    /// Records that a server exited unexpectedly.
     pub(crate) fn ended(&self, told: String) {
         self.fault(&told);
         self.tally.borrow_mut().ended.push(told);
     }
 
-    /// How many operations these clients have ended.
+    /// Returns the number of operations that these clients have completed.
     pub(crate) fn mark(&self, clients: &[u16]) -> u32 {
         clients.iter().map(|client| self.clients[usize::from(*client)].1.get()).sum()
     }
 
-    /// A fault is over that struck these clients from that mark on. It had an effect if an
-    /// operation of theirs was open meanwhile.
+    /// Counts a finished fault that affected `clients` since `mark`. It was effective if it
+    /// overlapped one of their operations.
     pub(crate) fn struck(&self, fault: Fault, clients: &[u16], mark: u32) {
         let begun: u32 =
             clients.iter().map(|client| self.clients[usize::from(*client)].0.get()).sum();

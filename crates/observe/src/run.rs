@@ -1,4 +1,4 @@
-//! One run: servers start, clients ask, faults strike, and at the end all is well for a while.
+//! One run: starts the servers, runs clients under faults, and ends with a fault-free period.
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -18,33 +18,36 @@ use tokio::sync::watch;
 use tokio::task::LocalSet;
 use tokio::time::{sleep, timeout};
 
-/// How long clients ask on when all faults are over: what is lost must still be missed.
+/// How long clients keep running after the last fault, so that they can observe lost writes.
 const CALM: Duration = Duration::from_secs(1);
-/// How long a client waits before it calls again where nobody listens.
+/// The delay before a client retries a failed connection.
 const AGAIN: Duration = Duration::from_millis(20);
 
-/// What was seen of a server.
+/// The result of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Observed {
-    /// Where the history is.
+    /// The path of the history file.
     pub history: PathBuf,
-    /// What the history was held against, as flags of `tribunal check`.
+    /// The `tribunal check` flags with which the history was checked.
     pub judge: String,
-    /// What `tribunal check` says of it, and its exit code: 0 if the history is as it should be, 1
-    /// if it is not, 2 if neither was shown.
+    /// The output and exit code of `tribunal check`: 0 if the property holds, 1 if it is violated,
+    /// and 2 if the verdict is unknown.
     pub said: Said,
-    /// The same of what the server does not promise, if that is known.
+    /// The flags and the result of checking a stronger property that the server does not guarantee,
+    /// if the service names one.
     pub beyond: Option<(String, Said)>,
-    /// What was done, in numbers.
+    /// The counts of operations and faults.
     pub tally: Tally,
-    /// Whether somebody wanted it to end early.
+    /// Whether the run was stopped early.
     pub interrupted: bool,
 }
 
-/// Puts a server on trial. `stop` ends the run early, when it ends.
+/// Tests a server under faults and checks the history. The run ends early if `stop` completes.
+/// `tell` is called periodically with the progress so far.
 ///
 /// # Errors
-/// When there is no verdict, because the server does not start, or something cannot be written.
+/// Returns an error if there is no verdict, for example because a server does not start or the
+/// history cannot be written.
 pub fn observe<S: Service>(
     service: &S,
     plan: &Plan,
@@ -71,7 +74,7 @@ pub fn observe<S: Service>(
             () = watch => Ok(false),
         }
     })?;
-    // What libraries have left running ends now, and not after the verdict.
+    // Stop the client libraries' background tasks before checking the history.
     drop(runtime);
     if let Some(source) = recorder.broken.take() {
         return Err(Error::History { out, source });
@@ -84,7 +87,7 @@ pub fn observe<S: Service>(
     Ok(Observed { history: out, judge, said, beyond, tally, interrupted })
 }
 
-/// What `tribunal check` says of a history.
+/// Runs `tribunal check` on a history.
 fn judged(history: &std::path::Path, judge: &str) -> Result<Said, Error> {
     let mut words = vec!["tribunal-check".into(), history.as_os_str().to_owned()];
     words.extend(judge.split_whitespace().map(Into::into));
@@ -134,7 +137,7 @@ async fn run<S: Service>(
     Ok(interrupted)
 }
 
-/// Waits for all of these.
+/// Polls all futures concurrently until they have completed.
 async fn all(futures: impl Iterator<Item = impl Future<Output = ()>>) {
     let mut futures: Vec<_> = futures.map(Box::pin).collect();
     std::future::poll_fn(|cx| {
@@ -144,19 +147,19 @@ async fn all(futures: impl Iterator<Item = impl Future<Output = ()>>) {
     .await;
 }
 
-/// Somebody who asks.
+/// A client that runs the workload.
 struct Client<'a, S> {
     number: u16,
     service: &'a S,
     cluster: &'a Cluster<'a, S>,
     recorder: &'a Recorder,
     plan: &'a Plan,
-    /// Greater than any value that was used.
+    /// A counter, shared by all clients, that yields unused values.
     fresh: &'a Cell<i64>,
 }
 
 impl<S: Service> Client<'_, S> {
-    /// Asks, one thing after the other, until all is over.
+    /// Runs operations one at a time until the run is over.
     async fn ask(self, mut stalled: watch::Receiver<bool>, over: &Cell<bool>) {
         let mut dice = Dice::new(mix(self.plan.seed, 1 + u64::from(self.number)));
         let mut process = u32::from(self.number);
@@ -169,7 +172,7 @@ impl<S: Service> Client<'_, S> {
                     _ = until(&mut stalled, true) => {}
                     () = &mut one => break,
                 }
-                // Who is not polled stands still.
+                // A stalled client's operation is not polled, so it makes no progress.
                 until(&mut stalled, false).await;
             }
         }
@@ -192,7 +195,7 @@ impl<S: Service> Client<'_, S> {
         let told = timeout(patience, service.call(asked, &op)).await;
         let told = told.unwrap_or_else(|_| Err(Failure::Info("no answer".into())));
         if let Err(Failure::Info(_)) = told {
-            // It may still be running, so whoever goes on is somebody else.
+            // The operation may still be running, so continue as a new process.
             *process += u32::from(plan.clients);
         }
         if let Err(Failure::Info(_) | Failure::Lost(_)) = told {
@@ -205,7 +208,7 @@ impl<S: Service> Client<'_, S> {
 }
 
 impl Observed {
-    /// Which of these kinds of faults never struck an operation.
+    /// Returns the fault kinds among `kinds` that never overlapped an operation.
     pub fn idle(&self, kinds: &[Fault]) -> Vec<Fault> {
         let felt = |kind| self.tally.faults.get(kind).is_some_and(|(_, felt)| *felt > 0);
         kinds.iter().filter(|kind| !felt(kind)).copied().collect()

@@ -1,4 +1,4 @@
-//! The servers that have trials of their own: how each is started, and what is asked of it.
+//! The servers with built-in trials: how each is started, and its workloads.
 
 #[cfg(feature = "etcd")]
 mod etcd;
@@ -16,7 +16,7 @@ use crate::{Failure, Operation, Plan, Value};
 use std::future::Future;
 use std::time::Duration;
 
-/// Runs a trial, and says with which exit code it ends; `None` where its client is not built in.
+/// Runs a trial and returns its exit code, or `None` if its client library is not compiled in.
 pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     match trial.server {
         #[cfg(feature = "etcd")]
@@ -37,7 +37,7 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     }
 }
 
-/// What is asked of a server through such a client. One server is asked many things.
+/// A workload that runs through a `Client`. One server can have several.
 trait Ask<Client> {
     type Op: Operation;
 

@@ -10,15 +10,18 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-/// Why an operation has no answer. Every error becomes [`Failure::Info`], so that `?` is right; say
-/// anything else only of what cannot have had, and never will have, an effect.
+/// The reason why an operation has no result.
+///
+/// Every error converts to [`Failure::Info`], so `?` is always safe. Use the other variants only if
+/// the operation has not taken effect and never will.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// It never takes effect, and why. The connection is as good as before.
+    /// The operation definitely failed. The connection is still usable.
     Fail(String),
-    /// It never takes effect, and why. The next operation has a connection of its own.
+    /// The operation definitely failed. The client reconnects before its next operation.
     Lost(String),
-    /// Nobody knows whether it did or will take effect, and why. So has the next after this.
+    /// The outcome is unknown: the operation may have taken effect, or may do so later. The client
+    /// reconnects before its next operation.
     Info(String),
 }
 
@@ -29,13 +32,14 @@ impl<E: Display> From<E> for Failure {
 }
 
 impl Failure {
-    /// Why there is no answer.
+    /// Returns the error message.
     pub fn why(&self) -> &str {
         let (Self::Fail(why) | Self::Lost(why) | Self::Info(why)) = self;
         why
     }
 
-    /// The same, of something that comes before any effect.
+    /// Converts an unknown outcome into a definite failure with a reconnect. Use it for errors that
+    /// occur before the operation can have any effect.
     pub fn before(self) -> Self {
         match self {
             Self::Info(why) => Self::Lost(why),
@@ -44,28 +48,27 @@ impl Failure {
     }
 }
 
-/// Where a server stands, on this machine and among the others.
+/// A server's directory, ports and position in the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Place {
-    /// Its number, from 0.
+    /// The server's index, starting from 0.
     pub number: usize,
-    /// The number of the one that clients ask, where there is a first among them.
+    /// The index of the primary, if the service has one.
     pub first: usize,
-    /// Its folder, which outlives its crashes.
+    /// The server's data directory, which survives its crashes.
     pub folder: PathBuf,
-    /// Where it listens, on 127.0.0.1.
+    /// The port that the server listens on, at 127.0.0.1.
     pub port: u16,
-    /// The same of every server, and two more ports of each, for what they have to say to each
-    /// other.
+    /// Three ports for every server: its client port, and two for communication between servers.
     pub ports: Vec<[u16; 3]>,
-    /// A way to the first port of every server, which [`Fault::FailOver`] cuts.
+    /// For every server, the port of a proxy to its client port. [`Fault::FailOver`] cuts it.
     pub ways: Vec<u16>,
 }
 
-/// A server on trial.
+/// A server under test.
 ///
-/// Only [`command`](Self::command), [`connect`](Self::connect) and [`call`](Self::call) have to be
-/// said.
+/// Only [`command`](Self::command), [`connect`](Self::connect) and [`call`](Self::call) are
+/// required.
 ///
 /// # Examples
 ///
@@ -102,80 +105,82 @@ pub struct Place {
 /// }
 /// ```
 pub trait Service {
-    /// What clients ask, and with it what the history is held against.
+    /// The operations that clients send, which also determine how the history is checked.
     type Op: Operation;
-    /// A connection.
+    /// A client connection.
     type Client;
 
-    /// The command that starts a server, at first and after each crash: in the foreground, on its
-    /// port of 127.0.0.1, with all that it keeps in its folder.
+    /// Returns the command that starts a server, initially and after each crash. The server must
+    /// run in the foreground, listen on its port at 127.0.0.1, and keep all its state in its
+    /// directory.
     ///
     /// # Errors
-    /// When something cannot be written that it needs.
+    /// Returns an error if a file that the server needs cannot be written.
     fn command(&self, place: &Place) -> io::Result<Command>;
 
-    /// A connection to a server, which must be ready to answer.
+    /// Connects to a server. This must succeed only if the server is ready for requests.
     fn connect(&self, server: SocketAddr) -> impl Future<Output = Result<Self::Client, Failure>>;
 
-    /// Asks, and says what was answered.
+    /// Sends an operation and returns its result.
     fn call(
         &self,
         client: &mut Self::Client,
         op: &Self::Op,
     ) -> impl Future<Output = Result<Value, Failure>>;
 
-    /// How many servers there are; clients are spread over them.
+    /// Returns the number of servers. Clients are distributed across them.
     fn servers(&self) -> usize {
         1
     }
 
-    /// Whether clients ask only the first one, and the others follow it.
+    /// Returns `true` if clients use only the primary, and the other servers replicate it.
     fn has_first(&self) -> bool {
         false
     }
 
-    /// The user that they run as, for those that refuse to run as root.
+    /// Returns the OS user to run the servers as, for servers that refuse to run as root.
     fn user(&self) -> Option<&str> {
         None
     }
 
-    /// The command that says which version this is.
+    /// Returns the command that prints the server's version.
     fn version(&self) -> Option<Command> {
         None
     }
 
-    /// Which faults there are, unless somebody asks for others.
+    /// Returns the fault kinds to inject by default.
     fn faults(&self) -> Vec<Fault> {
         vec![Fault::Crash, Fault::Pause, Fault::Cut]
     }
 
-    /// How long an answer is waited for.
+    /// Returns the timeout for connecting and for each operation.
     fn patience(&self) -> Duration {
         Duration::from_secs(1)
     }
 
-    /// What is held against it, as flags of `tribunal check`.
+    /// Returns the property to check, as flags of `tribunal check`.
     fn judge(&self) -> String {
         Self::Op::JUDGE.to_owned()
     }
 
-    /// What it does not promise, as flags of `tribunal check`: this should be seen to be broken.
+    /// Returns a stronger property that the server does not guarantee, as flags of
+    /// `tribunal check`. The history is expected to violate it.
     fn beyond(&self) -> Option<String> {
         None
     }
 
-    /// Done once, before clients come: tables, for example.
+    /// Runs one-time setup, such as creating tables, before the clients start.
     fn prepare(&self, _server: SocketAddr) -> impl Future<Output = Result<(), Failure>> {
         async { Ok(()) }
     }
 
-    /// Makes this server the first, since the one before has been killed; see [`Fault::FailOver`].
+    /// Promotes this server to primary, after the previous one was killed. See [`Fault::FailOver`].
     fn promote(&self, _server: SocketAddr) -> impl Future<Output = Result<(), Failure>> {
         async { Err(Failure::Fail("this server has no replica".into())) }
     }
 
-    /// Takes from a killed server's folder what it had not synced, and says what that was; see
-    /// [`Fault::PowerLoss`].
+    /// Discards the unsynced data in a killed server's directory, and returns a description of what
+    /// was lost. See [`Fault::PowerLoss`].
     fn lose_power(&self, _place: &Place) -> impl Future<Output = io::Result<String>> {
         async {
             Err(io::Error::other("power_loss: Tribunal cannot tell what this server has synced"))

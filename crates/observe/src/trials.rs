@@ -1,28 +1,28 @@
-//! The named trials: each has a server, a workload and the promise from the server's manual.
+//! The built-in trials: each has a server, a workload and a guarantee from the server's manual.
 
 use crate::{Fault, Plan};
 use clap::Args;
 use std::fs;
 use std::path::PathBuf;
 
-/// A trial of a server that people run.
+/// A built-in test of a widely used server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Trial {
-    /// Its name.
+    /// The name used on the command line.
     pub name: &'static str,
-    /// What it needs.
+    /// The server under test.
     pub server: Server,
-    /// What is done.
+    /// A one-line description of the workload.
     pub about: &'static str,
-    /// What is done to it, unless somebody asks for other faults.
+    /// The fault kinds to inject by default.
     pub faults: &'static [Fault],
-    /// What the server's manual says of it.
+    /// The behaviour that the server's manual documents.
     pub manual: &'static str,
-    /// Whether that is enough for what the history is held against.
+    /// Whether the checked property is expected to hold, given that behaviour.
     pub holds: bool,
 }
 
-/// A server, by the feature that has its client.
+/// A supported server. Each has a Cargo feature that enables its client library.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Server {
     /// Redis.
@@ -36,7 +36,7 @@ pub enum Server {
 }
 
 impl Server {
-    /// The feature of this package that has its client.
+    /// Returns the Cargo feature that enables this server's client library.
     pub const fn feature(self) -> &'static str {
         match self {
             Self::Redis => "redis",
@@ -46,12 +46,12 @@ impl Server {
         }
     }
 
-    /// The program or the library that it is, where Debian's package of it has that.
+    /// Returns the path at which Debian's package installs the server's executable or JAR.
     pub fn program(self) -> PathBuf {
         match self {
             Self::Redis => "/usr/bin/redis-server".into(),
             Self::Postgres => {
-                // Each version has a folder of its own.
+                // Each version has its own directory.
                 let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
                 let programs = versions.map(|version| version.path().join("bin/postgres"));
                 programs.max().unwrap_or_else(|| "/usr/lib/postgresql".into())
@@ -61,7 +61,7 @@ impl Server {
         }
     }
 
-    /// The package of Debian that has it.
+    /// Returns the name of the server's Debian package.
     pub const fn package(self) -> &'static str {
         match self {
             Self::Redis => "redis-server",
@@ -71,7 +71,7 @@ impl Server {
         }
     }
 
-    /// Whether it is there.
+    /// Returns `true` if the server is installed.
     pub fn is_installed(self) -> bool {
         self.program().is_file()
     }
@@ -79,7 +79,7 @@ impl Server {
 
 use Fault::{Crash, Cut, FailOver, Pause, PowerLoss, Stall};
 
-/// All of them.
+/// All built-in trials.
 pub const TRIALS: &[Trial] = &[
     Trial {
         name: "redis_always",
@@ -267,10 +267,10 @@ pub const TRIALS: &[Trial] = &[
     },
 ];
 
-/// The trial of this name.
+/// Looks up a trial by name.
 ///
 /// # Errors
-/// When there is none: what is like it.
+/// If there is no such trial, returns a message that suggests a similar name.
 pub fn trial(name: &str) -> Result<&'static Trial, String> {
     TRIALS.iter().find(|trial| trial.name == name).ok_or_else(|| {
         let nearest = crate::arguments::proposal(TRIALS.iter().map(|trial| trial.name), name);
@@ -283,15 +283,15 @@ pub fn trial(name: &str) -> Result<&'static Trial, String> {
 #[command(after_help = "Examples:\n  tribunal observe redis_fail_over\n  \
     tribunal observe redis_always --time 2m --faults crash --out history.jsonl")]
 pub struct Arguments {
-    /// The trial, by name
+    /// The name of the trial to run
     #[arg(value_parser = trial)]
     pub trial: Option<&'static Trial>,
-    /// What the run is made of.
+    /// The settings of the run.
     #[command(flatten)]
     pub plan: Plan,
 }
 
-/// What `tribunal observe` without a name shows.
+/// Returns the list of trials that `tribunal observe` prints when it is given no name.
 pub fn list() -> String {
     let width = TRIALS.iter().map(|trial| trial.name.len()).max().unwrap_or_default();
     let line = |trial: &Trial| {

@@ -1,4 +1,4 @@
-//! `tribunal observe`: runs a trial, and says what was done and seen.
+//! `tribunal observe`: runs a trial and reports the result.
 
 use crate::arguments::Plan;
 use crate::error::Error;
@@ -17,18 +17,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// Where histories go.
+/// The default directory for histories.
 const FOLDER: &str = "target/tribunal/observe";
-/// Our own fault.
+/// The exit code for an internal error.
 pub(crate) const OURS: u8 = 70;
-/// How often somebody looks whether it should end.
+/// The interval between checks for Ctrl-C.
 const LOOK: Duration = Duration::from_millis(50);
 
 /// Signals this close together count as one: `timeout` signals the process and then its group.
 const ONE_SIGNAL: Duration = Duration::from_millis(500);
 
-/// The command line of a program that puts a server of its own on trial: the flags of
-/// `tribunal observe`, without the name.
+/// Runs a command-line program that tests your own server. It accepts the flags of
+/// `tribunal observe`, without the trial name.
 pub fn main<S: Service>(name: &str, service: &S) -> ExitCode {
     #[derive(Parser)]
     struct Program {
@@ -51,7 +51,7 @@ fn told<S: Service>(name: &str, trial: Option<&Trial>, service: &S, plan: &Plan)
             let faults = plan.faults.clone().unwrap_or_else(|| service.faults());
             let idle = observed.idle(&faults);
             print!("{}", printable(&text(&observed, trial, &version(service), &idle)));
-            // Who was interrupted, or struck nobody, has not shown that anything holds.
+            // A pass proves nothing if the run was interrupted or a fault kind had no effect.
             let shown = idle.is_empty() && !observed.interrupted;
             if observed.said.code == HOLDS && !shown { UNKNOWN } else { observed.said.code }
         }
@@ -66,8 +66,8 @@ fn told<S: Service>(name: &str, trial: Option<&Trial>, service: &S, plan: &Plan)
     }
 }
 
-/// Runs it, and shows how far it is. Ctrl-C ends it with what it has; a second one ends the
-/// process, and all servers with it.
+/// Runs the trial with a progress bar. Ctrl-C ends it early and keeps the results; a second Ctrl-C
+/// exits the process, which kills all servers.
 #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
 fn run<S: Service>(name: &str, service: &S, plan: &Plan, out: PathBuf) -> Result<Observed, Error> {
     let asked = Arc::new(AtomicBool::new(false));
@@ -102,7 +102,7 @@ fn run<S: Service>(name: &str, service: &S, plan: &Plan, out: PathBuf) -> Result
     observed
 }
 
-/// What the server says that it is.
+/// Returns the first line of the server's version output.
 fn version<S: Service>(service: &S) -> String {
     let output = service.version().and_then(|mut command: Command| command.output().ok());
     let text = output.map(|output| [output.stdout, output.stderr].concat()).unwrap_or_default();
@@ -145,8 +145,8 @@ fn text(observed: &Observed, trial: Option<&Trial>, version: &str, idle: &[Fault
     text
 }
 
-/// The program that has `check` and `view`. `tribunal observe` passes on the name that it was
-/// called by, which works even if it is not installed.
+/// Returns the program to name in the suggested `check` and `view` commands. `tribunal observe`
+/// passes on the name that it was invoked by, which works even if it is not installed.
 fn program(trial: Option<&Trial>) -> String {
     let called = std::env::args_os().next().unwrap_or_default();
     match trial.is_some() && !Path::new(&called).ends_with("tribunal-observe") {

@@ -3,7 +3,7 @@
 use node::Dice;
 use serde::Serialize;
 
-/// What clients ask of a server.
+/// An operation of a workload, which clients send to the server.
 ///
 /// # Examples
 ///
@@ -26,44 +26,44 @@ use serde::Serialize;
 /// }
 /// ```
 pub trait Operation: Serialize {
-    /// What the history is held against, as flags of `tribunal check`.
+    /// The property to check, as flags of `tribunal check`.
     const JUDGE: &'static str;
 
-    /// The next operation. `fresh` is greater than in every draw before, by at least 1.
+    /// Generates the next operation. `fresh` increases by at least 1 with every call.
     fn draw(dice: &mut Dice, fresh: i64) -> Self;
 }
 
-/// A register. Answers: what was read, or null; null; whether the new value was set.
+/// An operation on a compare-and-set register.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Register {
-    /// What does it hold?
+    /// Returns the value, or null if there is none.
     Read,
-    /// It holds this.
+    /// Sets the value, and returns null.
     Write(i64),
-    /// If it holds the first, it holds the second.
+    /// Sets the second value if the register holds the first, and returns whether it did.
     Cas(i64, i64),
 }
 
 impl Operation for Register {
-    // Whoever reads nothing has seen that there is nothing.
+    // With `--initial nil`, a null read means that the register is empty.
     const JUDGE: &'static str = "--model cas-register --initial nil";
 
     fn draw(dice: &mut Dice, fresh: i64) -> Self {
         match dice.below(8) {
             0..4 => Self::Read,
             4..7 => Self::Write(fresh),
-            // One of the last values, if nobody was faster.
+            // Expect a recent value, so that the operation sometimes succeeds.
             _ => Self::Cas(fresh - 1 - dice.below(6) as i64, fresh),
         }
     }
 }
 
-/// A total. Answer: what it was before.
+/// An operation on a counter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Counter {
-    /// Adds to it.
+    /// Adds an amount and returns the previous value.
     FetchAndAdd(i64),
 }
 
@@ -75,11 +75,11 @@ impl Operation for Counter {
     }
 }
 
-/// A number that nobody else has been given. Answer: the number.
+/// An operation of a unique ID generator.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Identifier {
-    /// Gives one.
+    /// Returns an ID that has never been returned before.
     Generate,
 }
 
@@ -91,19 +91,19 @@ impl Operation for Identifier {
     }
 }
 
-/// A bank of four accounts with 100 each. Answers: all balances by account; null.
+/// An operation on a bank of four accounts, each with an initial balance of 100.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Bank {
-    /// What is on all accounts, at one moment?
+    /// Atomically reads all balances, and returns them by account.
     Read,
-    /// Takes from one account and gives to another, unless too little is there.
+    /// Transfers money between two accounts and returns null. It fails if funds are insufficient.
     Transfer {
-        /// Who gives.
+        /// The account to debit.
         from: u16,
-        /// Who gets.
+        /// The account to credit.
         to: u16,
-        /// How much.
+        /// The amount to transfer.
         amount: i64,
     },
 }
@@ -121,22 +121,22 @@ impl Operation for Bank {
     }
 }
 
-/// A transaction on lists. Answer: the same, with what was read.
+/// A list-append transaction. Its result is the same accesses, with the values read filled in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Lists {
-    /// Its accesses, in their order.
+    /// The transaction's accesses, in order.
     Txn(Vec<Access>),
 }
 
-/// What a transaction does to one list: `("append", key, value)` or `("r", key, nothing)`.
+/// An access to one list: `("append", key, Some(value))` or `("r", key, None)`.
 pub type Access = (&'static str, i64, Option<i64>);
 
 impl Operation for Lists {
     const JUDGE: &'static str = "--txn list-append --isolation strict-serializable";
 
     fn draw(dice: &mut Dice, fresh: i64) -> Self {
-        // Three lists are in use at a time, for as long as they are short.
+        // Use three keys at a time, and move on before their lists grow long.
         let first = fresh / 100 * 3;
         let access = |place| {
             let key = first + dice.below(3) as i64;

@@ -1,4 +1,5 @@
-//! etcd: a register, read by a quorum or by one member, and its lock with a revision as fence.
+//! etcd trials: a register with quorum or single-member reads, and etcd's lock with the revision as
+//! its fencing token.
 
 use super::Ask;
 use crate::trials::{Server, Trial};
@@ -11,7 +12,7 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Everything that is asked is about one key.
+/// The one key that all operations use.
 const KEY: &str = "trial";
 
 pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
@@ -24,7 +25,7 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     })
 }
 
-/// Three members of etcd, and what is asked of them.
+/// A three-member etcd cluster with the workload `A`.
 struct Etcd<A>(A);
 
 impl<A: Ask<Client>> Service for Etcd<A> {
@@ -50,7 +51,7 @@ impl<A: Ask<Client>> Service for Etcd<A> {
 
     async fn connect(&self, server: SocketAddr) -> Result<Client, Failure> {
         let mut client = Client::connect([server.to_string()], None).await?;
-        // It answers when there is a leader.
+        // This read succeeds only once there is a leader.
         client.get("ready", None).await?;
         Ok(client)
     }
@@ -82,9 +83,9 @@ impl<A: Ask<Client>> Service for Etcd<A> {
     }
 }
 
-/// Get, put, and a transaction that compares.
+/// A register that uses get, put and a compare-and-set transaction.
 struct Registers {
-    /// Reads ask one member, and not a quorum.
+    /// Whether reads go to one member instead of a quorum.
     by_one: bool,
 }
 
@@ -112,7 +113,7 @@ impl Ask<Client> for Registers {
     }
 }
 
-/// A total elsewhere, under etcd's own lock.
+/// An external counter protected by etcd's lock.
 struct Lock(Guarded);
 
 /// A lock that is held: its key, its lease, and the revision at which it was granted.
@@ -130,12 +131,12 @@ impl Ask<Client> for Lock {
 
     async fn ask(&self, client: &mut Client, op: &Counter) -> Result<Value, Failure> {
         let Counter::FetchAndAdd(amount) = op;
-        // Who gives up stays in the queue until the lease ends.
+        // A client that times out stays in the lock's queue until its lease expires.
         let held = timeout(LEASE, acquire(client)).await;
         let held = held.map_err(|_| Failure::Lost("somebody else holds the lock".into()))?;
         let (key, lease, fence) = held.map_err(|error| Failure::from(error).before())?;
         let told = self.0.add(*amount, fence).await;
-        // What cannot be released runs out.
+        // If the release fails, the lease expires instead.
         let released = async {
             client.unlock(key).await?;
             client.lease_revoke(lease).await

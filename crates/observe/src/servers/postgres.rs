@@ -1,5 +1,4 @@
-//! PostgreSQL: what transactions see at each isolation level, locks on rows and on numbers, and
-//! prepared transactions.
+//! PostgreSQL trials: isolation levels, row locks, advisory locks and prepared transactions.
 
 mod prepared;
 
@@ -17,7 +16,7 @@ use std::time::Duration;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Error, NoTls, SimpleQueryMessage};
 
-/// The user that has the database, and the one that the server runs as.
+/// The owner of the database, and the OS user that the server runs as.
 const USER: &str = "postgres";
 
 pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
@@ -36,7 +35,7 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
         }
         "postgres_row_lock" => on(trial, &Postgres(RowLock), plan),
         "postgres_advisory_lock" => {
-            // It must take longer than a server that starts again.
+            // The critical section must outlast a server restart.
             on(trial, &Postgres(AdvisoryLock(Guarded::taking(Duration::from_secs(3)))), plan)
         }
         "postgres_prepared" => on(trial, &prepared::Bank::default(), plan),
@@ -44,10 +43,10 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     })
 }
 
-/// PostgreSQL, and what is asked of it.
+/// A PostgreSQL server with the workload `A`.
 struct Postgres<A>(A);
 
-/// Makes a new database in this folder, as the user that will have it.
+/// Runs `initdb` in `data`, as the user that will own the database.
 fn initialise(data: &Path) -> io::Result<()> {
     let program = Server::Postgres.program().with_file_name("initdb");
     let mut command = Command::new("setpriv");
@@ -64,7 +63,7 @@ fn initialise(data: &Path) -> io::Result<()> {
     Err(io::Error::other(format!("initdb: {}", said.lines().last().unwrap_or_default())))
 }
 
-/// What starts a server, with a new database the first time.
+/// Returns the command that starts a server. The first call creates the database.
 fn server(place: &Place) -> io::Result<Command> {
     let data = place.folder.join("data");
     if !data.exists() {
@@ -73,7 +72,7 @@ fn server(place: &Place) -> io::Result<Command> {
     let mut command = Command::new(Server::Postgres.program());
     command.arg("-D").arg(data).args(["-p", &place.port.to_string()]);
     command.args(["-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="]);
-    // After a crash it syncs a thousand files one by one, or the file system at once.
+    // By default, crash recovery syncs a thousand files one by one; `syncfs` is a single call.
     command.args(["-c", "recovery_init_sync_method=syncfs", "-c", "max_prepared_transactions=64"]);
     command.current_dir(&place.folder);
     Ok(command)
@@ -95,7 +94,7 @@ async fn connect(server: SocketAddr) -> Result<Client, Error> {
     let address = format!("host={host} port={port} user={USER} dbname={USER}");
     let (client, connection) = tokio_postgres::connect(&address, NoTls).await?;
     tokio::task::spawn_local(async move {
-        // Whoever asks hears of its end.
+        // The client sees connection errors in its next request.
         let _ended = connection.await;
     });
     Ok(client)
@@ -145,7 +144,7 @@ impl<A: Ask<Client>> Service for Postgres<A> {
     }
 }
 
-/// The first field that a statement answers with.
+/// Runs a statement and returns the first column of its first row.
 async fn first(client: &Client, statement: &str) -> Result<Option<String>, Error> {
     let rows = client.simple_query(statement).await?;
     Ok(rows.iter().find_map(|row| match row {
@@ -154,7 +153,7 @@ async fn first(client: &Client, statement: &str) -> Result<Option<String>, Error
     }))
 }
 
-/// Does something between BEGIN and COMMIT.
+/// Runs `work` between BEGIN and COMMIT.
 async fn transaction<T>(
     client: &Client,
     level: &str,
@@ -164,7 +163,7 @@ async fn transaction<T>(
         client.batch_execute(&format!("BEGIN ISOLATION LEVEL {level}")).await?;
         work().await
     };
-    // What has not been committed never will be.
+    // An error before COMMIT is a definite failure.
     let told = match before.await {
         Ok(told) => told,
         Err(error) if is_conflict(&error) => {
@@ -182,7 +181,7 @@ async fn transaction<T>(
     }
 }
 
-/// Whether the server says that one of two transactions had to go: nothing of it stays.
+/// Returns `true` if the server aborted the transaction because of a conflict.
 fn is_conflict(error: &Error) -> bool {
     let conflicts = [SqlState::T_R_SERIALIZATION_FAILURE, SqlState::T_R_DEADLOCK_DETECTED];
     error.code().is_some_and(|code| conflicts.contains(code))
@@ -191,9 +190,9 @@ fn is_conflict(error: &Error) -> bool {
 /// Transactions on lists, at one isolation level.
 struct Transactions {
     name: &'static str,
-    /// What Elle calls that which the manual promises.
+    /// Elle's name for the level that the manual guarantees.
     held_to: &'static str,
-    /// The next level, which it does not promise.
+    /// The next stronger level, which it does not guarantee.
     beyond: Option<&'static str>,
 }
 
@@ -241,7 +240,7 @@ impl Ask<Client> for Transactions {
     }
 }
 
-/// A total that is read and written in one transaction, which locks its row.
+/// A counter that is read and written in one transaction, which locks its row.
 struct RowLock;
 
 impl Ask<Client> for RowLock {
@@ -260,7 +259,7 @@ impl Ask<Client> for RowLock {
     }
 }
 
-/// A total elsewhere, under a lock that a session has.
+/// An external counter protected by a session-level advisory lock.
 struct AdvisoryLock(Guarded);
 
 impl Ask<Client> for AdvisoryLock {
@@ -271,7 +270,7 @@ impl Ask<Client> for AdvisoryLock {
         let lock = client.batch_execute("SELECT pg_advisory_lock(1)").await;
         lock.map_err(|error| Failure::from(error).before())?;
         let told = self.0.add(*amount, 0).await;
-        // If that fails the session has ended, and the lock with it.
+        // If this fails, the session has ended, which also releases the lock.
         let _released = client.batch_execute("SELECT pg_advisory_unlock(1)").await;
         told
     }

@@ -1,4 +1,4 @@
-//! Redis: what it keeps, across crashes and to a replica; WATCH; locks.
+//! Redis trials: durability across crashes and failovers, WATCH, and locks.
 
 use super::{Ask, synced};
 use crate::trials::{Server, Trial};
@@ -17,11 +17,11 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Everything that is asked is about one key.
+/// The one key that all operations use.
 const KEY: &str = "trial";
-/// When a lock runs out, in milliseconds: later than any work that nobody disturbs is done.
+/// The lock's TTL in milliseconds, which is longer than any undisturbed critical section.
 const EXPIRES: &str = "500";
-/// The counter of fences.
+/// The key of the counter that issues fencing tokens.
 const FENCE: &str = "fence";
 
 pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
@@ -47,18 +47,18 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     })
 }
 
-/// How Redis is set up.
+/// A Redis configuration.
 #[derive(Clone, Copy)]
 struct Setup {
-    /// How it keeps what it has.
+    /// The persistence flags.
     keeps: &'static [&'static str],
-    /// Whether there is a second one that follows it.
+    /// Whether there is a replica.
     replica: bool,
-    /// Whether somebody writes down what it has synced.
+    /// Whether its writes and syncs are traced, to simulate power loss.
     watched: bool,
 }
 
-/// Every command is in the log, and synced, before it is answered.
+/// Every command is appended to the log and synced before its reply.
 const ALONE: Setup = Setup {
     keeps: &["--save", "", "--appendonly", "yes", "--appendfsync", "always"],
     replica: false,
@@ -69,7 +69,7 @@ const EVERY_SECOND: &[&str] = &["--save", "", "--appendonly", "yes", "--appendfs
 /// A snapshot after each second in which something was written.
 const SNAPSHOTS: &[&str] = &["--save", "1 1", "--appendonly", "no"];
 
-/// Redis, and what is asked of it.
+/// A Redis server with the workload `A`.
 struct Redis<A>(Setup, A);
 
 impl<A: Ask<Connection>> Service for Redis<A> {
@@ -136,12 +136,12 @@ impl<A: Ask<Connection>> Service for Redis<A> {
     }
 }
 
-/// Where it is written down what a server has synced.
+/// Returns the path of the trace of a server's writes and syncs.
 fn notes(place: &Place) -> PathBuf {
     place.folder.with_extension("synced")
 }
 
-/// Sends one command. What the server refuses has no effect; after any other error nobody knows.
+/// Sends one command. An error reply is a definite failure; any other error is indeterminate.
 async fn ask<T: FromRedisValue>(client: &mut Connection, words: &[&str]) -> Result<T, Failure> {
     let mut command = Cmd::new();
     words.iter().for_each(|word| {
@@ -153,7 +153,7 @@ async fn ask<T: FromRedisValue>(client: &mut Connection, words: &[&str]) -> Resu
     })
 }
 
-/// GET, SET, and a script that compares.
+/// A register that uses GET, SET and a compare-and-set script.
 struct Registers;
 
 impl Ask<Connection> for Registers {
@@ -176,7 +176,7 @@ impl Ask<Connection> for Registers {
     }
 }
 
-/// A total that is read, and written if nobody else has.
+/// A counter that is updated optimistically with WATCH.
 struct Watch;
 
 impl Ask<Connection> for Watch {
@@ -191,7 +191,7 @@ impl Ask<Connection> for Watch {
             let () = ask(client, &["SET", KEY, &(total + amount).to_string()]).await?;
             Ok(total)
         };
-        // Whoever stops in the middle would go on there.
+        // Reconnect after an error, or the next operation would inherit this WATCH or MULTI.
         let lost = |failure: Failure| Failure::Lost(failure.why().to_owned());
         let total = before.await.map_err(lost)?;
         match ask::<Option<Vec<String>>>(client, &["EXEC"]).await? {
@@ -201,15 +201,15 @@ impl Ask<Connection> for Watch {
     }
 }
 
-/// A total elsewhere, under a lock in Redis.
+/// An external counter protected by a Redis lock.
 struct Lock {
     guarded: Guarded,
-    /// How many tokens have been given out; each is known to who has it.
+    /// The number of lock tokens issued. Each identifies one acquisition.
     tokens: Cell<u64>,
 }
 
 impl Lock {
-    /// Takes the lock with a new token, and a fence.
+    /// Acquires the lock, and returns a new lock token and a fencing token.
     async fn acquire(&self, client: &mut Connection) -> Result<(String, u64), Failure> {
         self.tokens.set(self.tokens.get() + 1);
         let token = self.tokens.get().to_string();
@@ -224,7 +224,7 @@ impl Lock {
     }
 }
 
-/// Deletes the lock if it is still that of this token. If that fails it runs out.
+/// Deletes the lock if `token` still holds it. If this fails, the lock expires instead.
 async fn release(client: &mut Connection, token: &str) {
     const RELEASE: &str = "if redis.call('GET', KEYS[1]) == ARGV[1] then \
                            return redis.call('DEL', KEYS[1]) end return 0";
@@ -247,7 +247,7 @@ impl Ask<Connection> for Lock {
     }
 }
 
-/// The fences that come with a lock.
+/// A workload that returns the lock's fencing tokens, which must be unique.
 struct Fences(Lock);
 
 impl Ask<Connection> for Fences {

@@ -1,6 +1,6 @@
-//! What a server had synced when it was killed. A process that is killed loses nothing that it has
-//! written, for the system keeps that; a machine without power loses what was not synced. So
-//! `strace` writes down what is written and synced, and the rest is taken away from the files.
+//! Simulates power loss. Killing a process loses none of its writes, because they stay in the page
+//! cache, whereas a power loss discards unsynced data. So `strace` logs the server's writes and
+//! syncs, and the unsynced bytes are truncated from its files.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -10,11 +10,11 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How long `strace` has to write down the end, in looks.
+/// How many times to poll for the end of the `strace` log.
 const LOOKS: u32 = 200;
 const LOOK: Duration = Duration::from_millis(10);
 
-/// The same command, watched by a process that is none of its children.
+/// Wraps a command in `strace`, detached so that the tracer is not the server's child.
 pub(super) fn watched(command: &Command, notes: &Path) -> Command {
     let mut watched = Command::new("strace");
     watched.args(["-D", "-f", "-y", "-s", "0"]);
@@ -23,8 +23,8 @@ pub(super) fn watched(command: &Command, notes: &Path) -> Command {
     watched
 }
 
-/// Takes from the files in a folder what a killed process had written there since `watched` and not
-/// synced. Answers with how many bytes that were.
+/// Truncates from the files in `folder` the bytes that a killed process wrote under `watched` but
+/// did not sync. Returns the number of bytes discarded.
 pub(super) async fn forget(notes: &Path, folder: &Path) -> io::Result<u64> {
     let mut text = String::new();
     for _ in 0..LOOKS {
@@ -46,11 +46,11 @@ pub(super) async fn forget(notes: &Path, folder: &Path) -> io::Result<u64> {
     Ok(forgotten)
 }
 
-/// For each file that was written how many bytes were not synced at the end.
+/// Returns the number of unsynced bytes of each file at the end of the trace.
 fn unsynced(notes: &str) -> BTreeMap<&str, u64> {
-    // Written and synced.
+    // The bytes written and the bytes synced, per file.
     let mut files: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
-    // What a thread is in the middle of: the call, its file, and what had been written before.
+    // Each thread's unfinished call: its name, its file, and the bytes written before it began.
     let mut open: BTreeMap<&str, (&str, &str, u64)> = BTreeMap::new();
     for line in notes.lines() {
         let Some((thread, told)) = line.split_once(' ') else { continue };

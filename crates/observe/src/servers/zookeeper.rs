@@ -1,4 +1,4 @@
-//! ZooKeeper: a register, read with and without `sync`, and the lock of its recipes.
+//! ZooKeeper trials: a register, read with and without `sync`, and the lock recipe.
 
 use super::Ask;
 use crate::trials::{Server, Trial};
@@ -12,9 +12,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 use zookeeper_client::{Acls, Client, CreateMode, Error, LockPrefix};
 
-/// The node that is the register.
+/// The znode that holds the register.
 const REGISTER: &str = "/register";
-/// The node below which those stand who wait for the lock.
+/// The parent znode of the lock's waiters.
 const LOCKS: &str = "/locks";
 
 pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
@@ -32,7 +32,7 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     })
 }
 
-/// Some servers of ZooKeeper, and what is asked of them.
+/// A ZooKeeper ensemble with the workload `A`.
 struct Zookeeper<A> {
     servers: usize,
     asks: A,
@@ -49,7 +49,7 @@ impl<A: Ask<Client>> Service for Zookeeper<A> {
             place.folder.display(),
             place.port
         );
-        // One alone has no peers, and waits for none.
+        // A standalone server must list no peers.
         for (number, [_, peers, votes]) in place.ports.iter().enumerate() {
             if place.ports.len() > 1 {
                 settings.push_str(&format!("server.{number}=127.0.0.1:{peers}:{votes}\n"));
@@ -59,7 +59,7 @@ impl<A: Ask<Client>> Service for Zookeeper<A> {
         fs::write(&file, settings)?;
         fs::write(place.folder.join("myid"), place.number.to_string())?;
         let mut command = Command::new("java");
-        // It starts often and runs for seconds: then less compiling is faster.
+        // The JVM restarts often and runs for seconds, so less JIT compilation is faster.
         command.args(["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto"]);
         command
             .args(["-Dzookeeper.jmx.log4j.disable=true", "-cp"])
@@ -111,7 +111,7 @@ impl<A: Ask<Client>> Service for Zookeeper<A> {
 
 /// Reads and versioned writes.
 struct Registers {
-    /// Before a read the server is told to catch up.
+    /// Whether to call `sync` before each read.
     sync: bool,
 }
 
@@ -152,8 +152,8 @@ impl Ask<Client> for Registers {
     }
 }
 
-/// A total elsewhere, under the lock of the recipes: the first of those who wait has it. Its fence
-/// is the transaction that made its node.
+/// An external counter protected by the lock recipe, in which the first waiter holds the lock. The
+/// fencing token is the zxid that created the holder's znode.
 struct Lock(Guarded);
 
 impl Ask<Client> for Lock {

@@ -1,7 +1,7 @@
-//! A bank over two servers. The coordinator is that of `protocols::two_phase_commit`, run by the
-//! shell with its log on disk; the participants are databases: Work is what stands between BEGIN
-//! and PREPARE TRANSACTION, which is the vote, and the decision is COMMIT PREPARED or ROLLBACK
-//! PREPARED. The coordinator crashes too, every few seconds.
+//! A bank across two servers. The coordinator is that of `protocols::two_phase_commit`, run by the
+//! shell with its log on disk. The participants are databases: `Work` runs between BEGIN and
+//! PREPARE TRANSACTION, which is the vote, and the decision is COMMIT PREPARED or ROLLBACK
+//! PREPARED. The coordinator also crashes, every few seconds.
 
 use super::{connect, first, server, user, version};
 use crate::workload;
@@ -28,27 +28,27 @@ use tokio_postgres::{Client, Error};
 
 /// Accounts 0 and 1 are on the first server, 2 and 3 on the second.
 const ACCOUNTS: u16 = 4;
-/// The databases, as participants; the coordinator is before them, and a client behind them.
+/// The node IDs of the databases. The coordinator is node 0, and the client comes after them.
 const DATABASES: [NodeId; 2] = [NodeId(1), NodeId(2)];
 const CLIENT: NodeId = NodeId(3);
-/// How long the coordinator lives.
+/// How long the coordinator runs between crashes.
 const LIFE: Duration = Duration::from_secs(4);
-/// How long work is kept that nobody asks to prepare, and how often the prepared ask.
+/// The timeout for unprepared work, and the interval between inquiries about prepared transactions.
 const WORK: Duration = Duration::from_millis(600);
 
-/// Two databases, and the way to their coordinator.
+/// Two databases and the channel to their coordinator.
 #[derive(Default)]
 pub(super) struct Bank {
-    /// Where the databases are, and a folder beside theirs.
+    /// The addresses of the databases, and the coordinator's data directory.
     places: RefCell<(Vec<SocketAddr>, PathBuf)>,
     post: Rc<Post>,
     calls: Cell<u32>,
 }
 
-/// What is on its way to the coordinator, and who waits for it.
+/// The coordinator's inbox, and the clients that await its replies.
 #[derive(Default)]
 struct Post {
-    /// None while it is down: what is sent then is lost.
+    /// `None` while the coordinator is down, so that messages to it are lost.
     coordinator: RefCell<Option<mpsc::UnboundedSender<(NodeId, Bytes)>>>,
     waiting: RefCell<BTreeMap<u32, oneshot::Sender<Answer<Ret>>>>,
 }
@@ -135,7 +135,7 @@ impl Service for Bank {
     }
 }
 
-/// Runs the coordinator, one life after the other.
+/// Runs the coordinator, crashing and restarting it periodically.
 async fn coordinate(folder: PathBuf, databases: Vec<Rc<Database>>, post: Rc<Post>) {
     let role = Role::Coordinator { participants: DATABASES.to_vec(), acceptors: Vec::new() };
     let vote_timeout = Duration::from_millis(500);
@@ -156,14 +156,14 @@ async fn coordinate(folder: PathBuf, databases: Vec<Rc<Database>>, post: Rc<Post
             clock: SystemClock,
             observer: (),
         };
-        // To drop it is to crash it.
+        // Dropping the future crashes the coordinator.
         let _ended = timeout(LIFE, life.run(pending())).await;
         post.coordinator.replace(None);
         sleep(WORK / 4).await;
     }
 }
 
-/// The coordinator's ways to databases and clients.
+/// The coordinator's transport to the databases and clients.
 struct Ways {
     databases: Vec<Rc<Database>>,
     post: Rc<Post>,
@@ -200,7 +200,7 @@ struct Database {
     me: NodeId,
     server: SocketAddr,
     post: Rc<Post>,
-    /// Connections with transactions that are neither prepared nor given up.
+    /// The connections whose transactions are neither prepared nor aborted.
     working: RefCell<BTreeMap<TxId, Client>>,
 }
 
@@ -209,7 +209,7 @@ impl Database {
         self.post.send(self.me, WireRef::<TwoPhaseCommit>::Peer(msg).encode());
     }
 
-    /// Does what the coordinator says. Where an answer would be a guess there is none.
+    /// Handles a message from the coordinator. Sends no reply if the outcome is unknown.
     async fn told(self: Rc<Self>, msg: Msg) {
         match msg {
             Msg::Work { tx, work, .. } => match self.work(&work).await {
@@ -217,7 +217,7 @@ impl Database {
                     self.working.borrow_mut().insert(tx, client);
                     self.tell(&Msg::Done { tx, incarnation: 0, values });
                     sleep(WORK).await;
-                    // Its connection ends, and with it the transaction.
+                    // Closing the connection aborts the transaction.
                     self.working.borrow_mut().remove(&tx);
                 }
                 _ => self.tell(&Msg::Refused { tx }),
@@ -231,7 +231,7 @@ impl Database {
                         match client.batch_execute(&prepare).await {
                             Ok(()) => Vote::Yes,
                             Err(error) if error.as_db_error().is_some() => Vote::No,
-                            // It may be prepared. Then it will ask.
+                            // It may have been prepared. If so, an inquiry resolves it.
                             Err(_) => return,
                         }
                     }
@@ -249,10 +249,11 @@ impl Database {
         }
     }
 
-    /// Does the work of a transaction, and what was read; nothing if too little is there.
+    /// Executes a transaction's work and returns its connection and the values read. Returns `None`
+    /// on a veto or insufficient funds.
     async fn work(&self, work: &[(Key, Action)]) -> Result<Option<(Client, Vec<i64>)>, Error> {
         let client = connect(self.server).await?;
-        // Two transactions that wait for each other at two servers wait for ever.
+        // Neither server can detect a deadlock that spans both, so time out instead.
         client.batch_execute("BEGIN; SET LOCAL lock_timeout = '100ms'").await?;
         let mut values = Vec::new();
         for (Key(key), action) in work {
@@ -273,7 +274,7 @@ impl Database {
         Ok(Some((client, values)))
     }
 
-    /// Ends a prepared transaction. One that is not there has ended before.
+    /// Commits or rolls back a prepared transaction. A missing one has already been resolved.
     async fn end(&self, tx: TxId, outcome: Outcome) -> Result<(), Error> {
         let how = if outcome == Outcome::Commit { "COMMIT" } else { "ROLLBACK" };
         let client = connect(self.server).await?;
@@ -283,7 +284,7 @@ impl Database {
         }
     }
 
-    /// Asks again and again what has become of transactions that have been prepared for a while.
+    /// Periodically asks the coordinator for the outcome of in-doubt transactions.
     async fn ask_again(self: Rc<Self>) {
         loop {
             sleep(WORK).await;
@@ -301,7 +302,7 @@ impl Database {
     }
 }
 
-/// What a transaction is called in a database.
+/// Returns the transaction's global identifier in the database.
 fn name(TxId { coordinator, incarnation, seq }: TxId) -> String {
     format!("{}.{incarnation}.{seq}", coordinator.0)
 }
