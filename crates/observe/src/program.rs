@@ -8,7 +8,7 @@ use check::{FILE, HOLDS};
 use clap::Parser;
 use std::process::ExitCode;
 
-/// The `tribunal` command line, reduced to the `observe` subcommand.
+/// Test real servers under faults
 #[derive(Parser)]
 #[command(name = "tribunal")]
 enum Program {

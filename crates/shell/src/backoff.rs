@@ -1,20 +1,21 @@
-//! Pauses between attempts: each twice as long as the last, up to a bound, with jitter.
+//! Exponential backoff with jitter.
 
 use node::Dice;
 use std::time::Duration;
 
-/// How long to wait between attempts.
+/// An exponential backoff policy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Backoff {
-    /// Before the second attempt.
+    /// The delay before the second attempt.
     pub first: Duration,
-    /// At most.
+    /// The maximum delay.
     pub most: Duration,
 }
 
 impl Backoff {
-    /// The pause after so many attempts, counted from 1: between a half and all of
-    /// `first · 2ⁿ⁻¹`, so that those who failed together do not come back together.
+    /// Returns the delay after n = `attempts` attempts, counted from 1. It is between half and all
+    /// of `first · 2ⁿ⁻¹`, capped at `most`, so that peers that failed together do not retry
+    /// together.
     pub fn pause(&self, attempts: u32, dice: &mut Dice) -> Duration {
         let doubled = 1u32.checked_shl(attempts.saturating_sub(1)).unwrap_or(u32::MAX);
         let whole = self.first.saturating_mul(doubled).min(self.most);

@@ -9,37 +9,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
 use std::time::Duration;
 
-/// How an operation ended.
+/// The outcome of an operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Outcome<Ret> {
-    /// It took effect.
+    /// The operation took effect and returned this result.
     Ok(Ret),
-    /// It never takes effect.
+    /// The operation failed and will never take effect.
     Fail(Reason),
-    /// Nobody knows: it may take effect at any later time, or never.
+    /// The outcome is unknown: the operation may take effect at any later time, or never.
     Info,
 }
 
-/// When a request that has no answer is sent again, to the node that was asked last.
+/// When to resend an unanswered request to the node that was tried last.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Resend {
-    /// Never: for operations that are not idempotent.
+    /// Never. Use this for operations that are not idempotent.
     Never,
-    /// So long after the call began: what an engine says that plans every attempt.
+    /// At these offsets from the start of the call, for an engine that plans every attempt.
     At(Vec<Duration>),
-    /// After a pause that grows with every attempt.
+    /// With exponential backoff.
     After(Backoff),
 }
 
-/// How a client behaves.
+/// A client's timeout and retry policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Policy {
-    /// How long it waits for an answer before the outcome is unknown.
+    /// How long to wait for a reply before the outcome is unknown.
     pub give_up: Duration,
-    /// When it asks again.
+    /// When to resend a request.
     pub resend: Resend,
-    /// A request that was handled once has the same outcome ever after, so a Fail is final
-    /// whatever becomes of its other copies.
+    /// Whether servers deduplicate requests. A request that was handled once then always has the
+    /// same outcome, so a `Fail` is final regardless of other copies.
     pub deduplicated: bool,
 }
 
@@ -54,9 +54,9 @@ impl Default for Policy {
     }
 }
 
-/// A client on a machine of its own. It runs one operation at a time.
+/// A client with its own node ID. It runs one operation at a time.
 pub struct Client<N, T, C> {
-    /// How it behaves; it may change between two calls.
+    /// The retry policy, which may be changed between calls.
     pub policy: Policy,
     me: NodeId,
     servers: u16,
@@ -66,25 +66,25 @@ pub struct Client<N, T, C> {
     node: PhantomData<fn() -> N>,
 }
 
-/// An operation under way.
+/// An operation in flight.
 struct Call {
     number: u32,
     /// The node that the next attempt goes to.
     to: NodeId,
     attempts: u32,
-    /// The nodes that were asked, and how often.
+    /// The number of attempts sent to each node.
     asked: BTreeMap<NodeId, usize>,
-    /// Answers that have come, copies of one counted once: who, in which life, and which.
+    /// The distinct replies received, by sender, incarnation and sequence number.
     answers: BTreeSet<(NodeId, Incarnation, u32)>,
-    /// Retry answers so far.
+    /// The number of `Retry` replies so far.
     forwarded: u32,
     /// When the next attempts are due.
     due: Vec<Duration>,
 }
 
 impl Call {
-    /// Every node has answered as often as it was asked, or others have in its place: in chain
-    /// replication the head is asked, and the tail answers.
+    /// Returns `true` if every attempt has a reply, from its target or from another node. In chain
+    /// replication, for example, the head gets the request and the tail replies.
     fn is_answered(&self) -> bool {
         let by = |node| self.answers.iter().filter(|(from, ..)| from == node).count();
         let open = self.asked.iter().map(|(node, asked)| asked.saturating_sub(by(node)));
@@ -93,11 +93,12 @@ impl Call {
     }
 }
 
-/// Longest pause after a Retry answer, as a power of two of a millisecond.
+/// The longest delay after a `Retry` reply is 2 to this power, in milliseconds.
 const SLOWEST: u32 = 8;
 
 impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
-    /// A client on the machine `me` of a cluster with so many nodes. The seed is for the jitter.
+    /// Creates a client with the ID `me` for a cluster of `servers` nodes. `seed` drives the
+    /// jitter.
     pub fn new(
         me: NodeId,
         servers: u16,
@@ -110,20 +111,20 @@ impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
         Self { policy, me, servers, dice, transport, clock, node: PhantomData }
     }
 
-    /// The machine that it stands on.
+    /// Returns the client's node ID.
     pub fn me(&self) -> NodeId {
         self.me
     }
 
-    /// Runs one operation, first at node `to`. The number names the request over all attempts: a
-    /// machine must never use one twice, and one that starts anew takes another [`NodeId`] or goes
-    /// on counting.
+    /// Runs one operation, starting at node `to`. `number` identifies the request across all
+    /// attempts and must never be reused: a restarted client must either take a new [`NodeId`] or
+    /// continue counting.
     ///
-    /// A Retry answer sends the request on, to the node that it names or to the next one, slower
-    /// each time. Any node may answer. A Fail is only believed when there are as many answers as
-    /// requests, or requests are deduplicated; otherwise the outcome is Info. Copies that the
-    /// network makes of a request are not known here: an engine whose network makes them turns such
-    /// a Fail into Info.
+    /// A `Retry` reply redirects the request to the node that it names, or else to the next one,
+    /// after a growing delay. Any node may reply. A `Fail` is trusted only if every attempt has a
+    /// reply or requests are deduplicated; otherwise the outcome is `Info`. The client cannot know
+    /// about duplicates made by the network, so an engine whose network duplicates requests must
+    /// turn such a `Fail` into `Info`.
     pub async fn call(&mut self, number: u32, to: NodeId, op: &N::Op) -> Outcome<N::Ret> {
         let began = self.clock.now();
         let mut call = Call {
@@ -180,7 +181,7 @@ impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
         self.transport.send(call.to, request.encode());
     }
 
-    /// After an attempt: when the next one is due, unless an engine has said so.
+    /// Schedules the next attempt, if the policy uses backoff.
     fn plan_resend(&mut self, call: &mut Call) {
         if let Resend::After(backoff) = self.policy.resend {
             let pause = backoff.pause(call.attempts, &mut self.dice);
@@ -189,7 +190,7 @@ impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
         }
     }
 
-    /// What an answer means; nothing, if the request goes on to another node.
+    /// Returns the outcome that a reply implies, or `None` if it redirects the request.
     fn conclude(
         &self,
         call: &mut Call,

@@ -3,13 +3,14 @@
 use std::future::Future;
 use std::time::Duration;
 
-/// A node's monotonic clock, its wall clock, and a way to wait.
+/// A node's monotonic clock and wall clock, with a way to sleep.
 pub trait Clock {
-    /// The monotonic clock. It goes on through crashes and pauses of the node, at a rate of its
-    /// own; where it starts means nothing.
+    /// Reads the monotonic clock. It runs at its own rate and continues through crashes and pauses
+    /// of the node. Its starting point is arbitrary.
     fn now(&self) -> Duration;
 
-    /// The wall clock, since the Unix epoch: it may be off, drift and jump, also back.
+    /// Reads the wall clock, as the time since the Unix epoch. It may be skewed, drift, and jump in
+    /// either direction.
     fn wall(&self) -> Duration;
 
     /// Waits until the monotonic clock shows at least `at`. Cancel-safe.

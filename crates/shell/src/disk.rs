@@ -3,37 +3,37 @@
 use std::future::Future;
 use std::io;
 
-/// A folder of a node's own. The log asks for nothing finer, so a simulated disk that keeps to
-/// these words puts the whole log on trial: torn writes, failed syncs and full disks included.
+/// A node's data directory. The log uses no other storage API, so a simulated disk that follows
+/// this contract tests the whole log, including torn writes, failed syncs and full disks.
 ///
-/// What a power loss may do: of a file that was written since its last [`sync`](Disk::sync), any
-/// part of what was written since may be gone, zero or garbage; of names that were changed since
-/// the last [`sync_names`](Disk::sync_names), any may be as before. A crash of the process alone
-/// takes nothing.
+/// After a power loss, any data written to a file since its last [`sync`](Disk::sync) may be
+/// missing, zeroed or garbage, and any directory entry changed since the last
+/// [`sync_names`](Disk::sync_names) may be reverted. A crash of the process alone loses nothing.
 ///
-/// Any error ends the node's life: nobody tries again in place. An error of
-/// [`io::ErrorKind::StorageFull`] means a full disk.
+/// Any error crashes the node; operations are never retried. [`io::ErrorKind::StorageFull`]
+/// indicates a full disk.
 pub trait Disk {
-    /// How a file is called in errors: a path, where there is one.
+    /// Returns a file's name for error messages: its path, if it has one.
     fn place(&self, name: &str) -> String;
 
-    /// All bytes of a file; none if there is no such file.
+    /// Reads a whole file. Returns `None` if it does not exist.
     fn read(&mut self, name: &str) -> impl Future<Output = io::Result<Option<Vec<u8>>>>;
 
-    /// A new and empty file. An older one of this name is gone; its storage is not taken over.
+    /// Creates an empty file. An existing file of that name is unlinked, and its storage is not
+    /// reused.
     fn create(&mut self, name: &str) -> impl Future<Output = io::Result<()>>;
 
-    /// Appends to a file that this life has created. The bytes survive a crash of the process when
-    /// the call has ended, and a power loss after the next sync.
+    /// Appends to a file that this incarnation created. The bytes survive a process crash once the
+    /// call returns, and a power loss after the next sync.
     fn append(&mut self, name: &str, bytes: &[u8]) -> impl Future<Output = io::Result<()>>;
 
-    /// Returns when all that was appended to a file would survive a power loss. After an error
-    /// nobody knows what would, and a second sync that succeeds proves nothing.
+    /// Makes all data appended to a file durable. After an error, the file's durable contents are
+    /// unknown, even if a later sync succeeds.
     fn sync(&mut self, name: &str) -> impl Future<Output = io::Result<()>>;
 
-    /// Gives a file another name, atomically; a file that had that name is gone.
+    /// Atomically renames a file, replacing any file named `to`.
     fn rename(&mut self, from: &str, to: &str) -> impl Future<Output = io::Result<()>>;
 
-    /// Returns when every name would survive a power loss.
+    /// Makes all directory entries durable.
     fn sync_names(&mut self) -> impl Future<Output = io::Result<()>>;
 }

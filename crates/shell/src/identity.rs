@@ -4,14 +4,14 @@ use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Which node of which cluster of which scenario.
+/// The scenario, cluster and ID of a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Identity {
-    /// The scenario, or the service: nodes of another one speak another language.
+    /// The scenario or service. Nodes of different scenarios use incompatible protocols.
     pub scenario: String,
-    /// The cluster: two of one scenario on one machine must not mix.
+    /// The cluster ID, which keeps apart two clusters of one scenario on the same machine.
     pub cluster: u64,
-    /// The node.
+    /// The node's ID.
     pub node: NodeId,
 }
 

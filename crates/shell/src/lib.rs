@@ -1,21 +1,21 @@
 //! The shell: runs one [`Node`](node::Node) as a real server on tokio, and its clients.
 //!
-//! [`Server`] tells the node what happens and does what it asks for, one effect after the other,
-//! as the simulated engine does. What it stands on are three traits, so that the same shell runs
-//! on a real machine and on a simulated one:
+//! [`Server`] passes events to the node and applies its effects one by one, as the simulated engine
+//! does. It does all I/O through three traits, so the same shell runs on a real machine and on a
+//! simulated one:
 //!
 //! | trait | on a real machine | |
 //! |---|---|---|
-//! | [`Transport`] | [`Tcp`](tcp::Tcp) | frames between machines; loss is silence |
-//! | [`Disk`] | `Files` | a few files, and what a power loss may do to them |
-//! | [`Clock`] | `SystemClock` | a monotonic clock, a wall clock, and waiting |
+//! | [`Transport`] | [`Tcp`](tcp::Tcp) | frames between machines, which may be lost silently |
+//! | [`Disk`] | `Files` | a few files, with defined behaviour on power loss |
+//! | [`Clock`] | `SystemClock` | a monotonic clock, a wall clock, and sleeping |
 //!
-//! and an [`Observer`], through which an engine sees every effect and can step in. [`Client`] is
-//! the other end. Frames and records are [`codec`] encodings; [`log`] says what stands on the
-//! disk, [`tcp`] what goes over a connection.
+//! An [`Observer`] lets an engine see every effect and intervene. [`Client`] is the client side.
+//! Frames and records are [`codec`] encodings; [`log`] describes the on-disk format, and [`tcp`]
+//! the wire protocol.
 //!
-//! The crate compiles twice: for tokio, and under `--cfg madsim` for madsim-tokio in its place.
-//! Files, the system's clocks and signals are there for tokio alone.
+//! The crate builds against tokio, or against madsim-tokio under `--cfg madsim`. Real files, system
+//! clocks and signals are available only with tokio.
 
 pub mod client;
 pub mod log;

@@ -1,4 +1,4 @@
-//! What an engine may see of a running node, and where it may step in.
+//! Hooks through which an engine observes a running node and intervenes.
 
 use derive_where::derive_where;
 use node::{Context, Effect, Incarnation, Node, NodeId, RequestId};
@@ -7,71 +7,72 @@ use std::ops::ControlFlow;
 use std::panic::Location;
 use std::sync::{Arc, Mutex};
 
-/// What a node is told.
+/// An input to a node.
 #[derive_where(Clone, PartialEq, Eq, Debug)]
 pub enum Event<N: Node> {
-    /// A client asks.
+    /// A request from a client.
     Request(RequestId, N::Op),
-    /// A node says something.
+    /// A message from a node.
     Message(NodeId, N::Msg),
-    /// A timer has run out.
+    /// An expired timer.
     Timer(N::Timer),
 }
 
 /// Why a frame was dropped.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refused {
-    /// Bytes that mean nothing.
+    /// The frame could not be decoded.
     #[error(transparent)]
     Codec(#[from] codec::Error),
-    /// A message from a client, a request from a node, or an answer.
+    /// The frame is of the wrong kind: a peer message from a client, a request from a node, or a
+    /// reply.
     #[error("{0}")]
     OutOfPlace(&'static str),
 }
 
-/// Which side of an effect.
+/// A point in the application of an effect.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Edge {
-    /// The effect has not happened.
+    /// The effect has not been applied yet.
     Before,
-    /// A force or a snapshot has been written and not synced. Other effects have no such moment.
+    /// A force or a snapshot has been written but not synced. Other effects have no such point.
     During,
-    /// The effect has happened.
+    /// The effect has been applied.
     After,
 }
 
-/// Watches one life of a node. `()` watches nothing.
+/// An observer of one incarnation of a node. `()` observes nothing.
 ///
-/// Everything that reaches a history or a trace passes here: `Invoke` and `Complete` of a role's
-/// own steps, marks, and what is durable (the log that a life begins with, and every `Persist`,
-/// `Force` and `Snapshot` since).
+/// Everything that reaches a history or a trace passes through it: the `Invoke` and `Complete` of
+/// the node's own operations, marks, and durable state (the initial log, and every later `Persist`,
+/// `Force` and `Snapshot`).
 pub trait Observer<N: Node> {
-    /// This is the node of the life that begins, before it is told anything. Between two events
-    /// whoever keeps it may look at it; while it is locked, its life waits.
+    /// Called with the new incarnation's node, before any event. The observer may keep it and
+    /// inspect it between events; the node is blocked while the lock is held.
     fn born(&mut self, node: &Arc<Mutex<N>>) {
         let _ = node;
     }
 
-    /// A life begins with these records, all of them synced.
+    /// Called when an incarnation starts, with its recovered and synced records.
     fn booted(&mut self, incarnation: Incarnation, log: &[N::Record]) {
         let _ = (incarnation, log);
     }
 
-    /// The node is about to be told something.
+    /// Called before the node handles an event.
     fn event(&mut self, event: &Event<N>) {
         let _ = event;
     }
 
-    /// The node has been told, and its effects are about to be applied. The context says whether
-    /// it looked at its clocks.
+    /// Called after a handler returns and before its effects are applied. `context` shows whether
+    /// it read the clocks.
     fn handled(&mut self, node: &N, context: &Context) {
         let _ = (node, context);
     }
 
-    /// An effect is about to happen, happens, or has happened; `place` is where in the source it
-    /// was made. The shell waits for the answer, so an engine can stall the node here, pause its
-    /// machine, or kill it: `Break` ends the life at this very point, with nothing written,
-    /// synced or sent any more.
+    /// Called before, during and after an effect. `place` is the source location that created it.
+    ///
+    /// The shell awaits the result, so an engine can stall the node here, pause its machine, or
+    /// kill it. `Break` ends the incarnation immediately, without any further write, sync or send.
     fn effect(
         &mut self,
         edge: Edge,
@@ -82,7 +83,7 @@ pub trait Observer<N: Node> {
         std::future::ready(ControlFlow::Continue(()))
     }
 
-    /// A frame that says nothing to this node is dropped.
+    /// Called when an invalid frame is dropped.
     fn refused(&mut self, from: NodeId, why: &Refused) {
         tracing::warn!(%from, %why, "frame dropped");
     }

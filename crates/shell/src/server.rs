@@ -1,4 +1,4 @@
-//! Runs one life of a node: passes events to it, and applies its effects.
+//! Runs one incarnation of a node: passes events to it, and applies its effects.
 
 use crate::clock::Clock;
 use crate::disk::Disk;
@@ -18,49 +18,49 @@ use std::panic::Location;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// One life of a node, about to begin.
+/// Everything needed to run one incarnation of a node.
 pub struct Server<N: Node, T, D, C, O> {
-    /// Who it is.
+    /// The node's identity.
     pub identity: Identity,
-    /// What its operator has written down.
+    /// The node's configuration.
     pub config: N::Config,
-    /// How many nodes the cluster has: machines from this number on are clients'.
+    /// The number of server nodes. IDs from this number up belong to clients.
     pub servers: u16,
-    /// What the protocol's dice are keyed by, with the node and its life.
+    /// The seed of the protocol's RNG, which is mixed with the node ID and the incarnation.
     pub seed: u64,
-    /// A planted bug.
+    /// The bug to plant, if any.
     pub mutant: Option<Mutation>,
-    /// The way to other machines.
+    /// The transport to other machines.
     pub transport: T,
-    /// Where its log is.
+    /// The disk that holds the log.
     pub disk: D,
-    /// Its clocks.
+    /// The node's clocks.
     pub clock: C,
-    /// Who watches: `()` for nobody.
+    /// The observer, or `()` for none.
     pub observer: O,
 }
 
-/// How a life ended, unless it failed.
+/// How an incarnation ended without an error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum End {
-    /// It was asked to stop.
+    /// The node was asked to stop.
     Stopped,
-    /// Its observer broke it off.
+    /// The observer returned `Break`.
     Broken,
 }
 
-/// Why a life failed. The node may start again.
+/// An error that ended an incarnation. The node may be restarted.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its log cannot be used.
+    /// The log is unusable.
     #[error(transparent)]
     Log(#[from] log::Error),
-    /// The node asked for what no shell can do.
+    /// The node requested an invalid effect.
     #[error("a bug in the protocol: {0}")]
     Misuse(String),
 }
 
-/// Why a life goes no further.
+/// The reason why the event loop ends early.
 enum Stop {
     Broken,
     Failed(Error),
@@ -80,16 +80,17 @@ where
     C: Clock,
     O: Observer<N>,
 {
-    /// Starts the node and runs it until `stop` answers, its log fails or its observer breaks it
-    /// off. A node that is asked to stop ends the event at hand, syncs its log and lets its
-    /// transport close; to drop the future is a crash.
+    /// Starts the node and runs it until `stop` completes, its log fails or its observer returns
+    /// `Break`. On `stop`, the node finishes the current event, syncs its log and closes its
+    /// transport. Dropping the future is a crash.
     ///
-    /// One event is handled at a time. Its effects are applied in order, one by one, and while a
-    /// sync is slow the next event waits. A sync that fails ends the life.
+    /// Events are handled one at a time, and their effects are applied in order, so a slow sync
+    /// delays the next event. A failed sync ends the incarnation.
     ///
     /// # Errors
     ///
-    /// When the log cannot be opened, written or synced, or the node does what no node may.
+    /// Fails if the log cannot be opened, written or synced, or if the node requests an invalid
+    /// effect.
     pub async fn run(self, stop: impl Future<Output = ()>) -> Result<End, Error> {
         let Self { identity, config, servers, seed, mutant, transport, disk, clock, .. } = self;
         let mut observer = self.observer;
@@ -126,15 +127,15 @@ where
     }
 }
 
-/// A node and all that belongs to its life.
+/// A running node and the state of its incarnation.
 struct Running<N: Node, T, D, C, O> {
     me: NodeId,
     servers: u16,
     incarnation: Incarnation,
-    /// The key of its dice.
+    /// The key of the node's RNG.
     dice: u64,
     mutant: Option<Mutation>,
-    /// Locked while it is told something, for whoever else looks at it.
+    /// Shared with the observer, and locked while a handler runs.
     node: Arc<Mutex<N>>,
     cx: Cx<N>,
     transport: T,
@@ -142,13 +143,13 @@ struct Running<N: Node, T, D, C, O> {
     clock: C,
     observer: O,
     timers: Timers<N::Timer>,
-    /// What it has told itself.
+    /// The messages that the node sent to itself.
     own: VecDeque<N::Msg>,
-    /// Answers so far.
+    /// The number of replies so far.
     answers: u32,
-    /// Steps of its own so far.
+    /// The number of operations that the node has invoked itself.
     steps: u32,
-    /// Handler calls so far.
+    /// The number of handler calls so far.
     calls: u64,
 }
 
@@ -160,7 +161,7 @@ where
     C: Clock,
     O: Observer<N>,
 {
-    /// A round: the timers that are due, one message of its own, and one frame, if there is one.
+    /// Runs the event loop. Each round handles the due timers, one self-message and one frame.
     async fn live(
         &mut self,
         log: &[N::Record],
@@ -248,7 +249,7 @@ where
         }
     }
 
-    /// After a handler: does what it asked for.
+    /// Applies the effects of the handler that just ran.
     async fn settle(&mut self) -> Result<(), Stop> {
         self.steps = self.cx.context.next_step;
         self.observer.handled(&locked(&self.node), &self.cx.context);
@@ -297,7 +298,7 @@ where
             }
             Effect::CancelTimer(timer) => self.timers.cancel(timer),
             Effect::Reply(request, answer) => self.reply(*request, answer)?,
-            // These reach a history or a count by way of the observer.
+            // Only the observer acts on these.
             Effect::Invoke(..) | Effect::Complete(..) | Effect::Mark(_) => {}
         }
         Ok(())
@@ -330,12 +331,12 @@ where
     }
 }
 
-/// A handler that panics ends its life, and nothing else is told to its node.
+/// Ignores poisoning: a handler that panics ends the incarnation, so no other handler runs.
 fn locked<N>(node: &Mutex<N>) -> MutexGuard<'_, N> {
     node.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// In whole nanoseconds, as far as they go: 584 years.
+/// Converts to nanoseconds, saturating at 584 years.
 pub(crate) fn nanos(time: std::time::Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -1,16 +1,15 @@
-//! The timers of one life, keyed by value.
+//! The timers of one incarnation, keyed by value.
 
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::time::Duration;
 
-/// When each timer rings, and which is next. Timers that ring at one time ring in the order in
-/// which they were set.
+/// A timer queue. Timers with the same deadline fire in the order in which they were set.
 pub(crate) struct Timers<T> {
     due: BTreeMap<(Duration, u64), T>,
     armed: FxHashMap<T, (Duration, u64)>,
-    /// Grows with every timer that is set.
+    /// The sequence number of the last timer set.
     nth: u64,
 }
 
@@ -19,7 +18,7 @@ impl<T: Clone + Eq + Hash> Timers<T> {
         Self { due: BTreeMap::new(), armed: FxHashMap::default(), nth: 0 }
     }
 
-    /// Sets a timer; an equal one is void.
+    /// Sets a timer, replacing an equal one.
     pub(crate) fn set(&mut self, at: Duration, timer: &T) {
         self.cancel(timer);
         self.nth += 1;
@@ -33,17 +32,17 @@ impl<T: Clone + Eq + Hash> Timers<T> {
         }
     }
 
-    /// When the next one rings.
+    /// Returns the earliest deadline.
     pub(crate) fn next(&self) -> Option<Duration> {
         self.due.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// How many have been set so far: what [`ring`](Self::ring) takes to leave later ones alone.
+    /// Returns the number of timers set so far. Pass it to [`ring`](Self::ring) to skip later ones.
     pub(crate) fn count(&self) -> u64 {
         self.nth
     }
 
-    /// The next timer that is due and is among the first `count` that were set.
+    /// Removes and returns the next due timer among the first `count` that were set.
     pub(crate) fn ring(&mut self, now: Duration, count: u64) -> Option<T> {
         let key = self.due.range(..=(now, u64::MAX)).map(|(key, _)| *key);
         let key = key.into_iter().find(|(_, nth)| *nth <= count)?;

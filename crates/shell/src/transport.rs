@@ -6,25 +6,23 @@ use std::future::Future;
 
 /// Carries frames between machines: TCP, or a simulated network.
 ///
-/// A frame arrives whole or not at all. It may arrive late, twice, out of order, and at a later
-/// life of the node that it was meant for.
+/// A frame arrives whole or not at all. It may be delayed, duplicated or reordered, and may reach a
+/// later incarnation of its destination.
 pub trait Transport {
-    /// Sends a frame on its way. It never waits and never fails: a frame that cannot travel is
-    /// lost in silence, as on any network.
+    /// Sends a frame. This never blocks or fails: an undeliverable frame is silently dropped.
     fn send(&mut self, to: NodeId, frame: Bytes);
 
-    /// The next frame that has arrived, and who sent it. Cancel-safe: a call that is dropped
-    /// before it answers has taken nothing. Frames that nobody asks for wait; a transport bounds
-    /// how many.
+    /// Waits for the next frame, and returns it with its sender. Cancel-safe: dropping the future
+    /// loses no frame. Unreceived frames are queued, up to a limit that the transport sets.
     fn recv(&mut self) -> impl Future<Output = (NodeId, Bytes)>;
 
-    /// A frame from this machine meant nothing: whatever carried it is not to be believed. A
-    /// transport that keeps connections ends the one it came on.
+    /// Reports an invalid frame from `from`. A connection-oriented transport closes the connection
+    /// that carried it.
     fn distrust(&mut self, from: NodeId) {
         let _ = from;
     }
 
-    /// The node stops for good: what was sent gets a last chance to leave, for a bounded time.
+    /// Shuts down, after waiting a bounded time for queued frames to be sent.
     fn close(&mut self) -> impl Future<Output = ()> {
         std::future::ready(())
     }

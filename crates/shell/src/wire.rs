@@ -1,33 +1,33 @@
-//! What a frame says. Every frame is one [`codec`] encoding.
+//! The contents of frames. Every frame is one [`codec`] encoding.
 
 use bytes::Bytes;
 use node::{Answer, Incarnation, Node};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The content of a frame. `M`, `O` and `A` are a node's message, operation and answer, owned to
-/// read and borrowed to write.
+/// The content of a frame. `M`, `O` and `A` are a node's message, operation and reply types: owned
+/// for decoding, and borrowed for encoding.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Wire<M, O, A> {
-    /// A node to a node.
+    /// A message between nodes.
     Peer(M),
-    /// A client to a node. The client's machine is whoever sent the frame.
+    /// A request from a client, which is the frame's sender.
     Request {
-        /// The operation's number; the same over all attempts.
+        /// The operation's number, which is the same in all attempts.
         call: u32,
-        /// What is asked.
+        /// The operation.
         op: O,
     },
-    /// A node to a client.
+    /// A reply from a node to a client.
     Answer {
-        /// The operation that is answered.
+        /// The number of the operation.
         call: u32,
-        /// The answer.
+        /// The reply.
         answer: A,
-        /// The life that answered, and
+        /// The incarnation that replied.
         life: Incarnation,
-        /// the number of the answer among all of that life: they tell a second answer from a copy
-        /// of the first.
+        /// The reply's sequence number in that incarnation. With `life`, it distinguishes a second
+        /// reply from a duplicate of the first.
         nth: u32,
     },
 }
@@ -40,22 +40,22 @@ pub type WireRef<'a, N> =
     Wire<&'a <N as Node>::Msg, &'a <N as Node>::Op, &'a Answer<<N as Node>::Ret>>;
 
 impl<M: Serialize, O: Serialize, A: Serialize> Wire<M, O, A> {
-    /// As a frame.
+    /// Encodes this value as a frame.
     ///
     /// # Panics
     ///
-    /// As [`codec::encode`]: if the content is larger than any frame may be.
+    /// Panics if the content exceeds the size limit of [`codec::encode`].
     pub fn encode(&self) -> Bytes {
         codec::encode(self).into()
     }
 }
 
 impl<M: DeserializeOwned, O: DeserializeOwned, A: DeserializeOwned> Wire<M, O, A> {
-    /// What a frame says.
+    /// Decodes a frame.
     ///
     /// # Errors
     ///
-    /// Where the codec refuses it: damaged, of another version, or no content of these types.
+    /// Fails if the frame is damaged, has another version, or does not match these types.
     pub fn decode(frame: &[u8]) -> Result<Self, codec::Error> {
         codec::decode(frame)
     }

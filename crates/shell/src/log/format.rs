@@ -1,21 +1,22 @@
-//! What the bytes of a log mean. Integers are little-endian.
+//! The on-disk format of the log. Integers are little-endian.
 //!
 //! ```text
 //! file    "TRIBLOG\0"  8 bytes
-//!         format       2   of this page: 1
-//!         length       4   of the head
-//!         head             codec: identity, incarnation, file number, records it began with
+//!         format       2   the format version: 1
+//!         length       4   of the header
+//!         header           codec: identity, incarnation, file number, initial record count
 //!         record*
 //! record  length       4   of the content
 //!         sequence     8   counted from 0 in each file
-//!         synced       8   so many records had been synced when this one was written
+//!         synced       8   the number of records that were synced when this one was written
 //!         checksum     4   the content's last four bytes, which are the codec's checksum
 //!         checksum     4   crc32c of the file's salt and the 24 bytes before
 //!         content          codec: the protocol's record
 //! ```
 //!
-//! The salt is made of the head, and every file has another number. So bytes of an older file, or
-//! of a record that holds a copy of a log, are never taken for records of this one.
+//! The salt is derived from the header, and every file has a different number. So bytes from an
+//! older file, or from a record that contains a copy of a log, are never mistaken for records of
+//! this file.
 
 use crate::identity::Identity;
 use node::{Incarnation, mix};
@@ -24,31 +25,31 @@ use serde::{Deserialize, Serialize};
 /// The format's version.
 pub const FORMAT: u16 = 1;
 
-/// What a file begins with.
+/// The magic bytes at the start of a log file.
 pub const MAGIC: &[u8; 8] = b"TRIBLOG\0";
 
-/// How many bytes are gathered before they are written, at the least.
+/// The minimum number of bytes to buffer before a write.
 pub(crate) const CHUNK: usize = 1 << 20;
 
-/// Where a head's length stands.
+/// The offset of the header's length field.
 const LENGTH: usize = 8 + 2;
 
-/// The bytes before a head.
+/// The number of bytes before the header.
 const PREFIX: usize = LENGTH + 4;
 
-/// The bytes of a record before its content.
+/// The size of a record's header, in bytes.
 pub const RECORD_HEAD: usize = 4 + 8 + 8 + 4 + 4;
 
-/// The head of a log file.
+/// The header of a log file.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Head {
-    /// Whose log it is.
+    /// The node that owns the log.
     pub identity: Identity,
-    /// The life that has written it.
+    /// The incarnation that wrote the file.
     pub incarnation: Incarnation,
-    /// The number of the file among all that this log ever was.
+    /// The file's generation number, which increases each time the log is rewritten.
     pub file: u64,
-    /// How many records were in it, and synced, when it got its name.
+    /// The number of records, all synced, that the file held when it was renamed into place.
     pub base: u64,
 }
 
@@ -59,32 +60,32 @@ impl Head {
     }
 }
 
-/// Why bytes are refused.
+/// The reason why a log file is rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Damage {
-    /// Bytes that had been synced have changed.
+    /// Synced bytes have changed.
     Corrupt {
-        /// Where the damage begins.
+        /// The offset at which the damage begins.
         offset: usize,
-        /// What is wrong, and how it is known that it had been right.
+        /// A description of the damage, and the evidence that the bytes had been synced.
         why: String,
     },
-    /// Not a log, or of another format: what was found, and what was expected.
+    /// The file is not a log, or has another format version. The text says what was found.
     Format(String),
 }
 
-/// What is left of a log.
+/// The contents recovered from a log file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Found<'a> {
-    /// The file's head.
+    /// The file's header.
     pub head: Head,
-    /// Where each record begins, and its content.
+    /// The offset and the content of each record.
     pub records: Vec<(usize, &'a [u8])>,
-    /// Bytes of a torn tail behind them.
+    /// The length in bytes of the torn tail after the records.
     pub cut: usize,
 }
 
-/// Appends a file's head.
+/// Appends a file header to `out`.
 pub fn write_head(head: &Head, out: &mut Vec<u8>) {
     let content = codec::encode(head);
     out.extend_from_slice(MAGIC);
@@ -93,11 +94,11 @@ pub fn write_head(head: &Head, out: &mut Vec<u8>) {
     out.extend_from_slice(&content);
 }
 
-/// Appends a record.
+/// Appends a record to `out`.
 ///
 /// # Panics
 ///
-/// As [`codec::encode`]: if the record is larger than any may be.
+/// Panics if the record exceeds the size limit of [`codec::encode`].
 pub fn write_record<R: Serialize>(
     head: &Head,
     seq: u64,
@@ -117,7 +118,7 @@ pub fn write_record<R: Serialize>(
     fixed[24..].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// The undamaged head of a record.
+/// A record header whose checksum is valid.
 struct RecordHead {
     len: usize,
     seq: u64,
@@ -139,7 +140,7 @@ fn read_record_head(salt: u32, bytes: &[u8]) -> Option<RecordHead> {
     Some(RecordHead { len, seq, synced, checksum: *checksum })
 }
 
-/// The content of a record that begins these bytes, if all of it is undamaged.
+/// Returns the content of the record at the start of `bytes`, if the whole record is intact.
 fn read_record(salt: u32, seq: u64, bytes: &[u8]) -> Option<&[u8]> {
     let head = read_record_head(salt, bytes).filter(|head| head.seq == seq)?;
     let content = bytes[RECORD_HEAD..].get(..head.len)?;
@@ -148,11 +149,11 @@ fn read_record(salt: u32, seq: u64, bytes: &[u8]) -> Option<&[u8]> {
     right.then_some(content)
 }
 
-/// Reads the bytes of a log file: the records up to the first that is damaged.
+/// Parses a log file and returns the records before the first damaged one.
 ///
 /// # Errors
 ///
-/// [`Damage`], where something that had been synced is damaged, or where this is no log at all.
+/// Returns [`Damage`] if synced data is damaged, or if the bytes are not a log.
 pub fn recover(bytes: &[u8]) -> Result<Found<'_>, Damage> {
     let (head, begin) = read_head(bytes)?;
     let salt = head.salt();
@@ -184,9 +185,8 @@ pub fn recover(bytes: &[u8]) -> Result<Found<'_>, Damage> {
     Ok(Found { head, records, cut: bytes.len() - offset })
 }
 
-/// Where in these bytes, which begin with the damaged record `seq`, a record stands that was
-/// written after it had been synced. The length of what is damaged is not known, so every place
-/// is looked at.
+/// Searches `bytes`, which start with the damaged record `seq`, for a record that was written after
+/// `seq` had been synced. The damaged record's length is unknown, so every offset is tried.
 fn proof(salt: u32, seq: u64, bytes: &[u8]) -> Option<usize> {
     (1..bytes.len())
         .find(|at| read_record_head(salt, &bytes[*at..]).is_some_and(|head| head.synced > seq))

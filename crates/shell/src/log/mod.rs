@@ -1,28 +1,28 @@
 //! The write-ahead log: a node's records, in one file.
 //!
-//! # What is written
+//! # Writing
 //!
-//! A log lives in the file `log`. It is never repaired in place: every start, and every snapshot,
-//! writes all that is to be kept into a new file beside it, syncs that, renames it to `log` and
-//! syncs the names. So a start forces the node's next incarnation number, cuts what was torn, and
-//! puts what a failed sync has left in doubt into storage of its own, all by one way of writing.
-//! [`mod@format`] says what the bytes mean. A start reads the whole file into memory; what keeps it
-//! small is the protocol's snapshots.
+//! The log is the file `log`. It is never repaired in place. Every start and every snapshot writes
+//! the records to keep to a new file, syncs it, renames it to `log` and syncs the directory. With
+//! this one procedure, a start persists the node's next incarnation number, drops any torn tail,
+//! and copies data that a failed sync left in doubt to fresh storage. [`mod@format`] describes the
+//! bytes. A start reads the whole file into memory, so the protocol's snapshots must keep it small.
 //!
-//! # What a start finds
+//! # Recovery
 //!
-//! Records are read up to the first that is damaged. Each carries how many records before it had
-//! been synced when it was written, and the file how many it held when it got its name. So:
+//! Records are read up to the first damaged one. Each record stores how many earlier records had
+//! been synced when it was written, and the header stores how many the file held when it was
+//! renamed into place. This distinguishes two cases:
 //!
-//! - Damage to a record that the file held from the beginning, or that a later record says had
-//!   been synced, is *corruption*: the disk has lost what it promised, and nobody but a person can
-//!   say what that means. The start is refused, with file and offset.
-//! - Any other damage is a *torn tail*: what a power loss leaves of writes that were not synced.
-//!   It is cut, with whatever has survived behind it, which may be out of order.
+//! - Damage to one of the file's initial records, or to a record that a later one shows was synced,
+//!   is *corruption*. The disk has lost durable data, and only an operator can decide what to do.
+//!   The start fails with the file and the offset.
+//! - Any other damage is a *torn tail*: the remains of unsynced writes after a power loss. It is
+//!   discarded together with any later records, which may have reached the disk out of order.
 //!
-//! What this cannot tell apart: damage to the last records that were synced, with nothing written
-//! after them, looks like a torn tail, and is cut. To prove those records one would have to write
-//! (and sync) once more for every sync.
+//! One case is ambiguous: damage to the last synced records, with nothing written after them, looks
+//! like a torn tail and is discarded. Detecting it would take an extra write and sync for every
+//! sync.
 
 pub mod format;
 
@@ -33,33 +33,33 @@ use node::Incarnation;
 use serde::{Serialize, de::DeserializeOwned};
 use std::io;
 
-/// The log's file.
+/// The name of the log file.
 pub const LOG: &str = "log";
 
-/// The file that is to take its place.
+/// The name of the temporary file that replaces the log.
 pub const BESIDE: &str = "log.new";
 
-/// Why a log cannot be used. Each ends the node's life.
+/// An error that makes the log unusable and crashes the node.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The disk is full.
     #[error("cannot {doing} {place}: the disk is full ({source})")]
     Full {
-        /// What was tried.
+        /// The operation that failed.
         doing: &'static str,
         /// The file.
         place: String,
-        /// What the disk says.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The disk has failed.
     #[error("cannot {doing} {place}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         doing: &'static str,
         /// The file.
         place: String,
-        /// What the disk says.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// Synced bytes have changed.
@@ -70,12 +70,12 @@ pub enum Error {
     Corrupt {
         /// The file.
         place: String,
-        /// Where the damage begins, in bytes.
+        /// The byte offset at which the damage begins.
         offset: usize,
-        /// What is wrong, and how it is known that it had been right.
+        /// A description of the damage, and the evidence that the bytes had been synced.
         why: String,
     },
-    /// Not a log, or one of another format.
+    /// The file is not a log, or has another format version.
     #[error("{place}: {why}")]
     Format {
         /// The file.
@@ -83,27 +83,27 @@ pub enum Error {
         /// What was found, and what was expected.
         why: String,
     },
-    /// The log of another node.
+    /// The log belongs to another node.
     #[error("{place} is the log of {theirs}, expected that of {ours}")]
     Foreign {
         /// The file.
         place: String,
-        /// Whose it is.
+        /// The log's owner.
         theirs: Identity,
-        /// Who has opened it.
+        /// The node that opened it.
         ours: Identity,
     },
-    /// An undamaged record that is none of this protocol's.
+    /// A record is intact, but is not a record of this protocol.
     #[error("{place}: the record at offset {offset} is undamaged but cannot be decoded: {source}")]
     Record {
         /// The file.
         place: String,
-        /// Where it begins, in bytes.
+        /// The record's byte offset.
         offset: usize,
-        /// What the codec says.
+        /// The decoding error.
         source: codec::Error,
     },
-    /// The incarnation number has no successor.
+    /// The incarnation number would overflow.
     #[error(
         "{place}: the node has started {} times and has run out of incarnation numbers",
         Incarnation::MAX
@@ -114,14 +114,14 @@ pub enum Error {
     },
 }
 
-/// What a start found.
+/// The result of recovery.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Boot<R> {
-    /// The number of the life that begins; it has been forced.
+    /// The new incarnation number, which is already durable.
     pub incarnation: Incarnation,
-    /// The records, synced.
+    /// The recovered records, all synced.
     pub records: Vec<R>,
-    /// Bytes of a torn tail that were cut.
+    /// The length in bytes of the torn tail that was discarded.
     pub cut: usize,
 }
 
@@ -131,19 +131,19 @@ pub struct Log<D> {
     head: Head,
     /// The sequence number of the next record of this file.
     next: u64,
-    /// Records of this file that have been synced.
+    /// The number of synced records in this file.
     synced: u64,
-    /// What [`write_beside`](Self::write_beside) has written, until it takes the log's place.
+    /// The header of the file from [`write_beside`](Self::write_beside), until it replaces the log.
     beside: Option<Head>,
     buffer: Vec<u8>,
 }
 
 impl<D: Disk> Log<D> {
-    /// Opens the log of a node, or begins one, for its next life.
+    /// Opens or creates a node's log, and starts its next incarnation.
     ///
     /// # Errors
     ///
-    /// Every [`Error`]. None has touched the file `log`.
+    /// May return any [`Error`]. The file `log` is never modified in place.
     pub async fn open<R>(mut disk: D, identity: &Identity) -> Result<(Self, Boot<R>), Error>
     where
         R: Serialize + DeserializeOwned,
@@ -185,7 +185,7 @@ impl<D: Disk> Log<D> {
     ///
     /// # Errors
     ///
-    /// When the disk fails or is full; the log must not be used any more.
+    /// Fails if the disk fails or is full. The log must not be used afterwards.
     pub async fn append<R: Serialize>(&mut self, record: &R) -> Result<(), Error> {
         self.buffer.clear();
         format::write_record(&self.head, self.next, self.synced, record, &mut self.buffer);
@@ -194,12 +194,12 @@ impl<D: Disk> Log<D> {
         result.map_err(|error| failed("write", &self.disk.place(LOG), error))
     }
 
-    /// Returns when every record is safe from a power loss.
+    /// Makes all records durable.
     ///
     /// # Errors
     ///
-    /// When the disk fails; the log must not be used any more: what has been kept is found out by
-    /// the next start, which writes it anew into another file.
+    /// Fails if the disk fails. The log must not be used afterwards: the next start finds out which
+    /// records survived, and rewrites them to a new file.
     pub async fn sync(&mut self) -> Result<(), Error> {
         let result = self.disk.sync(LOG).await;
         result.map_err(|error| failed("sync", &self.disk.place(LOG), error))?;
@@ -207,12 +207,12 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Writes these records beside the log. Nothing has changed until they
-    /// [`take_place`](Self::take_place).
+    /// Writes `records` to a temporary file. The log is unchanged until
+    /// [`take_place`](Self::take_place) is called.
     ///
     /// # Errors
     ///
-    /// When the disk fails or is full; the log must not be used any more.
+    /// Fails if the disk fails or is full. The log must not be used afterwards.
     pub async fn write_beside<R: Serialize>(&mut self, records: &[R]) -> Result<(), Error> {
         let head = Head {
             file: self.head.file.wrapping_add(1),
@@ -237,13 +237,13 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// The records that were written beside the log take its place, atomically, and are synced.
-    /// Does nothing when there are none.
+    /// Syncs the temporary file and atomically replaces the log with it. Does nothing if there is
+    /// no such file.
     ///
     /// # Errors
     ///
-    /// When the disk fails or is full; the log must not be used any more. It is wholly old or
-    /// wholly new.
+    /// Fails if the disk fails or is full. The log must not be used afterwards. On disk it is
+    /// either entirely old or entirely new.
     pub async fn take_place(&mut self) -> Result<(), Error> {
         let Some(head) = self.beside.take() else { return Ok(()) };
         let disk = &mut self.disk;

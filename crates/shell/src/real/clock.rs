@@ -4,8 +4,8 @@ use crate::clock::Clock;
 use rustix::time::{ClockId, Timespec, clock_gettime};
 use std::time::Duration;
 
-/// The machine's monotonic and wall clocks. The monotonic one counts from the machine's start, so
-/// it goes on when the process starts again, and begins anew when the machine does.
+/// The system's monotonic and wall clocks. The monotonic clock counts from boot, so it continues
+/// across process restarts and resets when the machine reboots.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct SystemClock;
 

@@ -1,4 +1,4 @@
-//! A folder of real files, held by one process at a time.
+//! A directory of real files, locked by one process at a time.
 
 use crate::disk::Disk;
 use rustix::fs::{FlockOperation, flock};
@@ -8,42 +8,43 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The file whose lock says who holds the folder.
+/// The name of the directory's lock file.
 const LOCK: &str = "lock";
 
-/// A node's folder.
+/// A node's data directory on the real file system.
 #[derive(Debug)]
 pub struct Files {
     folder: PathBuf,
-    /// The lock goes when this file is closed, also by the end of the process.
+    /// The lock is released when this file is closed, including at process exit.
     _lock: File,
     open: BTreeMap<String, Arc<File>>,
 }
 
-/// Why a folder cannot be used.
+/// An error from opening a data directory.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process has it.
+    /// Another process has locked the directory.
     #[error("{} is in use by another process", .0.display())]
     InUse(PathBuf),
-    /// It cannot be made, opened or locked.
+    /// The directory cannot be created, opened or locked.
     #[error("cannot {doing} {}: {source}", .place.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         doing: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         place: PathBuf,
-        /// What the system says.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }
 
 impl Files {
-    /// Opens a folder, or makes it, and locks it until this value is dropped.
+    /// Opens or creates a directory, and locks it until this value is dropped.
     ///
     /// # Errors
     ///
-    /// When another process has it, or it cannot be made, opened or locked.
+    /// Fails if another process has locked the directory, or if it cannot be created, opened or
+    /// locked.
     pub fn open(folder: impl Into<PathBuf>) -> Result<Self, OpenError> {
         let folder = folder.into();
         let io = |doing, place: &Path| {
@@ -52,7 +53,7 @@ impl Files {
         };
         if !folder.is_dir() {
             fs::create_dir_all(&folder).map_err(io("make", &folder))?;
-            // Its own name must survive a power loss as well.
+            // The new directory's own entry must be durable too.
             let above = folder.parent().filter(|above| !above.as_os_str().is_empty());
             let above = above.unwrap_or(Path::new("."));
             sync_folder(above).map_err(io("sync", above))?;
@@ -67,7 +68,7 @@ impl Files {
         }
     }
 
-    /// Whether a process has this folder open.
+    /// Returns `true` if a process has locked this directory.
     pub fn is_in_use(folder: &Path) -> bool {
         let lock = File::open(folder.join(LOCK));
         lock.is_ok_and(|lock| flock(&lock, FlockOperation::NonBlockingLockShared).is_err())
@@ -82,8 +83,8 @@ impl Files {
     }
 }
 
-/// Writes go to the system at once, so that they survive the process; syncs run on a thread of
-/// their own, so that the connections of the process go on meanwhile.
+/// Writes are unbuffered, so they survive a process crash. Syncs run on a blocking thread, so they
+/// do not stall the process's connections.
 impl Disk for Files {
     fn place(&self, name: &str) -> String {
         self.path(name).display().to_string()

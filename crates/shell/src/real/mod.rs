@@ -1,4 +1,4 @@
-//! What only a real machine has: files, its clocks, and signals.
+//! The implementations for a real machine: files, clocks and signals.
 
 mod clock;
 mod files;

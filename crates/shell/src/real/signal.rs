@@ -3,12 +3,12 @@
 use std::io;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Answers when the process is sent SIGTERM, or SIGINT from a terminal. From the call on these
-/// signals no longer end the process by themselves.
+/// Returns a future that completes when the process receives SIGTERM or SIGINT. After this call,
+/// those signals no longer terminate the process.
 ///
 /// # Errors
 ///
-/// When the handlers cannot be set.
+/// Fails if the signal handlers cannot be installed.
 pub fn terminated() -> io::Result<impl Future<Output = ()>> {
     let (mut term, mut int) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     Ok(async move {

@@ -1,4 +1,4 @@
-//! One connection: how it comes about, what it carries, and how it ends.
+//! One connection: its handshake, its frames and its shutdown.
 
 use crate::identity::Identity;
 use crate::tcp::hello::{self, Hello, Refusal};
@@ -18,13 +18,13 @@ use tokio::time::timeout;
 use tokio_util::codec::{Decoder, Encoder, LengthDelimitedCodec};
 use tokio_util::sync::CancellationToken;
 
-/// Room for so many bytes is made before a read.
+/// The buffer capacity to reserve before a read.
 const READ: usize = 16 << 10;
 
-/// How long accepting rests when the system has no sockets left.
+/// The delay before retrying a failed `accept`, as when the system has run out of sockets.
 const REST: Duration = Duration::from_millis(100);
 
-/// What all connections of a machine share.
+/// The state shared by all connections of a machine.
 pub(crate) struct Shared {
     pub(crate) identity: Identity,
     pub(crate) limits: Limits,
@@ -32,23 +32,23 @@ pub(crate) struct Shared {
     pub(crate) stats: stats::Counters,
     pub(crate) inbox: mpsc::Sender<(NodeId, Bytes)>,
     pub(crate) stop: CancellationToken,
-    /// The connections that others have made.
+    /// The established inbound connections.
     pub(crate) links: Mutex<BTreeMap<NodeId, Link>>,
-    /// Connections that others have made or are making.
+    /// The number of inbound connections, including those still in the handshake.
     pub(crate) taken: AtomicUsize,
 }
 
-/// A connection that another machine has made.
+/// An inbound connection.
 pub(crate) struct Link {
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) close: CancellationToken,
 }
 
-/// A machine that this one calls.
+/// A peer that this machine dials.
 #[derive(Clone)]
 pub(crate) struct Called {
     pub(crate) outbox: Arc<Outbox>,
-    /// Ends the connection at hand; another one is made.
+    /// Closes the current connection, which is then redialed.
     pub(crate) hang_up: Arc<Notify>,
 }
 
@@ -61,7 +61,7 @@ impl Shared {
         Outbox::new(self.limits.outbox, self.limits.outbox_bytes.max(self.limits.frame))
     }
 
-    /// Runs a task until the machine's connections end.
+    /// Spawns a task that is cancelled when the transport shuts down.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
         tokio::spawn(async move {
@@ -74,7 +74,7 @@ impl Shared {
     }
 }
 
-/// Why a connection has ended, or has not come about.
+/// The reason why a connection ended or could not be established.
 #[derive(Debug, thiserror::Error)]
 enum Lost {
     #[error("the peer has closed it")]
@@ -111,13 +111,13 @@ impl Shared {
     }
 }
 
-/// Takes calls.
+/// Accepts inbound connections.
 pub(crate) async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => {
                 let others = shared.taken.fetch_add(1, Ordering::Relaxed);
-                // Some more may come in to be told that there is no room; the rest is hung up on.
+                // Up to twice the limit get a handshake and a `Busy` refusal; close the rest.
                 if others < shared.limits.connections.saturating_mul(2) {
                     let mine = Arc::clone(&shared);
                     shared.spawn(answer(stream, mine, others));
@@ -134,7 +134,7 @@ pub(crate) async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     }
 }
 
-/// A call from another machine, from its first byte to its end.
+/// Serves one inbound connection until it ends.
 async fn answer(stream: TcpStream, shared: Arc<Shared>, others: usize) {
     struct Taken<'a>(&'a AtomicUsize);
     impl Drop for Taken<'_> {
@@ -170,7 +170,7 @@ async fn answer(stream: TcpStream, shared: Arc<Shared>, others: usize) {
     }
 }
 
-/// Hears who calls, and says whether that is fine.
+/// Performs the server side of the handshake.
 async fn welcome(
     mut stream: TcpStream,
     shared: &Shared,
@@ -209,7 +209,7 @@ fn judge(hello: Hello, shared: &Shared, others: usize) -> Result<NodeId, Refusal
     Ok(node)
 }
 
-/// Calls a machine, for as long as anybody wants to send to it.
+/// Keeps a connection to a peer open, redialing with backoff until `stop` is cancelled.
 pub(crate) async fn dial(
     to: NodeId,
     address: String,
@@ -246,7 +246,7 @@ pub(crate) async fn dial(
             }
         };
         shared.count(&lost);
-        // Once is news; that a machine stays away is not.
+        // Warn only about the first failure in a row.
         if attempts <= 1 {
             tracing::warn!(%me, %to, address, %lost, "no connection");
         } else {
@@ -260,7 +260,7 @@ pub(crate) async fn dial(
     }
 }
 
-/// Connects, says who calls, and hears whether that is fine.
+/// Connects and performs the client side of the handshake.
 async fn introduce(
     to: NodeId,
     address: &str,
@@ -287,7 +287,7 @@ async fn write_first<T: serde::Serialize>(stream: &mut TcpStream, content: &T) -
     stream.flush().await
 }
 
-/// The first frame; what has come behind it stays in the buffer.
+/// Reads the handshake frame. Any later bytes stay in `buffer`.
 async fn read_first(stream: &mut TcpStream, buffer: &mut BytesMut) -> Result<Bytes, Lost> {
     let mut codec = frames(hello::MOST);
     loop {
@@ -302,7 +302,7 @@ async fn read_first(stream: &mut TcpStream, buffer: &mut BytesMut) -> Result<Byt
     }
 }
 
-/// Carries frames both ways until the connection ends; says whether anything was heard.
+/// Transfers frames both ways until the connection ends. Also returns whether any frame arrived.
 async fn carry(
     stream: TcpStream,
     rest: BytesMut,
@@ -363,7 +363,7 @@ async fn transmit(mut write: impl AsyncWrite + Unpin, outbox: &Outbox, shared: &
     let mut codec = frames(shared.limits.frame);
     let (mut waiting, mut buffer) = (VecDeque::new(), BytesMut::new());
     loop {
-        // Nothing to say for a while: an empty frame says that we are here.
+        // Send an empty frame as a keepalive when idle.
         if timeout(silence / 3, outbox.take(&mut waiting)).await.is_err() {
             waiting.push_back(Bytes::new());
         }

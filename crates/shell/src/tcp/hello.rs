@@ -1,58 +1,57 @@
-//! The first frame of each side of a connection.
+//! The handshake: the first frame from each side of a connection.
 //!
 //! ```text
 //! "TRIB"  4 bytes
 //! version 2, little-endian: of everything that follows, frames included
-//! content codec: a Hello from who has called, an answer from who was called
+//! content codec: a Hello from the dialer, or the reply from the listener
 //! ```
 //!
-//! The first six bytes mean the same in every version, so that two sides of different ones can
-//! tell each other so.
+//! The first six bytes mean the same in every version, so that peers can report a mismatch.
 
 use crate::identity::Identity;
 use node::NodeId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The version of the conversation.
+/// The version of the wire protocol.
 pub const VERSION: u16 = 1;
 
 const MAGIC: &[u8; 4] = b"TRIB";
 
-/// The bytes of a first frame, at most.
+/// The maximum size of a handshake frame, in bytes.
 pub(crate) const MOST: usize = 1024;
 
-/// Who calls, and whom it means to reach.
+/// The dialer's identity and the node that it wants to reach.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Hello {
     pub(crate) from: Identity,
     pub(crate) to: NodeId,
 }
 
-/// Why a connection does not come about.
+/// The reason why a handshake is refused.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error, Serialize, Deserialize)]
 pub enum Refusal {
-    /// The other side's version.
+    /// The peer uses this other protocol version.
     #[error("it speaks version {0} of the wire protocol, expected {VERSION}")]
     Version(u16),
-    /// The first frame means nothing.
+    /// The handshake frame cannot be decoded.
     #[error("its first frame cannot be decoded: {0}")]
     Malformed(String),
-    /// Two clusters, or two scenarios.
+    /// The peers belong to different clusters or scenarios.
     #[error("it belongs to cluster {cluster:#x} of {scenario}")]
     Foreign {
-        /// The scenario of the side that refuses.
+        /// The scenario of the refusing side.
         scenario: String,
-        /// Its cluster.
+        /// The cluster of the refusing side.
         cluster: u64,
     },
-    /// The one who was called is another node.
+    /// The dialer reached this node instead of the one that it wanted.
     #[error("it is {0}")]
     Misdirected(NodeId),
-    /// The one who calls says it is a node that it cannot be.
+    /// The dialer claims the listener's own node ID.
     #[error("{0} does not call here")]
     Impostor(NodeId),
-    /// No more connections are taken.
+    /// The listener has reached its connection limit.
     #[error("it has {0} connections, and takes no more")]
     Busy(usize),
 }

@@ -1,25 +1,24 @@
 //! Frames over TCP.
 //!
-//! # Who calls whom
+//! # Connections
 //!
-//! A node calls every other node, and sends to it on that connection; what the other has to say
-//! comes on the connection that the other has made. So each direction of a link has a connection
-//! of its own, and can be cut, delayed or proxied alone. A client calls the nodes, and they answer
-//! it on its own connection. A second connection from one machine takes the place of the first,
-//! which was most likely dead without anybody's knowing.
+//! Each node dials every other node and uses that connection only for sending. So each direction of
+//! a link has its own connection, and can be cut, delayed or proxied separately. A client dials the
+//! nodes, and they reply on the same connection. A second connection from one machine replaces the
+//! first, which has most likely died unnoticed.
 //!
-//! # What is bounded, and what happens then
+//! # Limits and backpressure
 //!
-//! Everything of [`Limits`]. A node that is slow to handle frames is read from no faster: its
-//! inbox fills, then the system's buffers, then the outboxes of those who send to it. A full
-//! outbox loses its oldest frame: what has waited longest is worth least, and whoever needs an
-//! answer asks again. What waits for a connection that is down is sent when it is up.
+//! [`Limits`] lists all bounds. A slow node applies backpressure: its inbox fills, then the socket
+//! buffers, then the senders' outboxes. A full outbox drops its oldest frame, which is the least
+//! useful, and senders that need a reply retry. Frames queued for a connection that is down are
+//! sent once it is up.
 //!
-//! # What ends a connection
+//! # Disconnects
 //!
-//! Bytes that mean nothing, too long a frame, half a frame and then the end, and silence: each
-//! side says at least an empty frame now and then, so that a peer that has vanished without a
-//! word is found out. The side that had called calls again, after a pause that grows.
+//! A connection is closed on an undecodable, oversized or truncated frame, or after a period of
+//! silence. Each side sends empty keepalive frames, so a peer that has vanished is detected. The
+//! dialing side reconnects with exponential backoff.
 
 mod connection;
 mod hello;
@@ -44,33 +43,33 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// What a machine takes on.
+/// The resource limits and timeouts of a machine's connections.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// The longest frame, in bytes.
+    /// The maximum size of a frame, in bytes.
     pub frame: usize,
-    /// The most connections that others may have made to it.
+    /// The maximum number of inbound connections.
     pub connections: usize,
-    /// The most frames that wait to be handled.
+    /// The maximum number of received frames waiting to be handled.
     pub inbox: usize,
-    /// The most frames that wait to be sent to one machine.
+    /// The maximum number of frames queued for one peer.
     pub outbox: usize,
-    /// And the most bytes.
+    /// The maximum number of bytes queued for one peer.
     pub outbox_bytes: usize,
-    /// How long a connection may take to come about.
+    /// The timeout for connecting and completing the handshake.
     pub handshake: Duration,
-    /// How long a peer may say nothing, or take nothing.
+    /// The timeout for a peer that sends nothing or reads nothing.
     pub silence: Duration,
-    /// How long a machine that stops waits for what it has sent to leave.
+    /// How long shutdown waits for queued frames to be sent.
     pub close: Duration,
-    /// The pauses before it calls again.
+    /// The backoff between connection attempts.
     pub backoff: Backoff,
 }
 
 impl Default for Limits {
-    /// For a cluster of a few nodes and some hundred clients. At the very worst, when everything is
-    /// full of the longest frames, a machine holds the inbox, and for each connection a frame and
-    /// twice what an outbox holds: 1.8 GB.
+    /// Returns limits for a cluster of a few nodes and some hundred clients. In the worst case,
+    /// with all queues full of maximum-size frames, a machine holds the inbox plus, per connection,
+    /// one frame and twice an outbox: 1.8 GB.
     fn default() -> Self {
         Self {
             frame: 1 << 20,
@@ -86,17 +85,17 @@ impl Default for Limits {
     }
 }
 
-/// An address at which a machine cannot be called.
+/// An error from binding the listening socket.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on {address}: {source}")]
 pub struct BindError {
-    /// The address.
+    /// The address that could not be bound.
     pub address: SocketAddr,
-    /// What the system says: most often, that it is in use.
+    /// The underlying I/O error, usually that the address is in use.
     pub source: io::Error,
 }
 
-/// A machine's connections. They end when this value is dropped.
+/// A machine's TCP transport. Dropping it closes all connections.
 pub struct Tcp {
     shared: Arc<Shared>,
     inbox: mpsc::Receiver<(NodeId, Bytes)>,
@@ -106,12 +105,12 @@ pub struct Tcp {
 }
 
 impl Tcp {
-    /// The connections of a node: it can be called at `address`, where port 0 stands for any that
-    /// is free. The seed is for the jitter.
+    /// Creates a node's transport, listening on `address`. Port 0 selects any free port. `seed`
+    /// drives the backoff jitter.
     ///
     /// # Errors
     ///
-    /// When the address cannot be had: the port is in use, or not ours to take.
+    /// Fails if the address cannot be bound, because it is in use or not permitted.
     pub async fn listen(
         identity: Identity,
         address: SocketAddr,
@@ -127,7 +126,7 @@ impl Tcp {
         Ok(tcp)
     }
 
-    /// The connections of a client: nobody calls it.
+    /// Creates a client's transport, which accepts no connections.
     pub fn client(identity: Identity, limits: Limits, seed: u64) -> Self {
         let (sender, inbox) = mpsc::channel(limits.inbox.max(1));
         let stop = CancellationToken::new();
@@ -144,13 +143,13 @@ impl Tcp {
         Self { shared, inbox, called: BTreeMap::new(), address: None, _stop: stop.drop_guard() }
     }
 
-    /// Where it can be called, if it can.
+    /// Returns the listening address, or `None` for a client.
     pub fn address(&self) -> Option<SocketAddr> {
         self.address
     }
 
-    /// Calls a machine at an address (`host:port`) from now on, over and over where need be. What
-    /// was to be sent to it at another address is lost.
+    /// Dials the machine `to` at `address` (`host:port`), and reconnects whenever necessary. Frames
+    /// still queued for its previous address are dropped.
     pub fn call(&mut self, to: NodeId, address: impl Into<String>) {
         let stop = self.shared.stop.child_token();
         let called = Called { outbox: Arc::new(self.shared.outbox()), hang_up: Arc::default() };
@@ -161,7 +160,7 @@ impl Tcp {
         self.called.insert(to, (called, stop.drop_guard()));
     }
 
-    /// What has been counted so far.
+    /// Returns a snapshot of the counters.
     pub fn stats(&self) -> Stats {
         self.shared.stats.read()
     }

@@ -1,4 +1,4 @@
-//! Frames that wait for a connection: bounded, and the oldest go first when there are too many.
+//! A bounded queue of outgoing frames, which drops the oldest when it is full.
 
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -9,11 +9,11 @@ use tokio::sync::Notify;
 struct Queue {
     frames: VecDeque<Bytes>,
     bytes: usize,
-    /// Frames that are in nobody's hands: neither here nor being written.
+    /// Whether frames have been taken from the queue and are still being written.
     writing: bool,
 }
 
-/// What is to be sent to one machine.
+/// The frames queued for one peer.
 pub(crate) struct Outbox {
     queue: Mutex<Queue>,
     filled: Notify,
@@ -23,7 +23,7 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    /// At most so many frames, of so many bytes together.
+    /// Creates an outbox that holds at most `frames` frames and `bytes` bytes.
     pub(crate) fn new(frames: usize, bytes: usize) -> Self {
         Self {
             queue: Mutex::default(),
@@ -34,7 +34,7 @@ impl Outbox {
         }
     }
 
-    /// Adds a frame; says how many older ones had to go.
+    /// Queues a frame, and returns the number of frames dropped to stay within the limits.
     pub(crate) fn push(&self, frame: Bytes) -> u64 {
         let mut queue = self.lock();
         queue.bytes += frame.len();
@@ -50,8 +50,8 @@ impl Outbox {
         lost
     }
 
-    /// Waits for frames, and takes them all. Until [`written`](Self::written) they count as under
-    /// way. Cancel-safe.
+    /// Waits for frames and takes them all. They count as in flight until
+    /// [`written`](Self::written) is called. Cancel-safe.
     pub(crate) async fn take(&self, frames: &mut VecDeque<Bytes>) {
         loop {
             {
@@ -66,7 +66,7 @@ impl Outbox {
         }
     }
 
-    /// What was taken has been written, or is lost.
+    /// Marks the taken frames as written or lost.
     pub(crate) fn written(&self) {
         self.lock().writing = false;
         self.emptied.notify_waiters();

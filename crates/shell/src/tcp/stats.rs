@@ -2,24 +2,24 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What has happened to a machine's connections.
+/// The statistics of a machine's connections.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Stats {
-    /// Connections that came about, made by either side.
+    /// Connections established, inbound or outbound.
     pub connections: u64,
-    /// Connections that did not: refused by either side, or not answered.
+    /// Connection attempts that either side refused, or that timed out.
     pub refused: u64,
-    /// Connections whose place another one from the same machine has taken.
+    /// Connections replaced by a newer one from the same machine.
     pub replaced: u64,
     /// Connections that ended in the middle of a frame.
     pub half: u64,
-    /// Connections that ended at a frame that was too long.
+    /// Connections closed because of an oversized frame.
     pub oversized: u64,
-    /// Frames whose content meant nothing; their connections ended.
+    /// Invalid frames, each of which closed its connection.
     pub garbage: u64,
-    /// Connections that ended because the peer said, or took, nothing.
+    /// Connections closed because the peer stopped sending or reading.
     pub silent: u64,
-    /// Frames that were lost here: no connection, a full outbox, or too long.
+    /// Frames dropped locally: there was no connection, the outbox was full, or they were too long.
     pub lost: u64,
 }
 
