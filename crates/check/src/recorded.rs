@@ -21,6 +21,7 @@ mod any;
 mod counters;
 mod doubts;
 mod judges;
+mod kafka;
 mod linearized;
 mod locks;
 mod maelstrom;

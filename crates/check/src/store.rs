@@ -4,7 +4,7 @@
 
 use crate::{Against, Refused, flags, recorded};
 use std::fs::{self, File};
-use std::io::Read as _;
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 /// The files that hold a run's history, best first.
@@ -33,7 +33,7 @@ pub(crate) fn resolve(path: &str, against: &Against) -> Result<Input, Refused> {
     let mut input =
         Input { file: path.to_owned(), against: against.clone(), assumptions: Vec::new() };
     if path == "-" || !Path::new(path).is_dir() {
-        return Ok(input);
+        return Ok(with_final_polls(input));
     }
     let run = find_run(Path::new(path), 3, &mut input.assumptions)?.ok_or_else(|| {
         Refused::file(format!("{path}: no {} in this directory", HISTORIES.join(", ")))
@@ -62,7 +62,27 @@ pub(crate) fn resolve(path: &str, against: &Against) -> Result<Input, Refused> {
             }
         }
     }
-    Ok(input)
+    Ok(with_final_polls(input))
+}
+
+/// Replaces a kafka run's `history.edn` with its `history.txt`, if a successful poll has no result.
+/// Maelstrom writes the results of its final polls only to the latter.
+fn with_final_polls(mut input: Input) -> Input {
+    let edn = Path::new(&input.file);
+    let txt = edn.with_file_name("history.txt");
+    let lacks_result = |line: String| line.contains(":type :ok") && line.contains("[[:poll]]");
+    if input.against.checker.is_some_and(|checker| checker.name == "kafka")
+        && input.against.format.is_none()
+        && edn.ends_with("history.edn")
+        && txt.is_file()
+        && File::open(edn)
+            .is_ok_and(|edn| BufReader::new(edn).lines().map_while(Result::ok).any(lacks_result))
+    {
+        input.file = txt.to_string_lossy().into_owned();
+        let note = "history.txt is meant, because history.edn lacks the results of some polls";
+        input.assumptions.push(note.into());
+    }
+    input
 }
 
 /// Sets the flag for one of Maelstrom's workloads. Returns `false` for any other name.

@@ -427,6 +427,23 @@ const ROWS: &[Row] = &[
         (&["0 invoke read"], "line 1: :f \"read\": expected echo"),
     ),
     (
+        CHECKERS,
+        "kafka",
+        &[
+            "0 invoke send [[:send :k 4]]",
+            "0 ok send [[:send :k [0 4]]]",
+            "1 invoke poll [[:poll]]",
+            "1 ok poll [[:poll {:k [[0 4]]}]]",
+        ],
+        &[
+            "0 invoke send [[:send :k 4]]",
+            "0 ok send [[:send :k [0 4]]]",
+            "1 invoke poll [[:poll]]",
+            "1 ok poll [[:poll {:k [[1 4]]}]]",
+        ],
+        (&["0 invoke read"], "line 1: :f \"read\": expected send, poll"),
+    ),
+    (
         TXNS,
         "list-append",
         &[

@@ -155,6 +155,11 @@ pub static CHECKERS: &[Judge] = &[
         about: "echo: each response repeats its request",
         judge: maelstrom::echo,
     },
+    Judge {
+        name: "kafka",
+        about: "send, poll, assign: no message of a log is lost, duplicated or out of order",
+        judge: super::kafka::judge,
+    },
 ];
 
 /// The kinds of transactions for `--txn`. They are checked against [`Terms::level`].
