@@ -1,5 +1,5 @@
-//! A fuzzer's bytes as a log: what its lines tell of operations is the same whatever a shell, a
-//! terminal and other loggers put around them, and no line makes the reader panic.
+//! Reads arbitrary bytes as a Jepsen log. The reader must not panic, and other output between the
+//! lines must not change the operations.
 //!
 //! ```console
 //! $ cargo +nightly fuzz run --no-default-features history_log -- -max_total_time=60
@@ -10,10 +10,10 @@
 use history::recorded::{Format, Recorded, read};
 use libfuzzer_sys::{Corpus, fuzz_target};
 
-/// Longer texts say nothing that shorter ones do not.
-const MOST_BYTES: usize = 16 << 10;
+/// Longer inputs reach no more code.
+const MAX_BYTES: usize = 16 << 10;
 
-/// What stands around operations, and tells none.
+/// Lines of a log that are not operations.
 const NOISE: [&str; 4] = [
     "2026-07-30 12:00:00,545{GMT}\tWARN\t[jepsen worker 3] jepsen.core: Process 3 crashed",
     "java.net.SocketTimeoutException: Read timed out",
@@ -21,8 +21,8 @@ const NOISE: [&str; 4] = [
     "",
 ];
 
-/// What a text tells, with the lines that it has when `noise` lines stand before each.
-fn told(text: &str, noise: usize) -> Result<Vec<Recorded<'_>>, usize> {
+/// Parses a log with `noise` extra lines before each line, and restores the original line numbers.
+fn parse(text: &str, noise: usize) -> Result<Vec<Recorded<'_>>, usize> {
     let own = |line: usize| (line - 1) / (noise + 1) + 1;
     let lines = read(Format::JepsenLog, text).map(|line| match line {
         Ok(recorded) => Ok(Recorded { line: own(recorded.line), ..recorded }),
@@ -33,11 +33,11 @@ fn told(text: &str, noise: usize) -> Result<Vec<Recorded<'_>>, usize> {
 
 fuzz_target!(|bytes: &[u8]| -> Corpus {
     let Ok(text) = std::str::from_utf8(bytes) else { return Corpus::Reject };
-    if text.len() > MOST_BYTES {
+    if text.len() > MAX_BYTES {
         return Corpus::Reject;
     }
     let _sniffed = Format::sniff(text);
-    let plain = told(text, 0);
+    let plain = parse(text, 0);
     let last = text.lines().count();
     match &plain {
         Ok(recorded) => assert!(recorded.iter().all(|r| (1..=last).contains(&r.line))),
@@ -47,7 +47,7 @@ fuzz_target!(|bytes: &[u8]| -> Corpus {
         let noise = NOISE.map(|noise| noise.to_owned() + "\r\n").concat();
         text + &noise + line + "\r\n"
     });
-    let noisy = told(&noisy, NOISE.len());
+    let noisy = parse(&noisy, NOISE.len());
     match plain {
         Ok(recorded) if recorded.is_empty() => {}
         Ok(recorded) => assert_eq!(Ok(recorded), noisy, "{text:?}"),

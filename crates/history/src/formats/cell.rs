@@ -1,6 +1,6 @@
 //! Infers the value of a table's cell from its text.
 
-use super::number::number;
+use super::number::{number, unpadded};
 use super::operation::unexpected;
 use super::syntax::{Syntax, is_elided, literal};
 use super::values::only;
@@ -49,22 +49,33 @@ impl Cells {
         if text.is_empty() {
             return Ok(Value::Nil);
         }
-        let digits = text.strip_prefix('-').unwrap_or(text);
-        if let Some((whole, rest)) = digits.split_once(',')
-            && !whole.is_empty()
-            && whole.bytes().all(|byte| byte.is_ascii_digit())
-            && rest.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b',' | b'.'))
-        {
-            if whole.len() <= 3 && whole != "0" && rest.find([',', '.']).unwrap_or(rest.len()) == 3
-            {
-                return Err(unexpected(&text, "a number without a comma, which is ambiguous here"));
+        if text.starts_with(|c: char| c.is_ascii_digit() || c == '-') {
+            if self.may_be_grouped(text) {
+                return Err(unexpected(&text, "a number without a possible thousands separator"));
             }
-            if let Some(number) = number(&text.replace(',', ".")).filter(|_| self.decimal_comma) {
+            if self.decimal_comma
+                && text.contains(',')
+                && let Some(number) = number(&text.replace(',', "."))
+            {
                 self.assumptions.note("numbers have a decimal comma");
                 return Ok(number);
             }
         }
         Ok(self.scalar(text).unwrap_or_else(|| Value::Text(text.to_owned().into())))
+    }
+
+    /// Returns whether a text may be a number with a thousands separator, such as `1,500`.
+    fn may_be_grouped(&self, text: &str) -> bool {
+        let is_mark = |c: char| matches!(c, ',' | '.' | '\u{a0}' | '\u{202f}');
+        let text = text.trim_start_matches('-');
+        let mut groups = text.split(is_mark);
+        let head = groups.next().unwrap_or_default();
+        groups.next().is_some_and(|group| group.len() == 3)
+            && (1..=3).contains(&head.len())
+            && head != "0"
+            && text.chars().all(|c| c.is_ascii_digit() || is_mark(c))
+            && (!text[head.len()..].starts_with('.')
+                || self.decimal_comma && text.split('.').skip(1).all(|group| group.len() >= 3))
     }
 
     /// Parses a text that is not a string.
@@ -76,7 +87,7 @@ impl Cells {
         if text.starts_with(':') {
             return only(text, Syntax::Loose).ok().map(Value::into_owned);
         }
-        literal(text).or_else(|| super::number::unpadded(text))
+        literal(text).or_else(|| unpadded(text))
     }
 
     /// Gives the strings in a collection the value that they would have in a cell of their own.

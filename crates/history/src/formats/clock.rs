@@ -55,13 +55,19 @@ pub(crate) fn convert(
     let Some(mut reading) = best else { return furthest.map_or(Ok(Vec::new()), Err) };
     reading.drop_placeholders(assumptions);
     reading.check_midnight(stamps)?;
+    let has_points = |text: &str| text.find('.').is_some_and(|at| at <= 2);
+    if matches!(reading.notation, Notation::Date(_))
+        && stamps.iter().any(|stamp| stamp.value.word().is_some_and(has_points))
+    {
+        assumptions.note("in a date with points, the day comes first");
+    }
     Ok(reading.nanoseconds(assumptions))
 }
 
 /// Returns the conventions under which the times may have been written.
 fn conventions(stamps: &[Stamp<'_>], points_may_group: bool) -> Vec<Convention> {
     let texts = || stamps.iter().filter(|stamp| stamp.of_client).filter_map(|s| s.value.word());
-    let plain = Convention { decimal_comma: false, dates: DateOrder::DayFirst };
+    let plain = Convention { decimal_comma: false, dates: DateOrder::Dmy };
     let with_comma = Convention { decimal_comma: true, ..plain };
     let first = stamps.iter().find(|stamp| stamp.of_client);
     let mut readings = [plain, with_comma].into_iter().filter_map(|c| parse(&first?.value, c));
@@ -74,7 +80,7 @@ fn conventions(stamps: &[Stamp<'_>], points_may_group: bool) -> Vec<Convention> 
     if texts().all(starts_with_year) {
         return vec![plain];
     }
-    let orders = [DateOrder::DayFirst, DateOrder::MonthFirst, DateOrder::YearFirst];
+    let orders = [DateOrder::Dmy, DateOrder::Mdy, DateOrder::Ymd];
     orders.map(|dates| Convention { dates, ..plain }).into()
 }
 

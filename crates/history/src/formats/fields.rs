@@ -38,7 +38,7 @@ pub(crate) enum Role {
 
 const STANDARD_FIELDS: usize = Role::Index as usize + 1;
 
-/// The maximum number of notes about fields, so that a file with many names cannot flood the output.
+/// The maximum number of notes about fields, so that many names cannot flood the output.
 const MAX_NOTES: usize = 32;
 
 impl Role {
@@ -104,7 +104,8 @@ impl Role {
             "isfinal" => Self::Final,
             "date" | "day" => Self::Date,
             "ok" | "success" | "succeeded" => Self::Success,
-            "" | "exception" | "opindex" | "node" | "latency" | "unnamed0" => Self::Metadata,
+            "" | "exception" | "opindex" | "node" | "unnamed0" => Self::Metadata,
+            _ if timed(&|name| is_in("latency duration", name)) => Self::Metadata,
             _ if timed(&|name| is_in(TIMES, name)) => Self::Time,
             _ if has(PROCESSES, " id name no num number", name) => Self::Process,
             _ if bound(STARTS) => Self::Start,
@@ -160,7 +161,7 @@ impl<'a> Fields<'a> {
 
     /// Returns the first unused field of `role` that is not nil.
     pub(crate) fn other(&self, role: Role) -> Option<&Field<'a>> {
-        self.others.iter().find(|field| field.role == role && field.value != Value::Nil)
+        self.others.iter().find(|field| field.role == role && !field.value.is_nil())
     }
 }
 
@@ -216,12 +217,14 @@ impl Names {
     }
 
     /// Removes the field of `role`: the standard one unless it is nil, or else an alias.
+    #[inline]
     pub(crate) fn take<'a>(
         &mut self,
         fields: &mut Fields<'a>,
         role: Role,
     ) -> Result<Value<'a>, Problem> {
         match fields.take_standard(role) {
+            None if fields.others.is_empty() => Ok(Value::Nil),
             None | Some(Value::Nil) => {
                 Ok(self.take_alias(fields, role)?.map_or(Value::Nil, |field| field.value))
             }
@@ -238,8 +241,8 @@ impl Names {
         let mut found: Option<Field<'a>> = None;
         for field in fields.others.extract_if(.., |field| field.role == role) {
             match &found {
-                Some(first) if first.value != Value::Nil => {
-                    if field.value != Value::Nil && field.value != first.value {
+                Some(first) if !first.value.is_nil() => {
+                    if !field.value.is_nil() && field.value != first.value {
                         return Err(conflict(&first.name, &field.name));
                     }
                 }
@@ -247,7 +250,7 @@ impl Names {
             }
         }
         if let Some(Field { name, value, .. }) = &found
-            && *value != Value::Nil
+            && !value.is_nil()
             && is_new(&mut self.used, name)
         {
             self.assumptions.note(format!("`{}` {}", start_of(name), role.purpose()));

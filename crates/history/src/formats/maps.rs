@@ -1,5 +1,5 @@
-//! Operation maps in EDN or JSON, one after the other or in one list. In JSON, as elle-cli reads it,
-//! keywords are written as strings, and keys that look like integers are parsed as integers.
+//! Operation maps in EDN or JSON, one after the other or in one list. In JSON, as elle-cli reads
+//! it, keywords are written as strings, and keys that look like integers are parsed as integers.
 
 use super::operation::Source;
 use super::syntax::Syntax;

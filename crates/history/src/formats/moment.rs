@@ -50,12 +50,12 @@ pub(crate) struct Convention {
     pub(crate) dates: DateOrder,
 }
 
-/// The order of the parts of a date such as `03/04/26`.
+/// The order of day, month and year in a date such as `03/04/26`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DateOrder {
-    DayFirst,
-    MonthFirst,
-    YearFirst,
+    Dmy,
+    Mdy,
+    Ymd,
 }
 
 /// The kind of a time. Only times of the same kind can be compared.
@@ -234,11 +234,11 @@ fn day(text: &str, year: Option<&str>, order: DateOrder) -> Option<Date> {
         _ if !is_digits(a) => (c, a, b),
         // With a month's name or with points, the day comes first.
         _ if !is_digits(b) || text.contains('.') => (c, b, a),
-        DateOrder::DayFirst => (c, b, a),
-        DateOrder::MonthFirst => (c, a, b),
+        DateOrder::Dmy => (c, b, a),
+        DateOrder::Mdy => (c, a, b),
         // A year of two digits comes first only in the style of ISO 8601.
-        DateOrder::YearFirst if text.contains('-') && c.len() <= 2 => (a, b, c),
-        DateOrder::YearFirst => return None,
+        DateOrder::Ymd if text.contains('-') && c.len() <= 2 => (a, b, c),
+        DateOrder::Ymd => return None,
     };
     let year = match (year.len(), year.parse::<i16>().ok()?) {
         (4, year) => year,

@@ -9,8 +9,8 @@ const MOST_ZEROS: i64 = 64;
 
 /// Returns whether a word looks like a number: a digit after an optional sign.
 pub(crate) fn is_number(word: &str) -> bool {
-    word.trim_start_matches(['+', '-']).starts_with(|c: char| c.is_ascii_digit())
-        && !word.get(1..).is_some_and(|rest| rest.starts_with(['+', '-']))
+    matches!(word.as_bytes(), [b'0'..=b'9', ..] | [b'+' | b'-', b'0'..=b'9', ..])
+        && !matches!(word.as_bytes(), [_, b'+' | b'-', ..])
 }
 
 /// Parses an integer or a decimal with an optional exponent, or one of EDN's other forms: `12N`,
@@ -40,8 +40,8 @@ pub(crate) fn number<'a>(word: &str) -> Option<Value<'a>> {
     decimal(negative, digits.strip_suffix(['N', 'M']).unwrap_or(digits))
 }
 
-/// Like [`number`], for a word that may be a string. One with leading zeros, such as `007`, is not a
-/// number.
+/// Like [`number`], for a word that may be a string. One with leading zeros, such as `007`, is not
+/// a number.
 pub(crate) fn unpadded<'a>(word: &str) -> Option<Value<'a>> {
     if matches!(word.as_bytes(), [b'0', b'0'..=b'9', ..]) { None } else { number(word) }
 }

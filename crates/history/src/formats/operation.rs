@@ -62,7 +62,7 @@ pub(crate) fn entries<'a, S: Source<'a>>(
         let (line, map) = map?;
         let (mut entry, time) =
             reader.entry(line, map).map_err(|problem| Misread { line, problem })?;
-        if time == Value::Nil {
+        if time.is_nil() {
             return Ok(entry);
         }
         if let Times::Undecided = times {
@@ -93,7 +93,7 @@ fn survey<'a>(source: &impl Source<'a>, assumptions: &Assumptions) -> Result<Tim
             let (entry, value) = reader.entry(line, map).ok()?;
             Some(Stamp { line, value, of_client: entry.recorded.process.is_client() })
         });
-        stamps.filter(|stamp| stamp.value != Value::Nil)
+        stamps.filter(|stamp| !stamp.value.is_nil())
     };
     if stamps().all(|stamp| !stamp.of_client || clock::whole(&stamp.value).is_some()) {
         return Ok(Times::Whole);
@@ -110,7 +110,7 @@ struct Interpreter {
     processes: Processes,
     /// The name of the field that has the times.
     time_field: Option<String>,
-    /// Unknown fields that were seen beside a value, and so do not stand for it.
+    /// Unknown fields that were seen beside an argument or a result, and so do not stand for it.
     beside_values: BTreeSet<String>,
     has_invocations: bool,
     has_default_function: bool,
@@ -183,7 +183,7 @@ impl Interpreter {
             Value::Word(name) | Value::Text(name) => function(name),
             f => return Err(unexpected(&f, "an :f by its name")),
         };
-        let key = Some(self.names.take(fields, Role::Key)?).filter(|key| *key != Value::Nil);
+        let key = Some(self.names.take(fields, Role::Key)?).filter(|key| !key.is_nil());
         let time = self.time(kind, fields)?;
         let error = self.names.take(fields, Role::Error)?;
         let is_final = match self.names.take(fields, Role::Final)? {
@@ -193,7 +193,7 @@ impl Interpreter {
             }
         };
         let index = fields.take_standard(Role::Index).and_then(|index| index.int());
-        if time == Value::Nil && index.is_some() {
+        if time.is_nil() && index.is_some() {
             if index < self.last_index {
                 self.assumptions
                     .note("the lines give the order of events, although `index` differs");
@@ -206,7 +206,7 @@ impl Interpreter {
             let unknown = fields.other(Role::Unknown).map(|field| &*field.name);
             self.processes.pair_unnamed(&recorded, unknown)?;
         }
-        for field in fields.others.iter().filter(|field| field.value != Value::Nil) {
+        for field in fields.others.iter().filter(|field| !field.value.is_nil()) {
             self.names.ignore(&field.name);
         }
         let mut entry = Entry { recorded, error, is_final };
@@ -231,14 +231,14 @@ impl Interpreter {
             Some(time) => (Cow::Borrowed("time"), time),
         };
         let first = self.time_field.get_or_insert_with(|| name.to_string());
-        if !first.eq_ignore_ascii_case(&name) {
+        if *first != name && !first.eq_ignore_ascii_case(&name) {
             let found = format_args!("a time in `{name}` after times in `{first}`");
             return Err(unexpected(&found, "all times in one field"));
         }
         // Spreadsheets often have the date and the time of day in two columns.
         let Some(clock) = time.word().filter(|time| is_time_of_day(time)) else { return Ok(time) };
         Ok(match self.names.take_alias(fields, Role::Date)? {
-            Some(date) if date.value != Value::Nil => {
+            Some(date) if !date.value.is_nil() => {
                 let date = date.value.word().map_or_else(|| date.value.to_string(), str::to_owned);
                 Value::Text(format!("{date} {clock}").into())
             }
@@ -296,10 +296,9 @@ impl Interpreter {
                 value = self.names.take_alias(fields, own)?.map(|field| field.value).or(value);
             }
             // A result of `true` only confirms the success.
+            (Some(_), Some(other)) if kind == Kind::Ok && other.value == Value::Bool(true) => {}
             (Some(value), Some(other)) if other.value != *value => {
-                if kind != Kind::Ok || other.value != Value::Bool(true) {
-                    return Err(conflict("value", &other.name));
-                }
+                return Err(conflict("value", &other.name));
             }
             _ => {}
         }
@@ -314,7 +313,7 @@ impl Interpreter {
         let unknown = fields
             .others
             .iter()
-            .filter(|field| field.role == Role::Unknown && field.value != Value::Nil);
+            .filter(|field| field.role == Role::Unknown && !field.value.is_nil());
         for field in unknown {
             if self.beside_values.contains(&*field.name) {
                 continue;
@@ -324,7 +323,8 @@ impl Interpreter {
                     let found = format_args!("`{}` but no `value`", field.name);
                     return Err(unexpected(&found, "the argument or result in `value`"));
                 }
-                None | Some(Value::Nil) => {}
+                None => {}
+                Some(Value::Nil) if kind != Kind::Invoke => {}
                 Some(_) => drop(self.beside_values.insert(field.name.to_string())),
             }
         }
@@ -345,7 +345,7 @@ pub(crate) fn needs_value(kind: Kind, f: &str) -> bool {
     }
 }
 
-/// Removes the fields that repeat the outcome of a completion, and refuses those that contradict it.
+/// Removes the fields that repeat a completion's outcome, and refuses those that contradict it.
 fn check_outcome(kind: Kind, fields: &mut Fields<'_>) -> Result<(), Problem> {
     let mut contradiction = None;
     fields.others.retain(|field| {

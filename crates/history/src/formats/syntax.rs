@@ -1,6 +1,6 @@
 //! A parser for values in EDN, JSON and Python's notation, which borrows strings from the text.
-//! Unlike the available libraries, it keeps every digit of a number. Values that are too deep or too
-//! long are rejected before recursing.
+//! Unlike the available libraries, it keeps every digit of a number. Values that are too deep or
+//! too long are rejected before recursing.
 
 use super::escape::{code, unescaped};
 use super::number::{is_number, number, unpadded};
@@ -13,6 +13,17 @@ pub(crate) const MAX_DEPTH: usize = 64;
 
 /// The maximum length of a value, in bytes.
 pub(crate) const MAX_FORM: usize = 16 << 20;
+
+/// Whether each byte ends a token.
+const IS_DELIMITER: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut rest: &[u8] = b" \t\n\r\x0c,;\"{}[]()";
+    while let [byte, others @ ..] = rest {
+        table[*byte as usize] = true;
+        rest = others;
+    }
+    table
+};
 
 /// The syntax to parse.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -165,7 +176,8 @@ impl<'a> Reader<'a> {
 
     fn map(&mut self, depth: usize) -> Result<Value<'a>, Misread> {
         let json = self.syntax == Syntax::Json;
-        let mut map = Vec::new();
+        // An operation usually has five to eight fields.
+        let mut map = Vec::with_capacity(if depth == 0 { 8 } else { 0 });
         loop {
             self.skip(depth)?;
             match self.peek() {
@@ -354,11 +366,7 @@ impl<'a> Reader<'a> {
     #[inline]
     fn token_until(&self, stop: u8) -> &'a str {
         let rest = &self.text[self.at..];
-        let ends = |byte: u8| {
-            byte == stop
-                || byte.is_ascii_whitespace()
-                || matches!(byte, b',' | b';' | b'"' | b'{' | b'}' | b'[' | b']' | b'(' | b')')
-        };
+        let ends = |byte: u8| byte == stop || IS_DELIMITER[usize::from(byte)];
         &rest[..rest.bytes().position(ends).unwrap_or(rest.len())]
     }
 

@@ -8,7 +8,9 @@
 //! ```
 
 use super::cell::Cells;
+use super::clock;
 use super::fields::Role;
+use super::number::unpadded;
 use super::operation::{Source, needs_value, unexpected};
 use crate::recorded::{Assumptions, Kind, Misread, Problem};
 use crate::value::Value;
@@ -109,16 +111,19 @@ impl<'a> Table<'a> {
                 && (row.iter().zip(&self.columns)).all(|(a, b)| b.name == "?" || name(a) == b.name)
     }
 
+    /// Returns a row's first cell of `role`, without decoration.
+    fn cell<'r>(&self, row: &'r StringRecord, role: Role) -> &'r str {
+        let index = self.columns.iter().position(|column| column.role == role);
+        index.and_then(|index| row.get(index)).map_or("", name)
+    }
+
     /// Refuses a row that has extra cells, or that lacks a cell which may affect the verdict.
     fn check_length(&self, row: &StringRecord) -> Result<(), Problem> {
         if let Some(extra) = row.iter().skip(self.columns.len()).find(|c| !c.trim().is_empty()) {
             let found = format_args!("an extra cell, {extra}");
             return Err(unexpected(&found, "a cell per column, and quotes around separators"));
         }
-        let cell = |role| {
-            let index = self.columns.iter().position(|column| column.role == role);
-            index.and_then(|index| row.get(index)).map_or("", name)
-        };
+        let cell = |role| self.cell(row, role);
         let is_needed = |column: &&Column<'_>| match column.role {
             Role::Type | Role::Function | Role::Process | Role::Key | Role::Time => true,
             Role::Value | Role::Argument | Role::Result => Kind::spelled(cell(Role::Type))
@@ -140,6 +145,10 @@ impl<'a> Table<'a> {
     /// Converts a row to an operation map.
     fn map(&self, row: &StringRecord, cells: &Cells) -> Result<Value<'a>, Problem> {
         self.check_length(row)?;
+        let has_no_argument = || {
+            Kind::spelled(self.cell(row, Role::Type)) == Some(Kind::Invoke)
+                && !needs_value(Kind::Invoke, self.cell(row, Role::Function))
+        };
         let mut map = Vec::with_capacity(self.columns.len());
         for (column, cell) in self.columns.iter().zip(row) {
             let cell = cell.trim();
@@ -147,10 +156,12 @@ impl<'a> Table<'a> {
             let value = match column.role {
                 Role::Metadata => continue,
                 // Leave the field out, because another column may hold the value.
-                Role::Value if cell.is_empty() && column.standard => continue,
+                Role::Value if cell.is_empty() && column.standard && !has_no_argument() => continue,
                 Role::Value | Role::Argument | Role::Result | Role::Key => {
                     match cells.value(cell) {
-                        Err(_) if row.iter().any(|cell| name(cell) == "nemesis") => text(),
+                        Err(_) if self.cell(row, Role::Process).eq_ignore_ascii_case("nemesis") => {
+                            text()
+                        }
                         value => value?,
                     }
                 }
@@ -205,6 +216,22 @@ impl<'a> Source<'a> for Table<'a> {
                 );
             }
         })
+    }
+
+    fn has_whole_numbers(&self, name: &str) -> bool {
+        let is_time = |column: &Column<'_>| column.name.eq_ignore_ascii_case(name);
+        let Some(index) = self.columns.iter().position(is_time) else { return false };
+        let (mut rows, mut row) = (reader(self.body, self.separator), StringRecord::new());
+        let mut is_header = true;
+        while let Ok(true) = rows.read_record(&mut row) {
+            let cell = row.get(index).unwrap_or_default().trim();
+            let whole =
+                cell.is_empty() || unpadded(cell).is_some_and(|n| clock::whole(&n).is_some());
+            if !std::mem::take(&mut is_header) && (!whole || cell.contains('.')) {
+                return false;
+            }
+        }
+        true
     }
 
     fn may_group_with_points(&self) -> bool {

@@ -57,6 +57,11 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Returns whether the value is nil.
+    pub(crate) fn is_nil(&self) -> bool {
+        matches!(self, Self::Nil)
+    }
+
     /// Returns the elements of a list.
     pub fn list(&self) -> Option<&[Self]> {
         if let Self::List(list) = self { Some(list) } else { None }

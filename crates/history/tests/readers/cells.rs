@@ -47,8 +47,16 @@ fn cells_that_cannot_be_parsed_are_refused() {
     for cell in ["[1, 2", "[a b, c]", "[np.int64(3)]", "[1 2 ... 9]"] {
         assert_refused(&table(cell), 2, "expected");
     }
-    assert_refused(&table("1,000"), 2, "without a comma");
+    assert_refused(&table("1,000"), 2, "thousands separator");
+    assert_refused("process;type;f;value\n0;ok;read;1.000", 2, "thousands separator");
     assert_noted("process;type;f;value\n0;ok;read;1,5", "decimal comma");
+}
+
+#[test]
+fn another_column_is_metadata_only_if_invocations_have_it_too() {
+    let text = |first| format!("process,type,f,value,x\n0,invoke,read,,{first}\n0,ok,read,,2");
+    assert_noted(&text("2"), "`x` does not affect the verdict");
+    assert_refused(&text(""), 3, "`x` but no `value`");
 }
 
 #[test]
