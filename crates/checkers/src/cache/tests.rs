@@ -1,4 +1,4 @@
-//! Golden reads through a cache, accepted and rejected, and random ones.
+//! Golden and randomized tests of the cache checker.
 
 use super::Cache;
 use crate::{Judged, Verdict};

@@ -1,4 +1,4 @@
-//! Golden orders of events, accepted and rejected.
+//! Golden tests of the clock checker.
 
 use super::Clock;
 use crate::{Judged, Verdict};
@@ -22,9 +22,9 @@ fn feed(clock: &mut Clock<char, u32>, fact: Fact) -> Judged {
 fn orders_of_events() {
     let cases: &[(&[Fact], &str)] = &[
         (&[Happened('a', 1), Received('b', 1, 2), Happened('a', 3), Happened('b', 4)], "HOLDS"),
-        // Events that do not know of each other may have any order.
+        // Concurrent events may have any order.
         (&[Happened('b', 9), Happened('a', 1), Received('b', 1, 10)], "HOLDS"),
-        // A message that comes twice, and late.
+        // A message that is duplicated and delayed.
         (&[Happened('a', 1), Received('b', 1, 2), Happened('a', 5), Received('b', 1, 3)], "HOLDS"),
         (&[Happened('a', 1)], "UNKNOWN   clock: no message has been received"),
         (

@@ -1,4 +1,4 @@
-//! Golden runs of atomic commitment, accepted and rejected, and random ones with one fact changed.
+//! Golden tests of the commit checker, and random runs with one event corrupted.
 
 use super::{Commit, Outcome, Parties, Told};
 use crate::{Judged, Verdict};
@@ -205,7 +205,7 @@ fn rejected() {
     }
 }
 
-/// A right run: transaction t carries out operation t at parties 1 to n, where one may vote No.
+/// A correct run: transaction t executes operation t at parties 1 to n, where one may vote No.
 fn right(runs: &[(usize, Option<usize>)]) -> Vec<Fact> {
     let mut facts = Vec::new();
     for (t, (parties, no)) in (0..).zip(runs) {

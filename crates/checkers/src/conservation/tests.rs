@@ -1,4 +1,4 @@
-//! Golden ledgers, reservations, banks and counters, accepted and rejected, and random ones.
+//! Golden and randomized tests of ledgers, reservations, banks and counters.
 
 use super::{Bank, BankOp, BankRet, Ledger, Reservations, counter};
 use crate::models::{Counter, CounterOp, CounterRet};

@@ -1,4 +1,4 @@
-//! Golden ends of replicas, accepted and rejected, and random ones.
+//! Golden and randomized tests of the convergence checker.
 
 use super::Convergence;
 use crate::{Judged, Verdict};

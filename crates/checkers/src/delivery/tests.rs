@@ -1,4 +1,4 @@
-//! Golden deliveries and sets, accepted and rejected, and random ones.
+//! Golden and randomized tests of the delivery and set checkers.
 
 use super::{Delivery, Set, SetOp, SetRet};
 use crate::{Judged, Verdict};

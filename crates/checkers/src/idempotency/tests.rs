@@ -1,4 +1,4 @@
-//! Golden uses of keys, accepted and rejected, and random ones.
+//! Golden and randomized tests of the idempotency checker.
 
 use super::{Answer, Idempotency};
 use crate::{Judged, Verdict};

@@ -1,4 +1,4 @@
-//! Golden waits, accepted and rejected, and random ones.
+//! Golden and randomized tests of the progress checker.
 
 use super::Progress;
 use crate::{Judged, Verdict};
@@ -34,7 +34,7 @@ fn judge(facts: &[Fact]) -> Verdict {
 fn waits() {
     let cases: &[(&[Fact], &str)] = &[
         (&[Due(1, 5), Due(2, 6), Done(2, 2), Done(1, 5)], "HOLDS"),
-        // A wait that nobody named; one that begins again.
+        // A wait that was never started, and one that starts again.
         (&[Done(2, 90), Due(1, 5), Done(1, 3), Due(1, 9), Done(1, 9)], "HOLDS"),
         (&[], "UNKNOWN   progress: nothing was waited for"),
         (&[Due(1, 200)], "UNKNOWN   progress: the run ended at 100s, and 1 has until 200s"),

@@ -1,4 +1,4 @@
-//! Held against `BTreeMap` and `BTreeSet`, which they stand for.
+//! Differential tests against `BTreeMap` and `BTreeSet`.
 
 use super::{Map, Set};
 use crate::Dice;

@@ -1,10 +1,10 @@
-//! What the bench does with effects, crashes and messages.
+//! Tests of how `Machine` and `Cluster` handle effects, crashes and messages.
 
 use super::{Cluster, Machine, sent};
 use crate::{Answer, Cx, Effect, EffectKind, Node, NodeId, RequestId};
 use std::time::Duration;
 
-/// Writes down what it is asked and told, and passes on what it is asked.
+/// A node that logs requests and messages, and forwards requests.
 struct Scribe(Vec<u32>);
 
 const REQUEST: RequestId = RequestId { client: NodeId(9), call: 0 };

@@ -1,4 +1,4 @@
-//! Golden ends of replicas with siblings, accepted and rejected, and random ones.
+//! Golden and randomized tests of convergence with siblings.
 
 use super::Siblings;
 use crate::{Judged, Verdict};
@@ -32,7 +32,7 @@ fn replicas() {
     let two = [Written('a', ""), Written('b', "")];
     let cases: &[(&[Fact], &str)] = &[
         (&[Written('a', ""), Stored(1, "a"), Acknowledged('a'), Stored(2, "a")], "HOLDS"),
-        // Writers that do not know each other: both stay, until one has read both.
+        // Concurrent writes: both stay until a writer has read both.
         (
             &[
                 two[0].clone(),
@@ -49,7 +49,7 @@ fn replicas() {
             ],
             "HOLDS",
         ),
-        // What was replaced by what was replaced need not be seen.
+        // A transitively superseded version need not be seen.
         (
             &[
                 Written('a', ""),
