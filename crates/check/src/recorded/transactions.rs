@@ -122,10 +122,7 @@ fn check<Op>(
         return opinion;
     }
     let coverage = analysis.coverage();
-    let verdict = by_lines(told, |cite| match criterion {
-        Criterion::Guarantee(guarantee) => analysis.guarantees_citing(guarantee, cite),
-        _ => analysis.satisfies(criterion),
-    });
+    let verdict = by_lines(told, |cite| analysis.satisfies_citing(criterion, cite));
     let method = format!("isolation: an order of {} transactions", coverage.transactions);
     Opinion { verdict, method, constrained: coverage.constraining as usize, ..opinion }
 }
