@@ -1,4 +1,4 @@
-//! Finds the history of a run in a Jepsen or Maelstrom store, and the check that its workload needs.
+//! Finds the history of a run in a Jepsen or Maelstrom store, and the check for its workload.
 //!
 //! A store has one directory per run, `store/NAME/TIME`, and links to the newest called `latest`.
 
