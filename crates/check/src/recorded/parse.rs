@@ -153,13 +153,15 @@ impl Results {
     }
 }
 
+type Built<Op> = (Told<Of<Op>, <Op as Recording>::Ret>, Results);
+
 /// Builds a history from lines that need no normalising. With `keyed`, values are `[key value]`.
 fn build<'a, Op: Recording>(
     lines: &mut dyn Iterator<Item = Result<Recorded<'a>, Misread>>,
     keyed: bool,
     asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
-) -> Result<(Told<Of<Op>, Op::Ret>, Results), Misread> {
+) -> Result<Built<Op>, Misread> {
     let mut results = Results::default();
     // Each process's latest argument, which its completion should repeat.
     let arguments: RefCell<FxHashMap<Process<'a>, Scalar>> = RefCell::default();
