@@ -1,20 +1,20 @@
 //! Checks transactions against isolation levels.
 //!
-//! A history of transactions on lists ([`list_append`]) or registers ([`rw_register`]) becomes a
-//! graph of dependencies: who overwrote whom (ww), who read from whom (wr), who missed whose write
-//! (rw), the order of processes and that of time. A cycle is a [`Phenomenon`], and every [`Level`]
-//! forbids some of them. This is the method of Adya's thesis as Elle has it (Kingsbury and Alvaro,
-//! VLDB 2020).
+//! A history of transactions on lists ([`list_append`]) or registers ([`rw_register`]) is turned
+//! into a dependency graph. Its edges are write-write (ww), write-read (wr) and read-write (rw)
+//! dependencies, process order and real-time order. A cycle is a [`Phenomenon`], and every
+//! [`Level`] forbids some of them. This is the method of Adya's thesis, as implemented by Elle
+//! (Kingsbury and Alvaro, VLDB 2020).
 //!
-//! A level *holds* if there is an order of the versions with which nothing forbidden is seen, and
-//! then a [`Certificate`] says which; it is *violated* if there is none; and *unknown* if the
-//! reads put nothing to the test, or the search for an order ended at its bound.
+//! A level *holds* if some version order shows no forbidden phenomenon, and a [`Certificate`] then
+//! gives that order. It is *violated* if there is no such order. It is *unknown* if the reads
+//! constrain nothing, or if the search for an order reached its limit.
 //!
-//! [`Guarantee`] names weaker promises, such as causal consistency, of which only an order of the
-//! transactions is asked. [`lookup`] accepts these names and all of Elle's.
+//! [`Guarantee`] covers weaker models, such as causal consistency, which require only an order of
+//! the transactions. [`lookup`] accepts these names and all of Elle's.
 //!
-//! A transaction of unknown outcome took effect if somebody saw what it wrote. If nobody did, it
-//! makes no difference.
+//! A transaction with an unknown outcome counts as committed if one of its writes was read.
+//! Otherwise it is ignored.
 //!
 //! ```
 //! use checkers::isolation::{Level, ListHistory, ListOp, list_append};

@@ -1,9 +1,10 @@
-//! Linearizability: whether every operation can have taken effect at one moment between its
-//! invocation and its completion, so that the answers are those of a sequential [`Model`].
+//! Linearizability: every operation appears to take effect atomically between its invocation and
+//! its completion, with the results of a sequential [`Model`].
 //!
-//! The history is cut into one part per object, and each part is judged by the cheapest method that
-//! can ([`judge`]), the hard ones by turns ([`turns`]). An operation of unknown outcome may have
-//! taken effect at any time after its invocation, or never; one that failed did not.
+//! The history is split into one part per object. Each part is checked by the cheapest method that
+//! can decide it ([`judge`]), and the hard parts take turns ([`turns`]). An operation with an
+//! unknown outcome may take effect at any time after its invocation, or never; a failed one has no
+//! effect.
 
 mod configs;
 mod explain;
@@ -38,27 +39,28 @@ use numbered::Numbered;
 use part::{Part, Span};
 use std::fmt::Debug;
 
-/// The most model steps that [`linearizable`] takes. Storing a dead end counts as [`DEAD_END`]
+/// The base budget of model steps for [`linearizable`]. Storing a dead end counts as [`DEAD_END`]
 /// steps. The limit is about half a second, or a few seconds if many operations have unknown
 /// outcomes, because each step is then compared with more stored states.
 pub const STEPS: u64 = 10_000_000;
 
-/// How many steps a dead end counts as, for remembering and looking it up.
+/// The cost in steps of storing a dead end and looking it up.
 pub const DEAD_END: u64 = 16;
 
-/// How many steps more for every operation, so that a long and easy history is judged to its end.
+/// The extra budget per operation, so that a long but easy history is checked to its end.
 const STEPS_PER_OPERATION: u64 = 256;
 
 /// Checks a history against a model. [`check`] does the same with options.
 ///
-/// `Holds` if an order exists, `Violated` if none does: then the message names the first operation
-/// to complete with an answer that no order explains. `Unknown` if neither was found within
-/// [`STEPS`]: the search is exponential in how many operations overlap.
+/// Returns `Holds` if a linearization exists. Returns `Violated` if none does, with a message that
+/// names the first operation to complete with a result that no order explains. Returns `Unknown` if
+/// the budget of [`STEPS`] runs out: the search is exponential in the number of concurrent
+/// operations.
 pub fn linearizable<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> Verdict {
     linearizable_within(steps(history), model, history)
 }
 
-/// Like [`linearizable`], with your own limit instead of [`STEPS`].
+/// Like [`linearizable`], but with a budget of `steps` instead of [`STEPS`].
 pub fn linearizable_within<M: Model>(
     steps: u64,
     model: &M,
@@ -113,7 +115,7 @@ fn steps<Op, Ret>(history: &History<Op, Ret>) -> u64 {
     STEPS + STEPS_PER_OPERATION * (history.events.len() as u64 / 2)
 }
 
-/// What was asked or answered in a line.
+/// Formats the operation or the result of the event at index `line`.
 fn words<Op: Debug, Ret: Debug>(history: &History<Op, Ret>, line: u32) -> String {
     match &history.events[line as usize].what {
         What::Invoke(op) => format!("{op:?}"),
@@ -122,7 +124,7 @@ fn words<Op: Debug, Ret: Debug>(history: &History<Op, Ret>, line: u32) -> String
     }
 }
 
-/// One part per object.
+/// Groups the spans into one part per object.
 fn parts<'a, M: Model>(
     model: &'a M,
     history: &'a History<M::Op, M::Ret>,
@@ -132,8 +134,8 @@ fn parts<'a, M: Model>(
     spans.chunk_by(|(a, _), (b, _)| a == b).map(move |spans| Part { model, events, spans })
 }
 
-/// What a part's findings mean, where `steps` is what all parts together may take. Of those that
-/// are violated one is handed out, so that no other has to be explained.
+/// Converts a part's outcome to a verdict. `steps` is the budget of the whole check. At most one
+/// violated part reaches this function, so only one is explained.
 fn told<M: Model>(
     part: &Part<'_, M>,
     outcome: Outcome,

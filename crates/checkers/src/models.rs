@@ -1,19 +1,19 @@
 //! Ready-made models to check a history against.
 //!
-//! A protocol has operations and answers of its own. Either its scenario implements
-//! [`Model`](crate::Model) over them, in about fifteen lines, or it cuts the history of the object
-//! out of the run's with [`History::project`](history::History::project) and takes one of these.
+//! A protocol has its own operation and result types. Its scenario can either implement
+//! [`Model`](crate::Model) for them, in about fifteen lines, or extract an object's history with
+//! [`History::project`](history::History::project) and use one of these models.
 //!
 //! Recorded histories use the same words with different meanings. The code that reads a history
 //! translates them, so one model serves all:
 //!
-//! | what was recorded | what it is here |
+//! | recorded as | represented as |
 //! |---|---|
 //! | a value that may be absent (etcd's `read nil`) | `Register(None)`, of `Option`s |
-//! | a read that does not say what it saw (Knossos' `read nil`) | an operation of unknown outcome |
+//! | a read without a recorded result (Knossos' `read nil`) | an operation of unknown outcome |
 //! | a compare-and-set that failed because it found another value | ok, [`RegisterRet::Refused`] |
-//! | a compare-and-set that failed and tells nothing | fail |
-//! | a lock that does not know its owners | [`UnownedMutex`] |
+//! | a compare-and-set that failed without revealing anything | fail |
+//! | a lock that does not track its owner | [`UnownedMutex`] |
 //! | a pop that found nothing | ok, [`StackRet::Empty`] |
 
 mod chain;

@@ -1,8 +1,8 @@
-//! Procedures that judge the histories of one object in polynomial time, each for a class of
-//! histories that it knows; [`Model::decide`](crate::Model::decide) hands them what it has.
+//! Polynomial-time decision procedures for special classes of single-object histories. The models
+//! call them from [`Model::decide`](crate::Model::decide).
 //!
-//! They are pure functions over spans and the numbers of values. Each answers with an order, with
-//! a small conflict, or with nothing where it does not apply: then a search judges.
+//! They are pure functions of spans and interned values. Each returns an order, a small conflict,
+//! or `None` if it does not apply, in which case a search decides.
 
 pub(crate) mod blocks;
 pub(crate) mod count;
@@ -25,19 +25,19 @@ use crate::{Conflict, Decision};
 use history::{Operation, Outcome};
 use std::hash::{Hash, Hasher};
 
-/// While its outcome is unknown, an operation may take effect at any later time.
+/// The completion time of an operation with an unknown outcome, which may take effect at any time.
 pub(crate) const OPEN: u32 = u32::MAX;
 
 /// After every event, and before [`OPEN`].
 pub(crate) const FAR: u32 = u32::MAX - 1;
 
-/// No operation, no value.
+/// A missing operation or value.
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// When an operation can take effect: after event `invoked` and before event `completed`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Span {
-    /// Which operation it is.
+    /// The operation's index.
     pub place: u32,
     pub invoked: u32,
     /// [`OPEN`] while the outcome is unknown.
@@ -45,7 +45,7 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// Of the operation at this place; `None` if the history is too long for 32 bits.
+    /// Returns the span of the operation at index `place`, or `None` if an index exceeds 32 bits.
     pub fn of<Op, Ret>(place: usize, operation: &Operation<'_, Op, Ret>) -> Option<Self> {
         let completed = match operation.outcome {
             Outcome::Ok(_) => u32::try_from(operation.completed).ok().filter(|&at| at < FAR)?,
@@ -56,7 +56,7 @@ impl Span {
     }
 }
 
-/// The answer of an operation, if there is one.
+/// Returns the result of an operation, if it has one.
 pub(crate) fn answer<'a, Op, Ret>(operation: &Operation<'a, Op, Ret>) -> Option<&'a Ret> {
     match operation.outcome {
         Outcome::Ok(ret) => Some(ret),
@@ -64,7 +64,7 @@ pub(crate) fn answer<'a, Op, Ret>(operation: &Operation<'a, Op, Ret>) -> Option<
     }
 }
 
-/// A conflict between the operations at these places.
+/// Builds a conflict between the operations at these indices.
 pub(crate) fn conflict(places: impl IntoIterator<Item = u32>, reason: String) -> Decision {
     let mut operations: Vec<u32> = places.into_iter().filter(|&place| place != NONE).collect();
     operations.sort_unstable();
@@ -72,13 +72,13 @@ pub(crate) fn conflict(places: impl IntoIterator<Item = u32>, reason: String) ->
     Decision::Conflict(Conflict { operations, reason })
 }
 
-/// Numbers for values, in the order in which they are first met.
+/// An interner that numbers values in order of first appearance.
 ///
-/// The values of a history are mostly numbers that grow, and met again soon: here these stand side
-/// by side, in memory that is still near. Any others are as well off as in another table.
+/// A history's values are mostly increasing integers that recur soon. This table keeps them in
+/// adjacent slots, for cache locality. Other values fare as in any hash table.
 pub(crate) struct Values<'a, V> {
     values: Vec<&'a V>,
-    /// Half of a value's hash and its number, or [`FREE`]. At most half of them are taken.
+    /// Half of a value's hash with its number, or [`FREE`]. The load factor is at most one half.
     slots: Vec<u64>,
 }
 
@@ -142,12 +142,12 @@ fn hash(value: &impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// The slot of a hash: anywhere, but next to those that differ in the last bits alone.
+/// Returns a hash's home slot. Hashes that differ only in their low bits get adjacent slots.
 fn home(hash: u64) -> usize {
     ((hash >> 4).wrapping_mul(ODD) >> 32 << 4 | hash & 15) as usize
 }
 
-/// Hashes so that numbers that follow each other have hashes that do.
+/// A hasher that maps consecutive integers to consecutive hashes.
 struct Near(u64);
 
 impl Hasher for Near {
@@ -175,7 +175,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     proptest! {
-        /// As a map has it, whether values follow each other or share all bits but a few.
+        /// The interner agrees with a map, for consecutive values and for ones that differ in few
+        /// bits.
         #[test]
         fn values_are_numbered_as_they_are_met(
             values in prop::collection::vec((0..400_u64, 0..40_u32), 0..400),

@@ -1,4 +1,4 @@
-//! A history held against isolation levels.
+//! Checks a history against isolation levels.
 
 mod bracket;
 mod search;
@@ -18,11 +18,11 @@ use serde::{Deserialize, Serialize};
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
 
-/// A history whose dependencies are known, ready to be held against any [`Level`].
+/// The dependency graph of a history, which can be checked against any [`Level`].
 pub struct Analysis<'h, K, V> {
     table: Table<'h, K, V>,
     facts: Facts,
-    /// For each group of writes whose order is open, the order that was recorded.
+    /// The recorded order of each group of writes whose order the reads leave open.
     recorded: Vec<Vec<usize>>,
     steps: u64,
     searches: Searches,
@@ -31,63 +31,63 @@ pub struct Analysis<'h, K, V> {
 /// In a history of more transactions, a guarantee is first tried through a stronger level.
 const LONG: u32 = 1_000;
 
-/// What a history is to a level.
+/// The result of checking a history against one level.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Judgement {
-    /// It is of that level, and this proves it.
+    /// The level holds, and the certificate proves it.
     Holds(Certificate),
-    /// What was recorded does not decide it, and why.
+    /// The history does not decide the level, for the given reason.
     Unknown(String),
-    /// It is not, and this proves it: at least one witness, the worst phenomenon first.
+    /// The level is violated. There is at least one witness, and the worst phenomenon comes first.
     Violated(Vec<Witness>),
 }
 
-/// Proof that a level holds, which can be replayed. Transactions are named by the number of their
-/// operation; those of unknown outcome that are not named never took effect.
+/// A replayable proof that a level holds. Transactions are identified by operation ID. A
+/// transaction with an unknown outcome that is not listed never took effect.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Certificate {
-    /// The transactions one after the other.
+    /// A serial order of the transactions.
     Serial(Vec<u32>),
-    /// Every transaction's start, where it reads, and commit, where it writes.
+    /// An order of every transaction's start, at which it reads, and commit, at which it writes.
     Snapshots(Vec<(u32, Moment)>),
-    /// For levels that demand no more than that certain cycles and reads are absent.
+    /// No order is needed, because the level only forbids certain cycles and reads.
     Absence,
 }
 
-/// A moment of a transaction under snapshot isolation.
+/// An event of a transaction under snapshot isolation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Moment {
-    /// It takes its snapshot.
+    /// The transaction takes its snapshot.
     Start,
-    /// Its writes become visible.
+    /// The transaction's writes become visible.
     Commit,
 }
 
-/// How a history stands to all levels.
+/// A summary of a history's verdicts for all levels.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Standing {
-    /// The strongest levels that hold; all that they imply hold too.
+    /// The strongest levels that hold. Every level that they imply holds too.
     pub holds: Vec<Level>,
-    /// The weakest levels that are violated; all that imply them are too.
+    /// The weakest levels that are violated. Every level that implies one is violated too.
     pub violated: Vec<Level>,
-    /// Levels of which it is not known.
+    /// The levels whose verdict is unknown.
     pub unknown: Vec<Level>,
 }
 
-/// How much a history's reads say.
+/// Statistics on how well a history's reads test isolation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Coverage {
-    /// Transactions that took effect.
+    /// The number of transactions that took effect.
     pub transactions: u32,
-    /// Reads of committed transactions.
+    /// The number of reads in committed transactions.
     pub reads: u32,
-    /// Those among them that could have shown another transaction's write.
+    /// The number of those reads that could have observed another transaction's write.
     pub constraining: u32,
-    /// Reads of a value that was written more than once, so that nobody can say whose it was.
+    /// The number of reads whose writer is ambiguous, because the value was written more than once.
     pub ambiguous: u32,
 }
 
-/// Analyses transactions on lists, the values of each of which differ.
+/// Analyses a list-append history. The values appended to each list must be distinct.
 pub fn list_append<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     history: &ListHistory<K, V>,
 ) -> Analysis<'_, K, V> {
@@ -96,7 +96,7 @@ pub fn list_append<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     Analysis { table, facts, recorded: Vec::new(), steps: STEPS, searches: Searches::default() }
 }
 
-/// Analyses transactions on registers, the values written to each of which differ.
+/// Analyses a read-write register history. The values written to each register must be distinct.
 pub fn rw_register<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     history: &RwHistory<K, V>,
 ) -> Analysis<'_, K, V> {
@@ -108,8 +108,8 @@ pub fn rw_register<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
 impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
     /// Tries this order of each key's values first, where the reads leave the order open.
     ///
-    /// It is a hint, and not believed: a level holds only if a certificate for it is found, and is
-    /// violated only if no order at all makes it hold. Values that nobody wrote are passed over.
+    /// The order is only a hint: a level still holds only if a certificate is found, and is
+    /// violated only if no order at all satisfies it. Values that were never written are ignored.
     #[must_use]
     pub fn with_recorded_orders<'a>(
         mut self,
@@ -139,7 +139,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         self
     }
 
-    /// Bounds the search for an order of the writes; the default is a second or two.
+    /// Limits the steps of the search for a version order. The default takes a second or two.
     #[must_use]
     pub fn within(mut self, steps: u64) -> Self {
         self.steps = steps;
@@ -147,7 +147,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         self
     }
 
-    /// How much the reads say.
+    /// Returns statistics on how well the reads test isolation.
     pub fn coverage(&self) -> Coverage {
         Coverage {
             transactions: self.facts.took_effect.iter().filter(|took| **took).count() as u32,
@@ -157,7 +157,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         }
     }
 
-    /// The verdict on one level; its message explains the worst witness.
+    /// Checks the history against one level. A violation's message explains the worst witness.
     pub fn check(&self, level: Level) -> Verdict {
         self.check_citing(level, &by_call)
     }
@@ -181,12 +181,12 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         Verdict::Violated(Anomaly::new("isolation", witness.phenomenon.to_string(), message))
     }
 
-    /// The verdict on a guarantee that is weaker than snapshot isolation.
+    /// Checks the history against a guarantee, which is weaker than snapshot isolation.
     pub fn guarantees(&self, guarantee: Guarantee) -> Verdict {
         self.guarantees_citing(guarantee, &by_call)
     }
 
-    /// Like [`guarantees`](Self::guarantees), with your own way to name transactions.
+    /// Like [`guarantees`](Self::guarantees), but names transactions with `cite`.
     pub fn guarantees_citing(&self, guarantee: Guarantee, cite: Cite<'_>) -> Verdict {
         // The direct check takes time proportional to the number of processes, and each timeout
         // adds one.
@@ -209,7 +209,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         }
     }
 
-    /// Holds the history against one level.
+    /// Checks the history against one level, and returns a certificate or witnesses.
     pub fn judge(&self, level: Level) -> Judgement {
         let shape = self.shape(level);
         let kinds = kinds(level);
@@ -236,7 +236,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         }
     }
 
-    /// Holds the history against all levels.
+    /// Checks the history against all levels.
     pub fn standing(&self) -> Standing {
         let mut judged: Vec<(Level, Option<bool>)> = Vec::new();
         let mut levels: Vec<Level> = Level::all().collect();
@@ -303,9 +303,9 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         cycles.into_iter().map(witness).collect()
     }
 
-    /// Whether the level can fail for the order of the writes alone. Under read committed, writes
-    /// and the reads of them can always be put in one order if they make no cycle without it; and
-    /// where one transaction runs after the other, writes that nobody read stand in any order.
+    /// Whether the choice of version order can decide the level. Under read committed, an acyclic
+    /// graph can always be extended with a version order. In a serial execution, writes that were
+    /// never read can go in any order.
     fn needs_search(&self, level: Level) -> bool {
         let groups = &self.facts.groups;
         match level.isolation {
@@ -342,7 +342,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         self.facts.flaws.iter().any(|flaw| flaw.phenomenon == Phenomenon::Internal)
     }
 
-    /// Why a level that seems to hold may yet not.
+    /// Returns a reason why a level that seems to hold must be reported as unknown.
     fn doubt(&self, level: Level) -> Option<String> {
         let Facts { reads, constraining, ambiguous, misfits, .. } = self.facts;
         if !self.table.txns.iter().any(|txn| txn.fate == Fate::Committed) {

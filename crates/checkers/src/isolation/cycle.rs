@@ -1,4 +1,4 @@
-//! The shortest cycle of each phenomenon.
+//! Finds the shortest cycle of each phenomenon.
 
 use super::facts::{Edge, Kind};
 use super::graph::{Graph, Shape};
@@ -9,14 +9,14 @@ use super::{Isolation, Level, Order, Phenomenon};
 #[derive(Clone, Debug)]
 pub(super) struct Cycle {
     pub(super) phenomenon: Phenomenon,
-    /// Between transactions; what went through helpers is one edge.
+    /// The edges between transactions. A path through helpers counts as one edge.
     pub(super) edges: Vec<Edge>,
 }
 
-/// How many nodes the search for one phenomenon may visit, beside the first that it finds.
+/// The number of node visits after which the search for one phenomenon returns its best cycle.
 const VISITS: usize = 2_000_000;
 
-/// A cycle of dependencies, by its anti-dependencies.
+/// The classes of dependency cycles, by their anti-dependencies.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shapes {
     Writes,
@@ -33,7 +33,7 @@ const WW: u8 = Kind::Ww as u8;
 const WR: u8 = Kind::Wr as u8;
 const RW: u8 = Kind::Rw as u8;
 
-/// The kinds of edges of which a level forbids cycles.
+/// Returns the mask of the edge kinds whose cycles `level` forbids.
 pub(super) fn kinds(level: Level) -> u8 {
     let data = match level.isolation {
         Isolation::ReadUncommitted => WW,
@@ -45,7 +45,7 @@ pub(super) fn kinds(level: Level) -> u8 {
     data | order_kinds(level.order)
 }
 
-/// The kinds of an order's edges.
+/// Returns the mask of the edge kinds that `order` adds.
 fn order_kinds(order: Order) -> u8 {
     match order {
         Order::Any => 0,
@@ -63,7 +63,7 @@ impl Shapes {
         }
     }
 
-    /// The kind of edge that such a cycle has at least one of.
+    /// Returns the kind of edge that every such cycle contains.
     fn first(self) -> u8 {
         match self {
             Self::Writes => WW,
@@ -83,16 +83,16 @@ impl Shapes {
     }
 }
 
-/// What is known of a path that began with the cycle's first edge.
+/// The properties of a path that starts with the cycle's first edge.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Seen {
-    /// An edge of the order that the cycle is named after.
+    /// Whether it has an edge of the order that the cycle is named after.
     order: bool,
-    /// A second anti-dependency.
+    /// Whether it has a second anti-dependency.
     second: bool,
-    /// The last edge was an anti-dependency.
+    /// Whether its last edge is an anti-dependency.
     last: bool,
-    /// Two adjacent ones.
+    /// Whether it has two adjacent anti-dependencies.
     adjacent: bool,
 }
 
@@ -122,8 +122,8 @@ impl Seen {
         allowed.then_some(seen)
     }
 
-    /// Whether a path back to the start makes the cycle. The first edge of cycles with
-    /// anti-dependencies is one.
+    /// Whether a path back to the start forms a cycle of the wanted class. A cycle with
+    /// anti-dependencies always starts with one.
     fn closes(self, order: Order, shapes: Shapes) -> bool {
         let shape = match shapes {
             Shapes::Writes | Shapes::Reads | Shapes::Single => true,
@@ -134,8 +134,8 @@ impl Seen {
     }
 }
 
-/// The shortest cycle of each phenomenon that `level` rules out, as far as they are found in
-/// bounded time; at least one if there is any.
+/// Returns the shortest cycle of each phenomenon that `level` forbids, as far as a bounded search
+/// finds them. Returns at least one cycle if any exists.
 pub(super) fn shortest(
     level_shape: Shape,
     level: Level,
@@ -164,7 +164,7 @@ pub(super) fn shortest(
     found
 }
 
-/// Any cycle that `level` forbids: a walk in a component must come back to where it was.
+/// Finds any cycle that `level` forbids, by walking within a component until a node repeats.
 fn any(shape: Shape, level: Level, known: &[Edge], more: &[Edge]) -> Option<Cycle> {
     let graph = Graph::new(shape, kinds(level), known, more);
     let component = graph.components().into_iter().next()?;
@@ -185,7 +185,7 @@ fn any(shape: Shape, level: Level, known: &[Edge], more: &[Edge]) -> Option<Cycl
         Some(edge) => *edge,
         None => more[*number as usize - known.len()],
     };
-    // What leads from a start to its commit has no number.
+    // The edge from a transaction's start to its commit has no index.
     let path = path[met[node as usize]?..].iter().filter(|number| **number != NONE);
     let mut edges: Vec<Edge> = path.map(edge).collect();
     let first = edges.iter().position(|edge| edge.from < shape.txns)?;
@@ -215,7 +215,7 @@ fn classify(edges: &[Edge]) -> Phenomenon {
     shapes.phenomenon(order)
 }
 
-/// Two readers that see two writers in different orders have a name of their own.
+/// Names a cycle. Two readers that see two writers in different orders are a long fork.
 fn named(shapes: Shapes, order: Order, edges: &[Edge]) -> Phenomenon {
     let kinds: Vec<Kind> = edges.iter().map(|edge| edge.kind).collect();
     if shapes == Shapes::Nonadjacent && kinds[..] == [Kind::Rw, Kind::Wr, Kind::Rw, Kind::Wr] {
@@ -233,7 +233,7 @@ struct Search<'a> {
     order: Order,
 }
 
-/// A visited node: how it was reached, and from which other visit.
+/// A visited node, with the edge and the visit through which it was reached.
 struct Visit {
     node: u32,
     seen: Seen,
@@ -289,7 +289,7 @@ impl Search<'_> {
         best
     }
 
-    /// The shortest way back to where the first edge began, if shorter than `limit` in all.
+    /// Finds the shortest path back to `start`, if the whole cycle is shorter than `limit`.
     fn back(
         &self,
         (start, next, edge): (u32, u32, u32),
@@ -357,7 +357,7 @@ impl Search<'_> {
     }
 }
 
-/// A path in which the halves of each edge through helpers are put together.
+/// Merges the segments of each edge that passes through helpers.
 pub(super) fn without_helpers(shape: Shape, path: impl Iterator<Item = Edge>) -> Vec<Edge> {
     let mut edges: Vec<Edge> = Vec::new();
     for edge in path {
@@ -376,7 +376,7 @@ pub(super) fn without_helpers(shape: Shape, path: impl Iterator<Item = Edge>) ->
 mod tests {
     use super::*;
 
-    /// What the bounded search finds and what any walk finds are cycles of one level.
+    /// The bounded search and the fallback walk agree on the cycles of a level.
     #[test]
     fn a_walk_finds_a_cycle_and_names_it() {
         let edge = |from, to, kind| Edge { from, to, before: NONE, after: NONE, kind };

@@ -1,5 +1,5 @@
-//! What a history says of the order of its transactions: dependencies that are certain, version
-//! orders that are not, and flaws that need no order to be seen.
+//! The facts inferred from a history: certain dependencies, open version orders, and anomalies that
+//! are independent of any order.
 
 use super::Phenomenon;
 use super::table::{Fate, NONE, Table};
@@ -27,27 +27,27 @@ impl Kind {
     }
 }
 
-/// A dependency between nodes. The first nodes are the transactions; those behind them are helpers
-/// that many transactions share, so that a hundred that come before a hundred others need two
-/// hundred edges. An edge out of a helper is the second half of one into it.
+/// A dependency between graph nodes. The transactions are numbered first, then the helpers. A
+/// helper is shared by many transactions, so that ordering a hundred before a hundred others takes
+/// two hundred edges. An edge out of a helper continues an edge into it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edge {
     pub(super) from: u32,
     pub(super) to: u32,
-    /// The version that comes before, as the number of its write; [`NONE`] for the initial one.
+    /// The earlier version, as the index of its write, or [`NONE`] for the initial version.
     pub(super) before: u32,
-    /// The version that comes after; [`NONE`] where there is none.
+    /// The later version, or [`NONE`] if there is none.
     pub(super) after: u32,
     pub(super) kind: Kind,
 }
 
-/// Writers of one key of whose versions the order is not known.
+/// The writers of one key whose version order is unknown.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Group {
     pub(super) writers: Vec<Writer>,
 }
 
-/// The final write of a transaction to a key, and who read it.
+/// A transaction's final write to a key, and its readers.
 #[derive(Clone, Debug)]
 pub(super) struct Writer {
     pub(super) txn: u32,
@@ -55,7 +55,7 @@ pub(super) struct Writer {
     pub(super) readers: Vec<u32>,
 }
 
-/// Something wrong that is no cycle. In its message `T1` is the first of its transactions.
+/// An anomaly that is not a cycle. In its message, `T1` is the first of `txns`.
 #[derive(Clone, Debug)]
 pub(super) struct Flaw {
     pub(super) phenomenon: Phenomenon,
@@ -80,12 +80,12 @@ pub(super) struct Facts {
     pub(super) constraining: u32,
     /// Reads of a value that several transactions wrote.
     pub(super) ambiguous: u32,
-    /// Reads of lists that fit no order with the longest one.
+    /// Reads of lists that are not a prefix of the longest read.
     pub(super) misfits: u32,
 }
 
 impl Facts {
-    /// Those of committed transactions alone; of unknown ones it is not yet known.
+    /// Starts with only the committed transactions marked as having taken effect.
     pub(super) fn new<K, V>(table: &Table<'_, K, V>) -> Self {
         let took_effect = table.txns.iter().map(|txn| txn.fate == Fate::Committed).collect();
         Self { took_effect, ..Self::default() }
@@ -95,9 +95,9 @@ impl Facts {
         self.took_effect.len() as u32
     }
 
-    /// Somebody saw what `txn` wrote: if its outcome is unknown, it did take effect.
+    /// Records that a write of `txn` was read. If its outcome is unknown, it therefore took effect.
     pub(super) fn seen<K, V>(&mut self, table: &Table<'_, K, V>, txn: u32) {
-        // Of most it is known, without a look at the table.
+        // Most are already marked, which saves the table lookup.
         let took_effect = &mut self.took_effect[txn as usize];
         *took_effect = *took_effect || table.txns[txn as usize].fate == Fate::Unknown;
     }
@@ -114,7 +114,7 @@ impl Facts {
         }
     }
 
-    /// An edge between two transactions, unless they are the same.
+    /// Adds an edge between two transactions, unless they are the same.
     pub(super) fn edge(&mut self, kind: Kind, from: u32, to: u32, before: u32, after: u32) {
         if from != to {
             self.edges.push(Edge { from, to, before, after, kind });
@@ -126,9 +126,9 @@ impl Facts {
         self.txns() + self.helpers - 1
     }
 
-    /// Every one of `readers` read the version `before`, which comes before all of `writers`. Pairs
-    /// are a transaction and its write. No reader is its own successor: one that writes too comes
-    /// before all others, and if there are two of them, before one another.
+    /// Adds anti-dependencies from the `readers` of the version `before` to all later `writers`,
+    /// given as (transaction, write) pairs. A reader that is also a writer precedes only the other
+    /// writers; two such readers each precede the other.
     pub(super) fn before_all(&mut self, readers: &[u32], before: u32, writers: &[(u32, u32)]) {
         if let [(txn, write)] = *writers {
             for &reader in readers {
@@ -159,7 +159,7 @@ impl Facts {
                 self.edge(Kind::Rw, reader, txn, before, write);
             }
         }
-        // Each of them rules the other out, so the first two say it all.
+        // Any two of them already form a cycle, so the first two suffice.
         if let [a, b, ..] = both[..] {
             for (a, b) in [(a, b), (b, a)] {
                 if let Some(&(txn, write)) = write_of(b) {
@@ -169,8 +169,8 @@ impl Facts {
         }
     }
 
-    /// The order of each process and that of time, the latter through one helper for every moment
-    /// at which something had completed since the last invocation.
+    /// Adds process-order and real-time edges. The latter go through one helper for each invocation
+    /// that follows a new completion.
     pub(super) fn order<K: Eq + Hash, V: Eq + Hash>(&mut self, table: &Table<'_, K, V>) {
         let mut at = vec![NONE; table.events];
         for (number, txn) in table.txns.iter().enumerate() {

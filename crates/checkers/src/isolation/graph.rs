@@ -6,14 +6,14 @@ use super::table::NONE;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Which nodes a graph of transactions has.
+/// The node layout of a transaction graph.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape {
     pub(super) txns: u32,
     pub(super) helpers: u32,
-    /// Whether a transaction has a node for its start and one for its commit. Then a cycle is one
-    /// of snapshot isolation's: a read takes place at the start and a write at the commit, so two
-    /// adjacent anti-dependencies do not follow on one another.
+    /// Whether each transaction has separate start and commit nodes, for snapshot isolation. Reads
+    /// happen at the start and writes at the commit, so two adjacent anti-dependencies do not form
+    /// a path.
     pub(super) split: bool,
 }
 
@@ -38,8 +38,8 @@ impl Shape {
         (node < self.txns).then_some(node).or_else(|| node.checked_sub(behind))
     }
 
-    /// Between which nodes an edge runs. An anti-dependency leaves the start and reaches the
-    /// commit, everything else leaves the commit and reaches the start.
+    /// Returns an edge's source and target nodes. An anti-dependency runs from a start to a commit,
+    /// and every other edge from a commit to a start.
     pub(super) fn ends(self, edge: &Edge) -> (u32, u32) {
         let (out, into) = (edge.from, edge.to);
         if !self.split {
@@ -52,7 +52,7 @@ impl Shape {
     }
 }
 
-/// Rows of successors, and the edge that leads to each.
+/// Adjacency rows, with the index of the edge to each successor.
 pub(super) struct Graph {
     rows: Vec<u32>,
     targets: Vec<u32>,
@@ -60,7 +60,7 @@ pub(super) struct Graph {
 }
 
 impl Graph {
-    /// The graph of the edges whose kind is in `kinds`; those of `more` are numbered on.
+    /// Builds the graph of the edges whose kind is in `kinds`. `more` is numbered after `known`.
     pub(super) fn new(shape: Shape, kinds: u8, known: &[Edge], more: &[Edge]) -> Self {
         let all = || known.iter().chain(more).filter(|edge| edge.kind.bit() & kinds != 0);
         let mut rows = vec![0; shape.nodes() as usize + 1];
@@ -130,12 +130,12 @@ impl Graph {
         self.rows[node as usize] as usize..self.rows[node as usize + 1] as usize
     }
 
-    /// The nodes that `node` comes directly before.
+    /// Returns the successors of `node`.
     pub(super) fn next(&self, node: u32) -> &[u32] {
         &self.targets[self.row(node)]
     }
 
-    /// The same, each with the number of its edge; [`NONE`] from a start to its commit.
+    /// Returns the successors with their edge indices, or [`NONE`] from a start to its commit.
     pub(super) fn out(&self, node: u32) -> impl Iterator<Item = (u32, u32)> + '_ {
         self.row(node).map(|at| (self.targets[at], self.edges[at]))
     }
@@ -148,7 +148,7 @@ impl Graph {
         degrees
     }
 
-    /// All nodes, each after those that come before it; `None` if there is a cycle.
+    /// Returns a topological order, or `None` if there is a cycle.
     pub(super) fn order(&self) -> Option<Vec<u32>> {
         let mut degrees = self.indegrees();
         let mut order: Vec<u32> =
@@ -167,7 +167,7 @@ impl Graph {
         (done as u32 == self.nodes()).then_some(order)
     }
 
-    /// The same, and of the nodes that could come next always the one with the smallest rank.
+    /// Returns the topological order that always picks the ready node with the smallest rank.
     pub(super) fn order_by(&self, rank: impl Fn(u32) -> u64) -> Option<Vec<u32>> {
         let mut degrees = self.indegrees();
         let ready = (0..self.nodes()).filter(|node| degrees[*node as usize] == 0);

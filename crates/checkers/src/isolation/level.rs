@@ -1,40 +1,40 @@
-//! Isolation levels, and which of them promises more than which.
+//! Isolation levels and the implications between them.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// How much of the other transactions a transaction may notice.
+/// The degree to which transactions are isolated from each other.
 ///
-/// Adya's levels (PL-1, PL-2, PL-2.99, PL-3), and snapshot isolation as Cerone and Gotsman
-/// characterise it: a cycle of dependencies is allowed only where two anti-dependencies are
-/// adjacent. Histories here have no predicates, so repeatable read and serializable forbid the
-/// same cycles.
+/// These are Adya's levels (PL-1, PL-2, PL-2.99, PL-3), and snapshot isolation as Cerone and
+/// Gotsman characterise it: a dependency cycle is allowed only if it has two adjacent
+/// anti-dependencies. Histories here have no predicate reads, so repeatable read and serializable
+/// forbid the same cycles.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Isolation {
-    /// Writes are not interleaved (PL-1).
+    /// The writes of different transactions are not interleaved (PL-1).
     ReadUncommitted,
-    /// Only committed, final versions are read, and information does not flow in circles (PL-2).
+    /// Only committed, final versions are read, and there is no circular information flow (PL-2).
     ReadCommitted,
-    /// What was read stays as it was (PL-2.99).
+    /// Data that a transaction has read does not change under it (PL-2.99).
     RepeatableRead,
-    /// Reads come from one snapshot; of two transactions that overlap and write the same, one
-    /// aborts.
+    /// Reads come from one snapshot, and at most one of two concurrent transactions that write the
+    /// same key commits.
     SnapshotIsolation,
-    /// As if one ran after the other (PL-3).
+    /// The history is equivalent to a serial execution (PL-3).
     Serializable,
 }
 
-/// Which order, beside that of the data, the transactions must respect.
+/// The order that transactions must respect in addition to their data dependencies.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Order {
-    /// None.
+    /// No additional order.
     Any,
-    /// That of each process.
+    /// Each process's own order.
     Session,
-    /// That of time: a transaction comes after all that had completed when it was invoked.
+    /// Real-time order: a transaction follows all those that completed before it was invoked.
     RealTime,
 }
 
@@ -42,14 +42,14 @@ pub enum Order {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Level {
-    /// What is kept apart.
+    /// The degree of isolation.
     pub isolation: Isolation,
-    /// Which order is kept.
+    /// The additional order to respect.
     pub order: Order,
 }
 
 impl Isolation {
-    /// All of them, weaker ones first.
+    /// All isolation degrees, weakest first.
     pub const ALL: [Self; 5] = [
         Self::ReadUncommitted,
         Self::ReadCommitted,
@@ -58,8 +58,8 @@ impl Isolation {
         Self::Serializable,
     ];
 
-    /// Whether this promises all that `other` does. Repeatable read and snapshot isolation do not
-    /// compare (Adya, Liskov and O'Neil, ICDE 2000).
+    /// Returns `true` if this is at least as strong as `other`. Repeatable read and snapshot
+    /// isolation are incomparable (Adya, Liskov and O'Neil, ICDE 2000).
     pub fn implies(self, other: Self) -> bool {
         match (self, other) {
             (Self::SnapshotIsolation, Self::RepeatableRead) => false,
@@ -79,15 +79,15 @@ impl Isolation {
 }
 
 impl Order {
-    /// All of them, weaker ones first.
+    /// All orders, weakest first.
     pub const ALL: [Self; 3] = [Self::Any, Self::Session, Self::RealTime];
 }
 
 impl Level {
-    /// As if one transaction ran after the other, in the order of time: what most people expect.
+    /// Strict serializability: a serial order that respects real time, as most people expect.
     pub const STRICT_SERIALIZABLE: Self =
         Self { isolation: Isolation::Serializable, order: Order::RealTime };
-    /// As if one transaction ran after the other.
+    /// Serializability: some serial order explains the history.
     pub const SERIALIZABLE: Self = Self { isolation: Isolation::Serializable, order: Order::Any };
     /// Snapshot isolation.
     pub const SNAPSHOT_ISOLATION: Self =
@@ -102,14 +102,14 @@ impl Level {
     pub const READ_UNCOMMITTED: Self =
         Self { isolation: Isolation::ReadUncommitted, order: Order::Any };
 
-    /// Every level, each before those that promise more.
+    /// Iterates over all levels, each before those that are stronger.
     pub fn all() -> impl Iterator<Item = Self> {
         Isolation::ALL
             .into_iter()
             .flat_map(|isolation| Order::ALL.map(|order| Self { isolation, order }))
     }
 
-    /// Whether this promises all that `other` does.
+    /// Returns `true` if this level is at least as strong as `other`.
     pub fn implies(self, other: Self) -> bool {
         self.isolation.implies(other.isolation) && self.order >= other.order
     }
@@ -127,7 +127,7 @@ impl fmt::Display for Level {
     }
 }
 
-/// No level has this name.
+/// The error for a name that is not an isolation level.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnknownLevel(pub String);
 
@@ -143,7 +143,7 @@ impl std::error::Error for UnknownLevel {}
 impl FromStr for Level {
     type Err = UnknownLevel;
 
-    /// A level by its name.
+    /// Parses a level's name.
     fn from_str(name: &str) -> Result<Self, UnknownLevel> {
         Self::all()
             .find(|level| level.to_string() == name)

@@ -1,4 +1,4 @@
-//! What reads of lists say: the longest read of a list is the order of its versions.
+//! Infers dependencies from list reads. The longest read of a list gives its version order.
 
 use super::facts::{Facts, Group, Kind, Writer};
 use super::table::{Fate, NONE, Table, Write};
@@ -15,11 +15,11 @@ struct Versions<'h, V> {
     reader: u32,
     /// The writes whose transactions took effect, in order.
     chain: Vec<u32>,
-    /// For each length of a prefix, how many of the chain stand in it; empty if all do.
+    /// For each prefix length, the number of its elements that are in `chain`. Empty if all are.
     visible: Vec<u32>,
     /// The first element whose transaction aborted, and how many elements come before it.
     aborted: Option<(u32, usize)>,
-    /// Who read all of the chain.
+    /// The transactions that read the whole chain.
     tail: Vec<u32>,
 }
 
@@ -42,13 +42,13 @@ impl<V> Versions<'_, V> {
     }
 }
 
-/// What a transaction has done to a key so far; stale if of an earlier transaction.
+/// A transaction's accesses to a key so far. The entry is stale if `txn` is an earlier transaction.
 #[derive(Clone, Copy)]
 struct Own {
     txn: u32,
     /// Its latest append, or [`NONE`].
     append: u32,
-    /// Its last read before it appended, by its length.
+    /// The length of its last read before it appended.
     read: Option<u32>,
 }
 
@@ -151,7 +151,7 @@ fn arrange<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     }
 }
 
-/// A transaction's appends to one list stand in it in the order in which they were made.
+/// Checks that a transaction's appends to a list appear in the order in which it made them.
 fn out_of_order<K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     table: &Table<'_, K, V>,
     reader: u32,
@@ -175,7 +175,7 @@ fn out_of_order<K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     }
 }
 
-/// Goes through the reads of committed transactions in order.
+/// Processes the reads of committed transactions in order.
 fn read<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     versions: &mut [Versions<'_, V>],
@@ -267,7 +267,7 @@ fn external<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     }
 }
 
-/// Whether so much of the longest read has an element in it that was aborted.
+/// Reports G1a if the first `len` elements of the longest read include an aborted append.
 fn aborted<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     key: u32,
@@ -286,7 +286,7 @@ fn aborted<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     }
 }
 
-/// Whether a read after own appends ends with the latest of them, and has the others in order.
+/// Checks that a read ends with the transaction's latest append and has its earlier ones in order.
 fn own_appends<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     key: u32,
@@ -314,7 +314,7 @@ fn own_appends<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     complete
 }
 
-/// A read that is no prefix of the longest one.
+/// Reports a read that is not a prefix of the longest one.
 fn misfit<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'h, K, V>,
     key: u32,
@@ -362,8 +362,8 @@ fn duplicate<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     });
 }
 
-/// Two transactions that read the same version of a key and then wrote to it; triples are a key,
-/// a version and a transaction.
+/// Reports transactions that read the same version of a key and then wrote to it. `updates` holds
+/// (key, version, transaction) triples.
 pub(super) fn lost_updates<K: Debug, V>(
     table: &Table<'_, K, V>,
     mut updates: Vec<(u32, u32, u32)>,
@@ -385,7 +385,7 @@ pub(super) fn lost_updates<K: Debug, V>(
     }
 }
 
-/// Appends that nobody saw come after all that somebody did, in an order that is not known.
+/// Orders the unobserved appends after all observed ones. Their mutual order is left open.
 fn unobserved<K: Eq + Hash, V: Eq + Hash>(
     table: &Table<'_, K, V>,
     versions: &[Versions<'_, V>],

@@ -1,4 +1,4 @@
-//! Long fork among recorded reads alone: two readers that saw two writes in different orders.
+//! Detects long forks from reads alone: two readers that saw two writes in different orders.
 
 use super::txn::{RwHistory, RwOp};
 use crate::{Cite, Verdict, by_call};
@@ -6,19 +6,20 @@ use history::Outcome;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// What one transaction read: each key, and whether it had been written.
+/// The keys that one transaction read, each with whether it had been written.
 type Reading<'h, K> = BTreeMap<&'h K, bool>;
 
-/// Judges transactions on registers each of which is written at most once, by their reads alone: of
-/// two transactions that read the same keys, one must have seen all that the other saw. The writes
-/// may be absent from the history, as in Jepsen's long-fork test.
+/// Checks for long forks among transactions on write-once registers.
 ///
-/// `Unknown` if no two transactions read the same two keys, or a key had two values.
+/// Of two transactions that read the same keys, one must have seen every write that the other saw.
+/// The writes may be absent from the history, as in Jepsen's long-fork test.
+///
+/// Returns `Unknown` if no two transactions read the same two keys, or if a key had two values.
 pub fn long_fork<K: Ord + Debug, V: Ord + Debug>(history: &RwHistory<K, V>) -> Verdict {
     long_fork_citing(history, &by_call)
 }
 
-/// Like [`long_fork()`], with your own way to name operations.
+/// Like [`long_fork()`], but names operations with `cite`.
 pub fn long_fork_citing<K: Ord + Debug, V: Ord + Debug>(
     history: &RwHistory<K, V>,
     cite: Cite<'_>,
@@ -53,7 +54,7 @@ pub fn long_fork_citing<K: Ord + Debug, V: Ord + Debug>(
     }
     let mut compared = false;
     for readings in groups.values_mut() {
-        // Of those in one line each sees at least what the one before it does.
+        // Without a fork, each reading in this order includes the previous one.
         readings.sort_by_key(|(id, reading)| (reading.values().filter(|seen| **seen).count(), *id));
         for pair in readings.windows(2) {
             compared = true;

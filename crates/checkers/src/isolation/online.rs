@@ -1,4 +1,4 @@
-//! Strict serializability while a run goes on.
+//! Checks strict serializability during a run.
 
 use super::Level;
 use super::analysis::{Analysis, list_append, rw_register};
@@ -8,14 +8,14 @@ use history::{Event, History, What};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// A micro-operation of either kind.
+/// A micro-operation on lists or on registers.
 pub trait Transactional: Sized {
-    /// The key of an object.
+    /// The type of keys.
     type Key: Eq + Hash + Debug;
-    /// A value of an object.
+    /// The type of values.
     type Value: Eq + Hash + Debug;
 
-    /// [`list_append`] or [`rw_register`].
+    /// Analyses a history with [`list_append`] or [`rw_register`].
     fn analyse(history: &History<Vec<Self>, Vec<Self>>) -> Analysis<'_, Self::Key, Self::Value>;
 }
 
@@ -35,35 +35,34 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Transactional for RwOp<K, V> {
     }
 }
 
-/// Judges strict serializability event by event, and says at which event it was lost.
+/// An incremental strict serializability checker, which reports the first violating event.
 ///
-/// What has been violated stays violated, for nothing that happens later comes before it; so the
-/// history so far is judged anew after a completion, and after a violation the first event that
-/// shows one is found by halving. Every completion is judged up to [`EVERY`] of them, then each
-/// time that the history has grown by a part in [`EVERY`]: in all that costs about [`EVERY`] times
-/// what one judgement at the end does.
+/// A violation is permanent, because later events cannot precede it. So the checker rechecks the
+/// whole history after a completion, and bisects to find the first event that shows a violation. It
+/// checks after each of the first [`EVERY`] completions, and then whenever the history has grown by
+/// one part in [`EVERY`]. In total that costs about [`EVERY`] times as much as one check at the
+/// end.
 #[derive(Debug)]
 pub struct Online<M> {
     history: History<Vec<M>, Vec<M>>,
-    /// Completions so far, and at the last judgement.
+    /// The number of completions so far. `judged` is that number at the last check.
     completed: usize,
     judged: usize,
-    /// How many events were not yet violated.
+    /// The length of the longest prefix that is known to have no violation.
     good: usize,
     stop: Option<Stop>,
 }
 
-/// A run may stop: what comes later cannot repair it.
+/// A violation that no later event can repair, so the run may stop.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Stop {
-    /// The first event, by its place among those that were fed, with which the history was not
-    /// strict-serializable.
+    /// The index of the first event with which the history was not strict-serializable.
     pub event: usize,
-    /// Why.
+    /// The violation.
     pub anomaly: Anomaly,
 }
 
-/// How often [`Online`] judges: see there.
+/// The parameter that sets how often [`Online`] rechecks the history.
 pub const EVERY: usize = 16;
 
 impl<M> Default for Online<M> {
@@ -73,7 +72,7 @@ impl<M> Default for Online<M> {
 }
 
 impl<M: Transactional> Online<M> {
-    /// Takes the next event, and answers with the violation once one is known.
+    /// Adds the next event, and returns the violation once one is known.
     pub fn feed(&mut self, event: Event<Vec<M>, Vec<M>>) -> Option<&Stop> {
         let completes = matches!(event.what, What::Ok(_) | What::Fail(_));
         self.history.events.push(event);
@@ -84,7 +83,7 @@ impl<M: Transactional> Online<M> {
         self.stop.as_ref()
     }
 
-    /// The verdict on all that was fed: that of one judgement of the whole.
+    /// Returns the verdict of checking the whole history, and the first violation, if any.
     pub fn finish(mut self) -> (Verdict, Option<Stop>) {
         let verdict = M::analyse(&self.history).check(Level::STRICT_SERIALIZABLE);
         if self.stop.is_none() && verdict.is_violated() {
@@ -99,7 +98,7 @@ impl<M: Transactional> Online<M> {
             self.good = self.history.events.len();
             return;
         }
-        // The first `good` events are right, and the first `bad` are not.
+        // The first `good` events have no violation, and the first `bad` events have one.
         let mut bad = self.history.events.len();
         while self.good + 1 < bad {
             let middle = self.good.midpoint(bad);

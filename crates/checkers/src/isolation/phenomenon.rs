@@ -4,28 +4,28 @@ use super::{Isolation, Level, Order};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A phenomenon: Adya's names where he has one, Elle's otherwise.
+/// A transactional anomaly. The names are Adya's where he has one, and Elle's otherwise.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phenomenon {
-    /// A value was read that nobody wrote.
+    /// A read returned a value that was never written.
     Phantom,
-    /// An element stands in a list more often than it was appended.
+    /// An element appears in a list more often than it was appended.
     Duplicate,
     /// A transaction does not see its own writes.
     Internal,
-    /// A cycle of writes.
+    /// A write cycle: a cycle of ww dependencies.
     G0(Order),
-    /// A value of an aborted transaction was read.
+    /// An aborted read: a transaction read a value from an aborted transaction.
     G1a,
-    /// A value that its own transaction had overwritten was read.
+    /// An intermediate read: a transaction read a value that its writer later overwrote.
     G1b,
     /// A committed transaction wrote on top of an aborted one.
     DirtyUpdate,
-    /// Two reads of a list of which neither is a prefix of the other.
+    /// Neither of two reads of a list is a prefix of the other.
     IncompatibleOrder,
-    /// A cycle of writes and reads: information flows in a circle. The smallest is a transaction
-    /// that reads what it writes later.
+    /// Circular information flow: a cycle of ww and wr dependencies. The smallest is a transaction
+    /// that reads its own later write.
     G1c(Order),
     /// Two transactions read the same version and both wrote after it.
     LostUpdate,
@@ -33,22 +33,22 @@ pub enum Phenomenon {
     GSingle(Order),
     /// Two readers see two writers in different orders.
     LongFork(Order),
-    /// A cycle with more anti-dependencies than one, no two of them adjacent.
+    /// A cycle with several anti-dependencies, no two of them adjacent.
     GNonadjacent(Order),
     /// A cycle with adjacent anti-dependencies, such as write skew.
     G2Item(Order),
-    /// No order of the writes fits what was read.
+    /// No version order is consistent with the reads.
     NoVersionOrder(Order),
 }
 
 impl Phenomenon {
-    /// Whether a history that shows this is none of `level`.
+    /// Returns `true` if `level` forbids this phenomenon.
     ///
-    /// As in Elle's table. Its sources: Adya, Liskov and O'Neil, "Generalized Isolation Level
-    /// Definitions" (ICDE 2000), for G0, G1, G-single and G2; Cerone and Gotsman, "Analysing
-    /// Snapshot Isolation" (PODC 2016), for G-nonadjacent and that a transaction reads its own last
-    /// write; Kingsbury and Alvaro, "Elle" (VLDB 2020), for incompatible orders and dirty updates;
-    /// Berenson et al. (SIGMOD 1995), for lost updates.
+    /// This follows Elle's table. Its sources are Adya, Liskov and O'Neil, "Generalized Isolation
+    /// Level Definitions" (ICDE 2000), for G0, G1, G-single and G2; Cerone and Gotsman, "Analysing
+    /// Snapshot Isolation" (PODC 2016), for G-nonadjacent and internal consistency; Kingsbury and
+    /// Alvaro, "Elle" (VLDB 2020), for incompatible orders and dirty updates; and Berenson et al.
+    /// (SIGMOD 1995), for lost updates.
     pub fn rules_out(self, level: Level) -> bool {
         use Isolation::{ReadCommitted, ReadUncommitted, RepeatableRead, SnapshotIsolation};
         let at_least = |isolation: Isolation| level.isolation.implies(isolation);

@@ -1,4 +1,5 @@
-//! What reads of registers say: whose version was read, and nothing of the order of the others.
+//! Infers dependencies from register reads, which reveal a value's writer but not the version
+//! order.
 
 use super::facts::{Facts, Group, Kind, Writer};
 use super::list::lost_updates;
@@ -8,7 +9,7 @@ use super::{Order, Phenomenon};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// What a transaction has done to a key so far; stale if of an earlier transaction.
+/// A transaction's accesses to a key so far. The entry is stale if `txn` is an earlier transaction.
 #[derive(Clone, Copy)]
 struct Own {
     txn: u32,
@@ -18,13 +19,13 @@ struct Own {
     read: Option<u32>,
 }
 
-/// Who read what, of the reads that name a version.
+/// The readers of each version.
 struct Reads {
-    /// By key: those who read the initial version.
+    /// By key: the readers of the initial version.
     initial: Vec<Vec<u32>>,
-    /// By the last write of a transaction to a key: those who read what it wrote there.
+    /// By a transaction's last write to a key: the readers of its writes to that key.
     of: Vec<Vec<u32>>,
-    /// Key, version and transaction of each that read before it wrote.
+    /// The key, version and transaction of each read that was followed by a write.
     updates: Vec<(u32, u32, u32)>,
 }
 
@@ -96,7 +97,7 @@ fn shown<V: Debug>(read: Option<&V>) -> String {
     read.map_or_else(|| "the initial value".to_owned(), |value| format!("{value:?}"))
 }
 
-/// The version that a read before the transaction's own writes returned, if that can be told.
+/// Processes a read that precedes the transaction's own writes. Returns its version, if known.
 fn external<'h, K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     table: &Table<'h, K, V>,
     mop: &Mop<'h, V>,
@@ -126,7 +127,7 @@ fn external<'h, K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     Some(number)
 }
 
-/// The write whose value was read, if there is one that took effect and can be told from others.
+/// Returns the write whose value was read, if it took effect and is unambiguous.
 fn written<'h, K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     table: &Table<'h, K, V>,
     mop: &Mop<'h, V>,

@@ -1,10 +1,10 @@
-//! Searches for an order of the writes that has no cycle, where the reads leave the order open.
+//! Searches for an acyclic version order, where the reads leave the order open.
 //!
-//! For two writes of one key, either comes first; then everybody who read the first comes before
-//! the second. This is the polygraph of Papadimitriou (1979) and Cobra (OSDI 2020). What is forced,
-//! since the opposite would close a cycle, is found in rounds over the transitive closure; then the
-//! rest is guessed after the order of time, and only where the guess makes a cycle does a bounded
-//! search branch. The closure is quadratic, so [`schedule`] is tried first.
+//! Of two writes to a key, either may come first, and all readers of the first then precede the
+//! second. This is the polygraph of Papadimitriou (1979) and Cobra (OSDI 2020). Rounds over the
+//! transitive closure find the forced choices, whose opposite would close a cycle. The rest are
+//! guessed from real-time order, and a bounded search branches only where the guess creates a
+//! cycle. The closure is quadratic, so [`schedule`] is tried first.
 
 mod schedule;
 
@@ -13,28 +13,27 @@ use super::graph::{Graph, Shape};
 use super::table::NONE;
 use rustc_hash::FxHashMap;
 
-/// How many words of closures a search puts together, a pair of writes counting as
-/// [`PAIR`] of them: a few seconds.
+/// The default budget, which takes a few seconds. A step is one merged word of the closure, and a
+/// pair of writes costs [`PAIR`] steps.
 pub(super) const STEPS: u64 = 2_000_000_000;
 
 const PAIR: usize = 4;
 
-/// How many writes in a row that are in order already end the look-out for others.
+/// The number of consecutive, already ordered writes after which a scan stops.
 const FAR: usize = 64;
 
-/// How many bytes the closure may have.
+/// The memory limit of the closure, in bytes.
 const BYTES: usize = 256 << 20;
 
-/// What the search came to.
+/// The result of the search.
 pub(super) enum Solution {
-    /// All nodes in an order that fits, and the edges between writes that were chosen for it.
+    /// A topological order of all nodes, under the chosen version order.
     Order(Vec<u32>),
-    /// There is a cycle among what is known and these edges, which follow from it.
+    /// The known edges form a cycle with these, which follow from them.
     Cycle(Vec<Edge>),
-    /// Whichever order is chosen for the writes, a cycle follows; one that does, and how many
-    /// choices were tried.
+    /// Every version order has a cycle. Holds the edges of one, and the number of choices tried.
     Exhausted(Vec<Edge>, u32),
-    /// The search ended at a bound, and how much was in order by then.
+    /// The search reached a limit. The text says how much was ordered by then.
     Bound(String),
 }
 
@@ -45,7 +44,7 @@ pub(super) struct Solver<'a> {
     pub(super) groups: &'a [Group],
     /// For each group, its writers in an order to try first; may be empty.
     pub(super) recorded: &'a [Vec<usize>],
-    /// When each transaction ran: what runs earlier is placed earlier where nothing decides.
+    /// The time of each transaction. Earlier ones are placed first when nothing else decides.
     pub(super) ranks: &'a [u32],
     pub(super) steps: u64,
 }
@@ -56,23 +55,23 @@ type Pair = (usize, usize, usize);
 /// The group of each write whose order is open, and its index there.
 type Places = FxHashMap<u32, (usize, usize)>;
 
-/// A choice of the search, and everything that it takes to go back before it.
+/// A branching point, with the data needed to backtrack to it.
 struct Choice {
     derived: usize,
-    /// Where one pair was chosen, the order that is still to be tried.
+    /// For a single pair, the order that is still to be tried.
     other: Option<Pair>,
-    /// Many pairs were chosen at once, in parts of the graph that had nothing to do with each
-    /// other: if that fails, they are chosen one by one.
+    /// Whether several pairs in independent components were chosen at once. If that fails, they are
+    /// chosen one by one.
     many: bool,
 }
 
-/// For every node, which of the nodes that matter come after it.
+/// The transitive closure, restricted to the transactions that read or write an open version.
 struct Closure {
     words: usize,
     bits: Vec<u64>,
-    /// The column of a transaction's start; [`NONE`] if it does not matter.
+    /// The column of each transaction's start, or [`NONE`] if it is not tracked.
     columns: Vec<u32>,
-    /// How many columns further that of its commit is.
+    /// The offset from a start's column to its commit's.
     commit: u32,
 }
 
@@ -164,8 +163,8 @@ impl Solver<'_> {
         self.steps = self.steps.saturating_sub(steps as u64);
     }
 
-    /// Goes back to the last choice of which the other side is open and takes that, or to before
-    /// the last choice of many, and says which of the two; `None` if no choice is left.
+    /// Backtracks to the last choice with an untried side and takes it (`false`), or to before the
+    /// last choice of many pairs (`true`). Returns `None` if no choice is left.
     fn back(&self, choices: &mut Vec<Choice>, derived: &mut Vec<Edge>) -> Option<bool> {
         while let Some(choice) = choices.last_mut() {
             derived.truncate(choice.derived);
@@ -196,8 +195,7 @@ impl Solver<'_> {
         }
     }
 
-    /// Where each node stands in an order of what is known and derived; what ran earlier stands
-    /// earlier.
+    /// Returns each node's position in a topological order that prefers earlier transactions.
     fn positions(&self, derived: &[Edge]) -> Option<Vec<u32>> {
         let graph = Graph::new(self.shape, self.kinds, self.known, derived);
         let rank = |node| self.shape.txn(node).map_or(0, |txn| u64::from(self.ranks[txn as usize]));
@@ -209,7 +207,7 @@ impl Solver<'_> {
         Some(positions)
     }
 
-    /// Adds the edges of a whole order of the writes: the recorded one, or that of the positions.
+    /// Adds the edges of a complete version order: the recorded one, or that of the positions.
     fn add_guess(&self, derived: &mut Vec<Edge>, recorded: bool) -> Option<()> {
         let positions = self.positions(derived)?;
         for (number, group) in self.groups.iter().enumerate() {
@@ -236,8 +234,8 @@ impl Solver<'_> {
         order
     }
 
-    /// Pairs of writers that a wrong guess put in an order: one for each part of the graph in which
-    /// that makes a cycle.
+    /// Returns undecided pairs of writers that the guess ordered: one for each component in which
+    /// the guess creates a cycle.
     fn open_pairs(&self, derived: &mut Vec<Edge>, closure: &Closure, places: &Places) -> Vec<Pair> {
         let certain = derived.len();
         if self.add_guess(derived, false).is_none() {
@@ -271,14 +269,14 @@ impl Solver<'_> {
         open.into_iter().flatten().collect()
     }
 
-    /// Whether one writer of a group is known to come before another, with all that follows.
+    /// Whether writer `a` and all its readers are already known to precede writer `b`.
     fn decided(&self, group: usize, a: usize, b: usize, closure: &Closure) -> bool {
         let (x, y) = (&self.groups[group].writers[a], self.groups[group].writers[b].txn);
         let reader = |r: &u32| *r == y || closure.commits(self.shape.start(*r), y);
         closure.starts(self.shape.commit(x.txn), y) && x.readers.iter().all(reader)
     }
 
-    /// Derives until nothing more follows.
+    /// Derives forced edges until a fixed point is reached.
     fn saturate(&mut self, derived: &mut Vec<Edge>) -> Saturated {
         loop {
             let graph = Graph::new(self.shape, self.kinds, self.known, derived);
@@ -325,7 +323,7 @@ impl Solver<'_> {
             let here = node as usize * words;
             for &next in graph.next(node) {
                 let there = next as usize * words;
-                // A node is of higher or lower number than the next: either way two rows.
+                // Split between the two rows, whichever comes first, to borrow both.
                 let (low, high) = bits.split_at_mut(here.max(there));
                 let (row, other) = if here < there {
                     (&mut low[here..here + words], &high[..words])
@@ -350,9 +348,9 @@ impl Solver<'_> {
         Some(Closure { words, bits, columns, commit })
     }
 
-    /// Puts the writers of a group in order, where the opposite order would close a cycle. Of those
-    /// that are far from one another nearly all are in order already, so it looks no further than
-    /// [`FAR`] of these: what is not derived here is found by the guess or by the search.
+    /// Orders the writers of a group where the opposite order would close a cycle. Distant writers
+    /// are nearly always ordered already, so a scan stops after [`FAR`] of them. The guess or the
+    /// search finds whatever this misses.
     fn derive(
         &mut self,
         number: usize,
@@ -394,7 +392,7 @@ impl Solver<'_> {
             for &b in sorted[..at].iter().rev() {
                 pairs += 1;
                 if before(writers[b].txn, writers[a].txn) {
-                    // It cannot come after, unless there is a cycle to be found the other way.
+                    // `b` already precedes `a`; a cycle would be found from the other side.
                     far += 1;
                     if far == FAR {
                         break;

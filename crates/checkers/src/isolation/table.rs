@@ -1,4 +1,4 @@
-//! The transactions of a history, their keys numbered and their writes found by value.
+//! An index of a history's transactions, with interned keys and writes looked up by value.
 
 use super::txn::{Access, MicroOp};
 use history::{Actor, History, What};
@@ -34,8 +34,8 @@ pub(super) struct Txn {
 pub(super) struct Mop<'h, V> {
     pub(super) key: u32,
     pub(super) access: Access<'h, V>,
-    /// The number of the write; of a read of one value that of the write that has it, if there is
-    /// one; [`NONE`] for other reads.
+    /// For a write, its index. For a register read, the index of the write of that value, if any.
+    /// Otherwise [`NONE`].
     pub(super) write: u32,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct Write {
     pub(super) mop: u32,
     /// Whether its transaction writes nothing more to this key.
     pub(super) last: bool,
-    /// Whether this value is written to this key again, so that a read of it names no write.
+    /// Whether the same value is written to this key again, so that a read cannot identify it.
     pub(super) ambiguous: bool,
 }
 
@@ -62,11 +62,11 @@ pub(super) struct Table<'h, K, V> {
     pub(super) txns: Vec<Txn>,
     pub(super) mops: Vec<Mop<'h, V>>,
     pub(super) writes: Vec<Write>,
-    /// Written values, numbered: most are written to many keys, and a number needs no second look.
+    /// The interned written values. Most are written to many keys, and indices compare cheaply.
     values: FxHashMap<&'h V, u32>,
     /// The write of each value to each key.
     by_value: FxHashMap<(u32, u32), u32>,
-    /// What a write is called: `append`.
+    /// The word for a write in messages, such as `append`.
     pub(super) verb: &'static str,
     /// How many events the history has.
     pub(super) events: usize,
@@ -130,7 +130,7 @@ impl<'h, K: Eq + Hash, V: Eq + Hash> Table<'h, K, V> {
                 let txn = self.writes[write as usize].txn;
                 self.txns[txn as usize].fate == Fate::Aborted
             };
-            // What may have taken effect goes before what did not.
+            // Prefer a write that may have taken effect to an aborted one.
             match (aborted(repeated), aborted(number)) {
                 (_, true) => {}
                 (true, false) => *first = number,
@@ -171,7 +171,7 @@ impl<'h, K: Eq + Hash, V: Eq + Hash> Table<'h, K, V> {
         found.map_or(write, |mop| mop.write)
     }
 
-    /// Of several writes of one value, the one that [`Table::writer`] names.
+    /// Returns the write that [`Table::writer`] gives for this write's key and value.
     pub(super) fn named(&self, write: u32) -> usize {
         let key = self.writes[write as usize].key;
         self.writer(key, self.value(write)).unwrap_or(write) as usize
@@ -184,7 +184,7 @@ impl<'h, K: Eq + Hash, V: Eq + Hash> Table<'h, K, V> {
         }
     }
 
-    /// For each key, whether more than one transaction tries to write it, and the one that does.
+    /// Returns which transactions attempt to write each key.
     pub(super) fn writers_tried(&self) -> Vec<Tried> {
         let mut tried = vec![Tried::Nobody; self.keys.len()];
         for write in &self.writes {
@@ -199,7 +199,7 @@ impl<'h, K: Eq + Hash, V: Eq + Hash> Table<'h, K, V> {
     }
 }
 
-/// Who tries to write a key.
+/// The transactions that attempt to write a key.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Tried {
     Nobody,
@@ -208,7 +208,7 @@ pub(super) enum Tried {
 }
 
 impl Tried {
-    /// Whether anybody but `txn` does.
+    /// Whether a transaction other than `txn` attempts to write the key.
     pub(super) fn by_another(self, txn: u32) -> bool {
         match self {
             Self::Nobody => false,
@@ -218,8 +218,8 @@ impl Tried {
     }
 }
 
-/// Puts the lines of each transaction together. What it did stands in its `Ok`, and in its
-/// invocation if it has none.
+/// Pairs each invocation with its completion. A transaction's micro-operations come from its `Ok`
+/// event, or from its invocation if there is none.
 fn pair<M>(history: &History<Vec<M>, Vec<M>>) -> (Vec<Txn>, Vec<&[M]>) {
     let mut txns: Vec<Txn> = Vec::with_capacity(history.events.len() / 2);
     let mut sources: Vec<&[M]> = Vec::with_capacity(history.events.len() / 2);

@@ -1,38 +1,38 @@
-//! Transactions as clients saw them: lists that are appended to, and registers that are written.
+//! Transactions as clients observed them: list-append and read-write register micro-operations.
 
 use history::History;
 use serde::{Deserialize, Serialize};
 
-/// A micro-operation on lists, each of which has a key.
+/// A micro-operation on a keyed list.
 ///
-/// A list tells the most of all objects: what a read returns names every append before it, in
-/// order. Elements of one list must differ.
+/// Lists are the most informative objects, because a read reveals every earlier append in order.
+/// The elements of one list must be distinct.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ListOp<K, V> {
-    /// Adds an element at the end.
+    /// Appends an element.
     Append(K, V),
-    /// Reads the whole list. `None` in a completed transaction is the empty list (Jepsen's `nil`);
-    /// in an invocation nothing is known yet.
+    /// Reads the whole list. In a completed transaction, `None` is the empty list (Jepsen's `nil`);
+    /// in an invocation, it means that the result is not known yet.
     Read(K, Option<Vec<V>>),
 }
 
-/// A micro-operation on registers, each of which has a key. Values written to one register must
-/// differ, and none may be the initial one.
+/// A micro-operation on a keyed register. The values written to one register must be distinct, and
+/// must differ from the initial value.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RwOp<K, V> {
     /// Writes a value.
     Write(K, V),
-    /// Reads the value. `None` in a completed transaction is the initial one, which nobody wrote
-    /// (Jepsen's `nil`); in an invocation nothing is known yet.
+    /// Reads the value. In a completed transaction, `None` is the initial value (Jepsen's `nil`);
+    /// in an invocation, it means that the result is not known yet.
     Read(K, Option<V>),
 }
 
-/// Transactions on lists. An `Ok` carries the whole transaction again, its reads filled in.
+/// A list-append history. An `Ok` event repeats the whole transaction, with its reads filled in.
 pub type ListHistory<K, V> = History<Vec<ListOp<K, V>>, Vec<ListOp<K, V>>>;
 
-/// Transactions on registers. An `Ok` carries the whole transaction again, its reads filled in.
+/// A register history. An `Ok` event repeats the whole transaction, with its reads filled in.
 pub type RwHistory<K, V> = History<Vec<RwOp<K, V>>, Vec<RwOp<K, V>>>;
 
 /// What a micro-operation does to its key.
@@ -43,7 +43,7 @@ pub(super) enum Access<'h, V> {
     ReadValue(Option<&'h V>),
 }
 
-// By hand, for a derive would ask for `V: Copy`.
+// A derive would require `V: Copy`.
 impl<V> Clone for Access<'_, V> {
     fn clone(&self) -> Self {
         *self
@@ -52,11 +52,11 @@ impl<V> Clone for Access<'_, V> {
 
 impl<V> Copy for Access<'_, V> {}
 
-/// What lists and registers have in common.
+/// The common interface of list and register micro-operations.
 pub(super) trait MicroOp {
     type Key;
     type Value;
-    /// What a write of it is called.
+    /// The word for a write in messages.
     const WRITE: &'static str;
     fn parts(&self) -> (&Self::Key, Access<'_, Self::Value>);
 }

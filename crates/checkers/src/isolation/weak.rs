@@ -1,16 +1,15 @@
-//! Levels below snapshot isolation that promise what a transaction sees, in near-linear time.
+//! Checks visibility guarantees that are weaker than snapshot isolation, in near-linear time.
 //!
-//! All are defined in one way (Biswas and Enea, "On the Complexity of Checking Transactional
-//! Consistency", OOPSLA 2019): there is an order of all transactions that keeps the order of each
-//! process and puts a writer before its readers; and whoever reads a key reads the last write to
-//! it, in this order, of those that the [`Guarantee`] makes it see. So each read puts every write
-//! that must be seen before the one that was read. It is enough to do so for the last such write of
-//! each process, for the others come before it anyway (Møldrup and Pavlogiannis, "AWDIT", PLDI
-//! 2025). The guarantee holds if that makes no cycle.
+//! All share one definition (Biswas and Enea, "On the Complexity of Checking Transactional
+//! Consistency", OOPSLA 2019). There is a total order of the transactions that respects process
+//! order and puts each writer before its readers. In that order, a read returns the last of the
+//! writes that the [`Guarantee`] makes visible to it. So each read orders every write that it must
+//! see before the one that it returned. It suffices to do this for the last such write of each
+//! process, since the others precede it (Møldrup and Pavlogiannis, "AWDIT", PLDI 2025). The
+//! guarantee holds if the result is acyclic.
 //!
-//! Read atomic and causal consistency ask for one order for all. The guarantees of a session speak
-//! of one process at a time: writes that do not know of each other may be seen in another order by
-//! each.
+//! Read atomic and causal consistency require one order for all processes. The session guarantees
+//! apply to each process separately, so processes may see concurrent writes in different orders.
 
 mod guarantee;
 mod order;
@@ -27,7 +26,7 @@ use seen::{Known, Sight};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// Holds a history against a guarantee.
+/// Checks a history against a guarantee.
 pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     facts: &Facts,
@@ -82,7 +81,8 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     Verdict::Holds
 }
 
-/// Whether the guarantee leaves no order; then `order` has a cycle. `None` if that is too much.
+/// Returns whether the guarantee admits no order, in which case `order` is left with a cycle.
+/// Returns `None` if the check needs too much memory.
 fn contradicts(sight: &Sight, guarantee: Guarantee, order: &mut Order) -> Option<bool> {
     let known = match guarantee {
         Guarantee::WritesFollowReads => sight.known(order),
@@ -109,7 +109,7 @@ fn contradicts(sight: &Sight, guarantee: Guarantee, order: &mut Order) -> Option
     Some(false)
 }
 
-/// A cycle in words: each transaction, and why it comes before the next.
+/// Describes a cycle: each transaction, and why it precedes the next.
 fn told<K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     table: &Table<'_, K, V>,
     cycle: &[(u32, Why)],

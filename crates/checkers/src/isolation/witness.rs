@@ -11,14 +11,14 @@ use std::hash::Hash;
 /// Evidence of a phenomenon.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Witness {
-    /// What it shows.
+    /// The phenomenon that the witness demonstrates.
     pub phenomenon: Phenomenon,
-    /// The transactions that it speaks of, as `T1`, `T2` and so on.
+    /// The transactions involved, named `T1`, `T2` and so on.
     pub transactions: Vec<Named>,
     /// For a cycle: why each transaction comes before the next, and the last before the first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<Step>,
-    /// For anything else: what is wrong.
+    /// For any other anomaly: its description.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
 }
@@ -26,26 +26,26 @@ pub struct Witness {
 /// A transaction of a witness.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Named {
-    /// What the witness calls it: `T1`.
+    /// Its name in the witness, such as `T1`.
     pub name: String,
-    /// The number of its operation in the history.
+    /// The ID of its operation in the history.
     pub op: u32,
-    /// Who ran it: `client 3 (call 12)`.
+    /// The actor that ran it, such as `client 3 (call 12)`.
     pub by: String,
-    /// What it did: `append 8 to 255, read 3 = [1, 2]`.
+    /// Its micro-operations, such as `append 8 to 255, read 3 = [1, 2]`.
     pub did: String,
 }
 
-/// Why one transaction comes before another.
+/// One edge of a cycle: the reason why one transaction precedes another.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Step {
-    /// The earlier one, by name.
+    /// The name of the earlier transaction.
     pub before: String,
-    /// The later one, by name.
+    /// The name of the later transaction.
     pub after: String,
     /// The kind of dependency.
     pub dependency: Dependency,
-    /// Why, in words: `T1 did not observe T2's append of 8 to 255`.
+    /// An explanation, such as `T1 did not observe T2's append of 8 to 255`.
     pub because: String,
 }
 
@@ -53,15 +53,15 @@ pub struct Step {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Dependency {
-    /// A write overwrote a write.
+    /// A write dependency: the later transaction overwrote the earlier one's write.
     Ww,
-    /// A read saw a write.
+    /// A read dependency: the later transaction read the earlier one's write.
     Wr,
-    /// A write overwrote what was read.
+    /// An anti-dependency: the later transaction overwrote a version that the earlier one read.
     Rw,
-    /// The order of one process.
+    /// Process order.
     Process,
-    /// The order of time.
+    /// Real-time order.
     Realtime,
 }
 

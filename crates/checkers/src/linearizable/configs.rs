@@ -1,57 +1,55 @@
-//! Configurations of the just-in-time search, and sets of them in which none is better than
-//! another.
+//! Configurations of the just-in-time search, and sets in which none subsumes another.
 
 use super::used::Used;
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
 
-/// What an object can have come to, as far as the future can tell: a state, and what has been
-/// done of the operations that are still open.
+/// A possible situation of an object: its state, and which open operations have taken effect.
 #[derive(Clone, Debug)]
 pub(super) struct Config<S> {
     /// The open operations that took effect.
     pub taken: u128,
-    /// The open operations that may count as done without a change of anything: an observer that
-    /// was satisfied, a write that another one has overwritten at once. They may also take effect
-    /// later.
+    /// The open operations that can count as done without changing the state: a satisfied observer,
+    /// or a write that was immediately overwritten. They may also take effect later.
     pub free: u128,
-    /// Which operations of unknown outcome took effect, as a number of [`Used`].
+    /// The unknown-outcome operations that took effect, as an index into [`Used`].
     pub used: u32,
-    /// How this came about, as a node of the lineage.
+    /// The lineage node that records how this configuration was reached.
     pub past: u32,
     pub state: S,
 }
 
-/// [`Config::used`] of a configuration that a better one has replaced.
+/// The [`Config::used`] value of a configuration that another one subsumes.
 pub(super) const DEAD: u32 = u32::MAX;
 
 impl<S> Config<S> {
-    /// Whether whatever can still come of `other` can come of this as well, if their states are the
-    /// same and this one has used no more.
+    /// Returns `true` if this configuration allows every future of `other`, provided that their
+    /// states are equal and that it has used no more unknown-outcome operations.
     fn is_as_free(&self, other: &Self) -> bool {
         (self.taken ^ other.taken) & !self.free == 0 && other.free & !self.free == 0
     }
 }
 
-/// How many configurations are compared one by one before an index by state pays.
+/// The set size from which an index by state is faster than a linear scan.
 const FEW: usize = 12;
 
 const NONE: u32 = u32::MAX;
 
-/// Configurations of which none covers another, in the order of their insertion.
+/// A set of configurations in which none subsumes another, in insertion order.
 #[derive(Clone, Debug)]
 pub(super) struct Configs<S> {
     pub list: Vec<Config<S>>,
-    /// For each of `list` the one before it of the same hash, once there is an index.
+    /// For each entry of `list`, the previous one with the same hash. Empty until there is an
+    /// index.
     chain: Vec<u32>,
     index: FxHashMap<u64, u32>,
-    /// How many configurations may differ in nothing but the operations of unknown outcome that
-    /// they used. Of more, those that used most are left out, and the set is `lossy`.
+    /// The limit on configurations that differ only in the unknown-outcome operations that they
+    /// used. Beyond it, those that used the most are dropped and the set becomes `lossy`.
     pub variants: usize,
     /// The open operations that can be free.
     pub optional: u128,
     pub lossy: bool,
-    /// How many comparisons there were that nobody has counted yet.
+    /// The number of comparisons not yet charged to the step budget.
     pub compared: u64,
 }
 
@@ -69,8 +67,8 @@ impl<S: Eq + Hash + Clone> Configs<S> {
         self.index.clear();
     }
 
-    /// Puts a configuration in, unless one that covers it is there, and takes those out that it
-    /// covers. Whether it is new.
+    /// Inserts a configuration unless an existing one subsumes it, and removes those that it
+    /// subsumes. Returns whether it was inserted.
     pub fn insert(&mut self, config: Config<S>, used: &Used) -> bool {
         let mut seen = Variants::default();
         if self.list.len() < FEW {
@@ -109,7 +107,8 @@ impl<S: Eq + Hash + Clone> Configs<S> {
         true
     }
 
-    /// Whether `config` has a place beside the one at `at`, which is dead if `config` covers it.
+    /// Returns `false` if the entry at `at` subsumes `config`. Marks the entry dead in the opposite
+    /// case.
     fn compare(&mut self, at: usize, config: &Config<S>, used: &Used, seen: &mut Variants) -> bool {
         let other = &mut self.list[at];
         let (covered, covers) = (other.is_as_free(config), config.is_as_free(other));
@@ -135,7 +134,7 @@ impl<S: Eq + Hash + Clone> Configs<S> {
         true
     }
 
-    /// The same for two of which one covers the other.
+    /// Computes a hash that is equal for two configurations if one subsumes the other.
     fn hash(&self, config: &Config<S>) -> u64 {
         let mut hasher = FxHasher::default();
         (config.taken & !self.optional).hash(&mut hasher);
@@ -149,11 +148,11 @@ impl<S: Eq + Hash + Clone> Configs<S> {
     }
 }
 
-/// What differs from a configuration in nothing but what was used.
+/// A summary of the configurations that differ from a given one only in `used`.
 #[derive(Default)]
 struct Variants {
     count: usize,
     greediest: usize,
-    /// How much the greediest has used.
+    /// The number of operations that the greediest one has used.
     most: u32,
 }

@@ -1,4 +1,4 @@
-//! Why a history is not linearizable, in words and as data.
+//! Explains why a history is not linearizable, as text and as data.
 
 use super::frontier::Stop;
 use super::judge::Wrong;
@@ -13,50 +13,51 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Why an object's operations have no order.
+/// The reason why an object's operations have no linearization.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Explanation {
-    /// The operation that cannot be placed: all that completed before it can be.
+    /// The first operation that cannot be linearized. All that completed before it can be.
     pub culprit: Told,
-    /// How many lines of the history are still right: those before the culprit's completion.
+    /// The length of the linearizable prefix: the number of events before the culprit's completion.
     pub prefix: usize,
-    /// An order of all that completed within them, and of some that had not: numbers of operations.
+    /// A linearization of that prefix, as operation IDs. It includes every operation that completed
+    /// in the prefix, and some that were still pending.
     pub order: Vec<u32>,
-    /// The states that were possible while the culprit ran; a few of them, if there are many.
+    /// The states that were possible while the culprit ran, or a sample if there are many.
     pub states: Vec<String>,
-    /// The completion after which no state was left in which the culprit was possible. Without one
+    /// The completion that ruled out the last state in which the culprit was possible, or `None` if
     /// there never was such a state.
     pub ended_by: Option<Told>,
-    /// Operations that show it: if the outcome of every other one were unknown, the lines up to
-    /// the culprit's completion would be just as wrong.
+    /// The operations that demonstrate the violation. The history up to the culprit's completion
+    /// would still not be linearizable if all other outcomes were unknown.
     pub core: Vec<Told>,
-    /// The line of the history from which on operations are in the core: what went before counts
-    /// as `states_before`.
+    /// The index of the event at which the core starts. Earlier events are summarized by
+    /// `states_before`.
     pub core_from: usize,
-    /// The states that were possible there.
+    /// The states that were possible at `core_from`.
     pub states_before: Vec<String>,
-    /// Whether those lines would be right if the outcome of any one of the core were unknown.
+    /// Whether the core is minimal: making any one of its outcomes unknown removes the violation.
     pub minimal: bool,
-    /// What the model's own procedure said, if that found it.
+    /// The reason given by the model's decision procedure, if that found the violation.
     pub reason: Option<String>,
 }
 
-/// An operation, as it is told.
+/// An operation, formatted for an explanation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Told {
-    /// Its number in the history.
+    /// The operation's ID in the history.
     pub id: u32,
-    /// Who ran it.
+    /// The actor that ran it.
     pub actor: Actor,
-    /// The number of the call in the case, or of the role's step.
+    /// The number of the call in the case, or of the node's own step.
     pub call: u32,
-    /// What was asked.
+    /// The operation, as text.
     pub op: String,
-    /// What it answered, if anything.
+    /// Its result as text, if it has one.
     pub ret: Option<String>,
-    /// The line of its invocation among the events of the history, from 0.
+    /// The zero-based index of its invocation among the history's events.
     pub invoked: u32,
-    /// The line of its completion.
+    /// The index of its completion, if its outcome is known.
     pub completed: Option<u32>,
 }
 
@@ -100,21 +101,21 @@ impl fmt::Display for Explanation {
     }
 }
 
-/// How many states are listed.
+/// The maximum number of states that a message lists.
 const LISTED: usize = 4;
 
-/// How many operations the core is looked for among.
+/// The number of operations before the culprit's completion that are candidates for the core.
 const WINDOW: usize = 256;
 
-/// How many steps looking for it takes at most, and how many configurations.
+/// The limits on steps and on configurations while minimizing the core.
 const CORE_STEPS: u64 = 200_000;
 const WIDTH: usize = 4_000;
 
-/// How many configurations there may be while one or two operations are held against what all
-/// others may have done: if it can be shown, few are enough, and there is hardly an end to them.
+/// The limit on configurations when only one or two outcomes are known. If a violation can be shown
+/// then, few are needed; otherwise their number is practically unbounded.
 const NARROW: usize = 500;
 
-/// What was asked or answered in a line of the history, in words.
+/// Formats the operation or the result of the event with a given index.
 pub(super) type Words<'a> = &'a dyn Fn(u32) -> String;
 
 fn tell<M: Model>(part: &Part<'_, M>, nth: usize, words: Words<'_>) -> Told {
@@ -131,7 +132,7 @@ fn tell<M: Model>(part: &Part<'_, M>, nth: usize, words: Words<'_>) -> Told {
     }
 }
 
-/// "a, b or c".
+/// Joins states as "a, b or c".
 pub(super) fn or(states: &[String]) -> String {
     match states {
         [] => String::new(),
@@ -140,7 +141,7 @@ pub(super) fn or(states: &[String]) -> String {
     }
 }
 
-/// States as a message lists them: the first few.
+/// Formats the first few states for a message.
 pub(super) fn list<M: Model>(model: &M, states: &[M::State]) -> Vec<String> {
     let mut shown: Vec<String> = states.iter().take(LISTED).map(|s| model.show(s)).collect();
     if states.len() > LISTED {
@@ -149,7 +150,7 @@ pub(super) fn list<M: Model>(model: &M, states: &[M::State]) -> Vec<String> {
     shown
 }
 
-/// What is wrong with an object, in at most so many steps; explained if wanted.
+/// Builds the anomaly for a violation within `steps` steps, and an explanation if requested.
 pub(super) fn told<M: Model>(
     part: &Part<'_, M>,
     wrong: Wrong,
@@ -163,7 +164,7 @@ pub(super) fn told<M: Model>(
     }
 }
 
-/// The finding that the operation `culprit` has no place.
+/// Reports that the operation `culprit` cannot be linearized.
 fn no_place<M: Model>(
     part: &Part<'_, M>,
     culprit: usize,
@@ -214,7 +215,7 @@ fn no_place<M: Model>(
     (anomaly, explanation)
 }
 
-/// The finding of a model's own procedure.
+/// Reports a conflict found by the model's decision procedure.
 fn conflict<M: Model>(
     part: &Part<'_, M>,
     conflict: Conflict,
@@ -227,7 +228,7 @@ fn conflict<M: Model>(
     let list: Vec<String> = told.iter().map(Told::to_string).collect();
     let anomaly =
         Anomaly::new("linearizable", "not linearizable", format!("{reason}: {}", list.join("; ")));
-    // The last of them to complete is the first line at which they cannot be placed together.
+    // The conflict first shows when the last of these operations completes.
     let last = operations.iter().copied().filter(|&nth| part.spans[nth].1.completed != OPEN);
     let last = last.max_by_key(|&nth| part.spans[nth].1.completed);
     let explanation = last.filter(|_| options.explain).map(|culprit| Explanation {
@@ -245,18 +246,17 @@ fn conflict<M: Model>(
     (anomaly, explanation)
 }
 
-/// What was seen of an operation that has no place.
+/// Observations about an operation that cannot be linearized.
 struct Seen<S> {
-    /// The states while it ran in which it was not possible.
+    /// The states during its run in which it was not possible.
     states: Vec<S>,
-    /// The operation at whose completion the last state went in which it was possible.
+    /// The operation whose completion ruled out the last state in which it was possible.
     ended_by: Option<usize>,
-    /// Whether that is so whatever else was open, and not only as far as its states went.
+    /// Whether `ended_by` also accounts for the effects of other open operations.
     sure: bool,
 }
 
-/// Follows all that the object can have come to until `culprit` completes. `None` if that is too
-/// much.
+/// Tracks all configurations until `culprit` completes. Returns `None` if that exceeds the budget.
 fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<Seen<M::State>> {
     let call = part.call(culprit);
     let mut sweep = Sweep::new(*part, steps, WIDTH);
@@ -267,7 +267,7 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
     loop {
         let last = matches!(sweep.peek()?, Line::Complete(nth, _) if nth == culprit);
         if last {
-            // Now every state counts; a part of them is better than none.
+            // Collect as many states as a small budget allows.
             sweep.frontier.thorough = true;
             sweep.frontier.steps = sweep.frontier.steps.min(CORE_STEPS / 8);
         }
@@ -275,7 +275,7 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
         running |= matches!(line, Line::Invoke(nth) if nth == culprit);
         if running {
             for state in sweep.frontier.states() {
-                // Where it fits, another operation does not.
+                // If the culprit fits this state, another operation is what rules it out.
                 let listed = seen.states.len() > LISTED || seen.states.contains(state);
                 if !listed && !fits(state) {
                     seen.states.push(state.clone());
@@ -288,7 +288,7 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
         outcome.ok()?;
         let before = possible;
         possible = sweep.has_taken_effect(culprit) || sweep.frontier.states().any(&fits);
-        // What is open may still lead to such a state.
+        // An open operation may still lead to a state in which the culprit fits.
         if !possible && seen.sure && !sweep.frontier.is_settled() {
             let could = sweep.could_complete(culprit, &mut left);
             seen.sure = could.is_some();
@@ -300,7 +300,7 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
     }
 }
 
-/// The states in which a depth-first search tried `culprit` in vain.
+/// Returns the states in which a depth-first search tried `culprit` and failed.
 fn refusals<M: Model>(part: &Part<'_, M>, culprit: usize, mut steps: u64) -> Vec<M::State> {
     let mut search = Search::<M, taken::Words>::new(part.model, part.initial(), part.calls());
     search.watch(part.spans[culprit].1.completed as usize, LISTED + 1);
@@ -308,7 +308,7 @@ fn refusals<M: Model>(part: &Part<'_, M>, culprit: usize, mut steps: u64) -> Vec
     search.refusals().to_vec()
 }
 
-/// An order of all that completed before `culprit` did.
+/// Returns a linearization of the operations that completed before `culprit` did.
 fn prefix_order<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Vec<u32> {
     let end = part.spans[culprit].1.completed;
     let mut sweep = Sweep::new(*part, steps, WIDTH).with_order();
@@ -319,14 +319,14 @@ fn prefix_order<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Vec
     }
     let taken = sweep.order();
     let order = super::order::complete(part, &taken);
-    // What is there only because it completed later is not part of it.
+    // Drop the operations that are included only because they completed later.
     let seen = |nth: usize| taken.iter().any(|taken| taken.number as usize == nth);
     let inside = |&nth: &usize| part.spans[nth].1.completed < end || seen(nth);
     order.into_iter().filter(inside).map(|nth| part.id(nth)).collect()
 }
 
-/// Finds operations that show the violation, the fewer the better: one after the other is taken
-/// for one of unknown outcome, which can only make a history right and never wrong.
+/// Finds a small set of operations that demonstrates the violation. It weakens outcomes to unknown,
+/// in ever smaller chunks, which can remove a violation but never create one.
 fn core<M: Model>(
     part: &Part<'_, M>,
     culprit: usize,
@@ -357,9 +357,9 @@ fn core<M: Model>(
         explanation.states_before = list(part.model, &states);
     }
     let mut left = CORE_STEPS;
-    // Of those already open at the start, and of the culprit, the outcome stays known.
+    // Never weaken the culprit or the operations that are already open at the start.
     let mut weak = vec![false; involved];
-    // Whether the lines are wrong, as far as that can be told.
+    // Returns whether the weakened history is still a violation, or `None` if undecided.
     let mut wrong = |weak: &[bool]| {
         let known = weak[first..].iter().filter(|weak| !**weak).count();
         for relaxed in [false, true] {
@@ -381,7 +381,7 @@ fn core<M: Model>(
         }
         None
     };
-    // What was written tells a person more than what was read.
+    // Try weakening all reads first, because writes make a clearer explanation.
     let others = (first..involved).filter(|&nth| nth != culprit);
     for nth in others {
         let call = part.call(nth);
@@ -390,11 +390,11 @@ fn core<M: Model>(
     if wrong(&weak) != Some(true) {
         weak.fill(false);
     }
-    // Those that are not wrong, and whether that is sure.
+    // The weakenings that lost the violation, and whether that result is certain.
     let mut tried: FxHashMap<Vec<bool>, bool> = FxHashMap::default();
     let mut size = (involved - first).next_power_of_two();
     while size > 0 {
-        // In the end each of them is tried alone.
+        // The last round tries each operation alone, and so decides minimality.
         explanation.minimal = true;
         for from in (first..involved).step_by(size) {
             let before = weak.clone();

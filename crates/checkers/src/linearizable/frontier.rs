@@ -1,21 +1,21 @@
 //! Lowe's just-in-time linearization: tracks all possible states of an object while reading its
 //! history. Memory depends on how many operations overlap, not on their total.
 //!
-//! Nothing happens when an operation is invoked. When one completes that has not taken effect yet,
-//! it must do so now, after any others that are open: an operation can always wait for the first
-//! completion that needs it. If that leaves nothing, there is no order, and this completion is the
-//! first that shows it.
+//! An invocation changes nothing. When an operation completes without having taken effect, it must
+//! do so now, possibly after other open operations: an operation can always be deferred to the
+//! first completion that needs it. If no configuration remains, the history is not linearizable,
+//! and this completion is the first to show it.
 //!
-//! What keeps the set small:
+//! These rules keep the set of configurations small:
 //!
-//! - An observer is done, at no cost, in the first state that satisfies it.
-//! - A write can count as done without being seen while another write overwrites it at once. So a
-//!   configuration remembers which open writes it has *free*, and the search need not try them out
-//!   before another write. ([`Model::overwrites`] says which operations are such writes.)
-//! - A write goes before another operation only if it satisfies an observer or makes something
-//!   possible: if not, it could as well be free.
-//! - A configuration goes that another one covers: the same state with more that is free, and with
-//!   fewer of the operations of unknown outcome used up.
+//! - An observer counts as done in the first state that satisfies it.
+//! - A write can take effect unobserved if another write overwrites it immediately. So a
+//!   configuration records which open writes are *free*, and the search need not try them before
+//!   another write. ([`Model::overwrites`] identifies such writes.)
+//! - A write is placed before another operation only if it satisfies an observer or enables
+//!   something. Otherwise it might as well be free.
+//! - A configuration is dropped if another subsumes it: the state is the same, more operations are
+//!   free, and fewer unknown-outcome operations are used up.
 
 use super::configs::{Config, Configs, DEAD};
 use super::lineage::Lineage;
@@ -31,9 +31,9 @@ use std::rc::Rc;
 pub(super) enum Stop {
     /// No configuration is left.
     Impossible,
-    /// No step is left.
+    /// The step budget is exhausted.
     OutOfSteps,
-    /// There are more configurations than fit.
+    /// The configurations exceed the memory budget.
     OutOfMemory,
     /// More than 128 operations of one object are open.
     Crowded,
@@ -45,33 +45,33 @@ struct Slot<M: Model, O, R> {
     op: O,
     ret: R,
     number: u32,
-    /// The state that it leaves, if it is a write.
+    /// The resulting state, if this is a write.
     after: Option<M::State>,
-    /// The groups of optional writes that would make it possible.
+    /// The groups of unknown-outcome writes that would enable it.
     suppliers: Vec<u32>,
 }
 
-/// Operations of unknown outcome that can stand in for each other: writes that leave the same
-/// state, or others that the model calls alike.
+/// Interchangeable operations with unknown outcomes: writes that produce the same state, or other
+/// operations that the model calls alike.
 #[derive_where(Clone; O)]
 struct Group<M: Model, O> {
     op: O,
     numbers: Vec<u32>,
     after: Option<M::State>,
-    /// Whether it is a write after which an optional operation is possible that is none.
+    /// Whether this is a write that enables an unknown-outcome operation that is not a write.
     leads_on: bool,
 }
 
-/// Groups that are possible in a state, and the states that they leave.
+/// The groups that are enabled in a state, with their resulting states.
 type Possible<S> = Rc<[(u32, S)]>;
 
-/// How many states that is remembered for.
+/// The maximum number of states for which the enabled groups are cached.
 const POSSIBLE: usize = 4096;
 
-/// How many comparisons of configurations take as long as a step.
+/// The number of configuration comparisons that count as one step.
 const COMPARISONS: u64 = 64;
 
-/// A just-in-time search, somewhere in a history.
+/// The state of a just-in-time search at some point in a history.
 #[derive_where(Clone; O, R)]
 pub(super) struct Frontier<M: Model, O, R> {
     slots: Vec<Option<Slot<M, O, R>>>,
@@ -79,37 +79,37 @@ pub(super) struct Frontier<M: Model, O, R> {
     observers: u128,
     writes: u128,
     groups: Vec<Group<M, O>>,
-    /// The groups of writes, by the state that they leave.
+    /// The groups of writes, by their resulting state.
     of_state: FxHashMap<M::State, u32>,
     /// The other groups.
     others: Vec<u32>,
-    /// Which of those are possible in a state and change it, and into what.
+    /// A cache of the other groups that are enabled in a state and change it.
     possible: FxHashMap<M::State, Possible<M::State>>,
     used: Used,
     now: Configs<M::State>,
-    /// What a completion makes of them, and what it passes through.
+    /// The configurations after the current completion, and the intermediate ones.
     next: Configs<M::State>,
     between: Configs<M::State>,
-    /// Where each came from, if an order is wanted.
+    /// The ancestry of each configuration, if an order was requested.
     pub lineage: Option<Lineage>,
-    /// Any number of operations may stand in for one of unknown outcome: accepts too much, never
-    /// too little.
+    /// Whether an unknown-outcome operation may take effect any number of times. This can accept an
+    /// invalid history, but never rejects a valid one.
     pub relaxed: bool,
-    /// Nothing is left out for being pointless, so that every state is seen that was possible.
+    /// Whether to disable pruning, so that every possible state is visited.
     pub thorough: bool,
-    /// How many steps are left.
+    /// The remaining step budget.
     pub steps: u64,
-    /// How many configurations there may be.
+    /// The maximum number of configurations.
     pub most: usize,
-    /// How many are wanted after a completion: when there are as many, no more are looked for.
+    /// The number of configurations after a completion at which to stop looking for more.
     pub enough: usize,
-    /// How many there were at most.
+    /// The peak number of configurations.
     pub peak: usize,
     kept: usize,
 }
 
 impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
-    /// Before anything happened.
+    /// Creates a search at the start of a history.
     pub fn new(initial: M::State, steps: u64, most: usize) -> Self {
         let mut now = Configs::default();
         now.list.push(Config { taken: 0, free: 0, used: 0, past: 0, state: initial });
@@ -137,16 +137,15 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         }
     }
 
-    /// Keeps no more than so many configurations that differ in nothing but the operations of
-    /// unknown outcome that they used.
+    /// Limits the configurations that differ only in the unknown-outcome operations that they used.
     pub fn keep_variants(&mut self, variants: usize) {
         for configs in [&mut self.now, &mut self.next, &mut self.between] {
             configs.variants = variants;
         }
     }
 
-    /// Every state that is possible now; after [`Stop::Impossible`], those in which the operation
-    /// that completed was tried in vain.
+    /// Returns every state that is possible now. After [`Stop::Impossible`], returns those in which
+    /// the completing operation was tried and failed.
     pub fn states(&self) -> impl Iterator<Item = &M::State> {
         let list = if self.now.list.is_empty() { &self.between.list } else { &self.now.list };
         list.iter().filter(|config| config.used != DEAD).map(|config| &config.state)
@@ -163,19 +162,19 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         live.any(|config| (config.taken | config.free) >> slot & 1 != 0)
     }
 
-    /// Whether a configuration was left out that may have been needed: then [`Stop::Impossible`]
+    /// Whether a configuration that may have been needed was dropped. If so, [`Stop::Impossible`]
     /// proves nothing.
     pub fn is_lossy(&self) -> bool {
         self.now.lossy || self.next.lossy || self.between.lossy
     }
 
-    /// Where some configuration came from, as a node of the lineage.
+    /// Returns the lineage node of one of the current configurations.
     pub fn past(&self) -> u32 {
         self.now.list[0].past
     }
 
-    /// An operation begins that will complete with this answer. `number` is what the lineage calls
-    /// it. Its slot is free again after [`Frontier::complete`].
+    /// Invokes an operation that will complete with `ret`, and returns its slot. `number`
+    /// identifies it in the lineage. The slot is freed by [`Frontier::complete`].
     pub fn invoke(&mut self, model: &M, number: u32, op: O, ret: R) -> Result<usize, Stop> {
         let at = (!self.open).trailing_zeros() as usize;
         if at >= u128::BITS as usize {
@@ -214,7 +213,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         Ok(at)
     }
 
-    /// An operation begins whose outcome stays unknown.
+    /// Invokes an operation whose outcome stays unknown.
     pub fn invoke_unknown(&mut self, model: &M, number: u32, op: O) {
         if model.observes(op.borrow(), None) {
             return;
@@ -261,7 +260,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         self.groups.push(Group { op, numbers: vec![number], after: Some(after), leads_on });
     }
 
-    /// The operation in a slot completes, as event `at`.
+    /// Completes the operation in `slot`, at event `at`.
     pub fn complete(&mut self, model: &M, slot: usize, at: u32) -> Result<(), Stop> {
         let bit: u128 = 1 << slot;
         if self
@@ -287,7 +286,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
                 let done = Config { taken, free, ..config.clone() };
                 self.next.insert(done, &self.used);
             }
-            // A write that is free may still be wanted to be seen.
+            // A free write may still need to take effect visibly.
             if !done || (config.taken | self.observers) & bit == 0 {
                 self.between.insert(config, &self.used);
             }
@@ -326,7 +325,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         })
     }
 
-    /// Frees a slot, and what no configuration remembers.
+    /// Frees a slot, and any data that no configuration refers to.
     fn close(
         &mut self,
         slot: usize,
@@ -350,8 +349,8 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         Ok(())
     }
 
-    /// Everything that can take effect next in a configuration in which `slot` has not: that one,
-    /// which ends the matter, or another before it.
+    /// Generates the successors of a configuration in which `slot` has not taken effect: either
+    /// that operation takes effect, which finishes the expansion, or another one precedes it.
     fn expand(&mut self, model: &M, config: &Config<M::State>, slot: usize, at: u32) {
         let candidates = self.open & !self.observers & !config.taken | 1 << slot;
         let mut rest = candidates;
@@ -386,7 +385,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         for (group, after) in self.possible(model, &config.state).iter() {
             self.expand_unknown(model, config, *group, after.clone(), at);
         }
-        // One that leaves the state as it is can still hide a write that has no place yet.
+        // A write that keeps the state can still overwrite an open write that is not placed yet.
         let hides = self.open & self.writes & !config.taken & !config.free != 0;
         for group in self.of_use(config) {
             let after = self.groups[group as usize].after.clone();
@@ -396,8 +395,8 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         }
     }
 
-    /// The groups of optional writes that are of use: to what waits, or to an optional operation.
-    /// Of those that are of use to the same, as few as there may be variants.
+    /// Returns the groups of unknown-outcome writes that enable a waiting or an unknown-outcome
+    /// operation. Groups that enable the same operations are limited to the number of variants.
     fn of_use(&mut self, config: &Config<M::State>) -> Vec<u32> {
         if self.thorough {
             return (0..self.groups.len() as u32).collect();
@@ -441,7 +440,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         kept
     }
 
-    /// One operation of a group of unknown outcome takes effect.
+    /// Generates the successor in which one operation of an unknown-outcome group takes effect.
     fn expand_unknown(
         &mut self,
         model: &M,
@@ -463,8 +462,8 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         self.between.insert(next, &self.used);
     }
 
-    /// What is free in a state that has just been reached, by a write or not. Whether an observer
-    /// was satisfied that had waited.
+    /// Updates the free operations after a state change; `written` says whether a write caused it.
+    /// Returns whether a waiting observer was satisfied.
     fn settle(&mut self, model: &M, config: &mut Config<M::State>, written: bool) -> bool {
         config.free &= !config.taken;
         let mut rest = self.open & !config.taken & !config.free;
@@ -489,7 +488,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         config.free & self.observers != before
     }
 
-    /// Whether something is possible here that is no write.
+    /// Whether an operation other than a write is enabled in this configuration.
     fn leads_on(&mut self, model: &M, config: &Config<M::State>) -> bool {
         let mut rest = self.open & !self.observers & !self.writes & !config.taken;
         while rest != 0 {
@@ -504,8 +503,8 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         !self.possible(model, &config.state).is_empty()
     }
 
-    /// The operations of unknown outcome, but for writes, that are possible in a state and change
-    /// it.
+    /// Returns the unknown-outcome operations, other than writes, that are enabled in `state` and
+    /// change it.
     fn possible(&mut self, model: &M, state: &M::State) -> Possible<M::State> {
         if self.others.is_empty() {
             return Rc::from([]);

@@ -1,17 +1,18 @@
-//! Which method judges an object.
+//! Chooses the method that checks an object.
 //!
-//! - A short part goes through the depth-first search first, with few steps: most end at once.
-//! - A very long one through just-in-time linearization, as long as it keeps few configurations:
-//!   then it needs hardly any memory beside the history.
-//! - The model's own procedure, where it has one for these operations.
+//! - A short part first gets a depth-first search with a small budget, which decides most.
+//! - A very long part first gets just-in-time linearization, for as long as that keeps few
+//!   configurations and so needs almost no memory beyond the history.
+//! - Next comes the model's decision procedure, if it has one for these operations.
 //! - If many outcomes are unknown, a depth-first search that assumes that those operations took
 //!   effect soon or never. It can only find an order.
-//! - Just-in-time linearization, whose cost follows how many operations overlap. With operations
-//!   of unknown outcome it may have to leave configurations out. Then an order that it finds is an
-//!   order; that it finds none proves nothing until it finds none either with any number of them.
-//! - Neither of the two searches is best for all. So depth-first search has a few steps, unless it
-//!   had them at first, just-in-time linearization a short turn, depth-first search half of what is
-//!   left, and just-in-time linearization the rest.
+//! - Just-in-time linearization, whose cost depends on the number of concurrent operations. With
+//!   unknown outcomes it may have to drop configurations. An order that it finds is still valid,
+//!   but finding none proves nothing unless it also finds none when each unknown-outcome operation
+//!   may take effect any number of times.
+//! - Neither search is best for all histories. So depth-first search gets a few steps, unless it
+//!   had them at the start; then just-in-time linearization gets a short turn, depth-first search
+//!   half of the remaining budget, and just-in-time linearization the rest.
 
 use super::frontier::Stop;
 use super::options::{Method, Options};
@@ -22,18 +23,18 @@ use super::taken::{Taken, Words};
 use crate::{Conflict, Decision, Model};
 use std::mem::size_of;
 
-/// What was found about an object.
+/// The result of checking one object.
 pub(super) struct Judged {
     pub outcome: Outcome,
     pub methods: Methods,
     pub steps: u64,
     pub peak: usize,
-    /// Numbers of operations in the history, if wanted.
+    /// The linearization as operation IDs, if requested.
     pub order: Option<Vec<u32>>,
 }
 
-/// What was tried, in this order, at most: at the beginning, the model's procedure, and two
-/// searches by turns.
+/// The methods tried, in order: at most a first try, the model's procedure, and the two searches in
+/// turn.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Methods([Option<Method>; 6]);
 
@@ -57,9 +58,9 @@ pub(super) enum Outcome {
 
 /// Evidence that no order exists.
 pub(super) enum Wrong {
-    /// The completion of this operation.
+    /// The operation whose completion leaves no order.
     Culprit(usize),
-    /// What the model's own procedure found.
+    /// A conflict found by the model's decision procedure.
     Conflict(Conflict),
 }
 
@@ -68,12 +69,12 @@ pub(super) enum Wrong {
 pub(super) enum GaveUp {
     Steps,
     Memory,
-    /// The one method that was asked for cannot judge this.
+    /// The requested method cannot decide this part.
     Method(Method),
 }
 
 impl GaveUp {
-    /// In words, where `steps` is how many there were.
+    /// Describes the reason. `steps` is the budget that was available.
     pub fn why(self, steps: u64) -> String {
         match self {
             Self::Steps => format!("the search ended at its bound of {steps} steps"),
@@ -83,35 +84,33 @@ impl GaveUp {
     }
 }
 
-/// What a sweep found; or the operation at whose line it stopped, why, and whether it had left
-/// configurations out.
+/// The result of a sweep, or else the operation at which it stopped, the reason, and whether it had
+/// dropped configurations.
 type Swept = Result<Found, (usize, Stop, bool)>;
 
-/// What a method found.
+/// The result of one method.
 enum Found {
     Order(Vec<usize>),
     Wrong(Wrong),
     GaveUp(GaveUp),
 }
 
-/// How many operations a part has at most that is searched depth-first before anything else, and
-/// how many steps for each.
+/// The initial depth-first tries: the maximum part length, and the steps per operation.
 const FIRST_TRIES: [(usize, u64); 2] = [(64, 64), (4096, 3)];
 
-/// How many operations a part has at least that is swept before anything else, how many
-/// configurations there may be meanwhile, and how many steps for each operation.
+/// The initial sweep: the minimum part length, the maximum number of configurations, and the steps
+/// per operation.
 const LONG: usize = 200_000;
 const NARROW: usize = 128;
 const SWEEP_FIRST: u64 = 24;
 
-/// Which part of the steps is for the first turn of just-in-time linearization, if that is not less
-/// than so many for each operation.
+/// The first just-in-time turn gets 1/`SHORT_TURN` of the budget, but at least `SHORT_TURN_EACH`
+/// steps per operation.
 const SHORT_TURN: u64 = 32;
 const SHORT_TURN_EACH: u64 = 256;
 
-/// How many steps for each operation depth-first search has before that, where the part was too
-/// long for a first try. They cost next to nothing, and find most orders in which little is
-/// unknown.
+/// The steps per operation for a depth-first search before that turn, if the part was too long for
+/// an initial try. It is very cheap, and usually succeeds if few outcomes are unknown.
 const LATE_TRY: u64 = 16;
 
 /// With at least so many operations of unknown outcome, the search first assumes that each took
@@ -122,24 +121,24 @@ const MANY_UNKNOWN: usize = 8;
 const HORIZONS: [usize; 2] = [256, 2048];
 const HORIZON_EACH: u64 = 64;
 
-/// How many configurations are kept that differ in nothing but the operations of unknown outcome
-/// that they used: one at first, and more if too many were left out.
+/// The limits on configurations that differ only in the unknown-outcome operations that they used.
+/// The next limit is tried if too many were dropped.
 const VARIANTS: [usize; 4] = [1, 2, 16, 128];
 
-/// How many there are where no order is to be proved as well.
+/// The limit to use when trying to prove that no order exists.
 const PROVING: usize = VARIANTS[1];
 
-/// How many configurations there may be for each operation, and in all, while any number of
-/// operations may stand in for one of unknown outcome: a counter would come to any state.
+/// The limits on configurations, per operation and in total, in a relaxed sweep. Without them a
+/// counter would reach any state, since unknown-outcome operations can repeat.
 const RELAXED: (usize, usize) = (16, 4096);
 
-/// What [`Model::decide`] needs for each operation, about.
+/// The approximate memory that [`Model::decide`] needs per operation.
 const BYTES_TO_DECIDE: usize = 128;
 
-/// How many operations a model is shown first, so that it can say no at once.
+/// The length of the prefix that a model is shown first, so that it can decline cheaply.
 const PROBE: usize = 64;
 
-/// Judges an object in at most so many steps.
+/// Checks one object within `steps` steps.
 pub(super) fn judge<M: Model>(part: &Part<'_, M>, steps: u64, options: &Options) -> Judged {
     let mut work = Work { part: *part, options, left: steps, methods: Methods::default(), peak: 0 };
     let found = work.find();
@@ -236,7 +235,7 @@ impl<M: Model> Work<'_, '_, M> {
         })
     }
 
-    /// `None` if it cannot tell while it keeps few configurations.
+    /// Runs a cheap sweep. Returns `None` if it needs too many configurations or steps.
     fn sweep_first(&mut self) -> Option<Found> {
         self.methods.push(Method::JustInTime);
         let steps = (SWEEP_FIRST * self.part.len() as u64).min(self.left / 2);
@@ -247,7 +246,7 @@ impl<M: Model> Work<'_, '_, M> {
         }
     }
 
-    /// `None` if it cannot tell in so many steps, for there are too many configurations.
+    /// Runs sweeps with more and more variants. Returns `None` if undecided within `steps` steps.
     fn just_in_time(&mut self, steps: u64) -> Option<Found> {
         self.methods.push(Method::JustInTime);
         let reserve = self.left - steps;
@@ -271,7 +270,7 @@ impl<M: Model> Work<'_, '_, M> {
     }
 
     fn full_sweep(&mut self, variants: usize, relaxed: bool, steps: u64) -> Swept {
-        // A set holds the configurations, two more those on their way.
+        // There are three sets: the current, the intermediate and the next configurations.
         let most = self.options.budget.memory / 3 / (size_of::<M::State>() + 64 + 24);
         let few = (RELAXED.0 * self.part.len()).min(RELAXED.1);
         let most = if relaxed { most.min(few) } else { most };

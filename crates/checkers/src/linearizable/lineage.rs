@@ -1,13 +1,13 @@
-//! Where configurations came from: which operations took effect, in which order and by when.
+//! The ancestry of configurations: which operations took effect, in which order and by when.
 
 use super::configs::Config;
 
-/// That an operation took effect, as the last of those in a configuration.
+/// The record that an operation took effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Taken {
-    /// Its number.
+    /// The operation's number.
     pub number: u32,
-    /// The event before which it took effect at the latest.
+    /// The event by which it had taken effect.
     pub at: u32,
 }
 
@@ -17,14 +17,14 @@ struct Node {
     taken: Taken,
 }
 
-/// A tree of what took effect, whose leaves are configurations. What all of them share is cut off
-/// and settled, so that the tree stays as small as they are few.
+/// A tree of linearization prefixes, whose leaves are the live configurations. Their common prefix
+/// is moved to `settled`, so the tree stays small while there are few of them.
 #[derive(Clone, Debug)]
 pub(super) struct Lineage {
     settled: Vec<Taken>,
-    /// The first stands for all that is settled.
+    /// The tree's nodes. The root stands for the settled prefix.
     nodes: Vec<Node>,
-    /// How large the tree may become before it is tidied.
+    /// The tree size that triggers the next compaction.
     most: usize,
 }
 
@@ -35,14 +35,13 @@ impl Lineage {
         Self { settled: Vec::new(), nodes: vec![ROOT], most: 1024 }
     }
 
-    /// After `past`, another operation took effect.
+    /// Adds a child of `past` in which another operation took effect, and returns it.
     pub fn descend(&mut self, past: u32, number: u32, at: u32) -> u32 {
         self.nodes.push(Node { parent: past, taken: Taken { number, at } });
         (self.nodes.len() - 1) as u32
     }
 
-    /// Settles what all configurations share and forgets what none of them came from, if that is
-    /// due.
+    /// Compacts a large tree: settles the common prefix, and drops nodes without live descendants.
     pub fn tidy<S>(&mut self, configs: &mut [Config<S>]) {
         if self.nodes.len() < self.most {
             return;
@@ -65,7 +64,7 @@ impl Lineage {
             }
             let Node { parent, taken } = self.nodes[nth];
             if shared {
-                // The only way on from the root.
+                // This node is still on the path that all configurations share.
                 self.settled.push(taken);
                 shared = !leaf[nth] && children[nth] == 1;
                 continue;
@@ -78,7 +77,7 @@ impl Lineage {
         self.nodes = kept;
     }
 
-    /// All that took effect up to a node.
+    /// Returns the operations that took effect on the path to the node `past`.
     pub fn order(mut self, mut past: u32) -> Vec<Taken> {
         let settled = self.settled.len();
         while past != 0 {

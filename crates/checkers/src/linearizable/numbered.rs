@@ -1,6 +1,6 @@
-//! Objects of any model in numbers: operations and answers are lines of the history, and states
-//! are counted as they are met. So the searches are compiled once for all models. For long
-//! histories [`check`](super::check) is faster, which is compiled for each.
+//! Type erasure for models: operations and results become event indices, and states are interned.
+//! The searches are then compiled once for all models. [`check`](super::check) is monomorphized
+//! instead, and is faster on long histories.
 
 use super::explain::Words;
 use super::options::{Budget, Options};
@@ -12,19 +12,19 @@ use rustc_hash::FxHashMap;
 use std::cell::RefCell;
 use std::hash::Hash;
 
-/// A [`Model`] of one object, in numbers.
+/// A type-erased [`Model`] of one object.
 trait Object {
     fn initial(&self) -> u32;
     fn step(&self, state: u32, op: u32, ret: Option<u32>) -> Option<u32>;
     fn observes(&self, op: u32, ret: Option<u32>) -> bool;
     fn overwrites(&self, op: u32, ret: Option<u32>) -> bool;
     fn alike(&self, a: u32, b: u32) -> bool;
-    /// Of the first so many operations.
+    /// Runs the model's decision procedure on a prefix of this length.
     fn decide(&self, operations: usize) -> Option<Decision>;
     fn show(&self, state: u32) -> String;
 }
 
-/// An object of a model, with the states that it was seen in.
+/// An object of a concrete model, with its interned states.
 struct Typed<'a, M: Model> {
     part: Part<'a, M>,
     states: RefCell<States<M::State>>,
@@ -95,7 +95,7 @@ impl<M: Model> Object for Typed<'_, M> {
     }
 }
 
-/// An object of whichever model.
+/// An object of any model.
 pub(super) struct Numbered<'a> {
     object: Box<dyn Object + 'a>,
     spans: Vec<((), Span)>,
@@ -150,7 +150,7 @@ impl Model for Numbered<'_> {
     }
 }
 
-/// The lines of a history, where each says its own number.
+/// Returns the history's events, with each operation and result replaced by its event index.
 pub(super) fn lines<Op, Ret>(history: &History<Op, Ret>) -> Vec<Event<u32, u32>> {
     let line = |(line, event): (u32, &Event<Op, Ret>)| {
         let Event { at, op, actor, process, call, .. } = *event;
@@ -164,7 +164,7 @@ pub(super) fn lines<Op, Ret>(history: &History<Op, Ret>) -> Vec<Event<u32, u32>>
     (0..).zip(&history.events).map(line).collect()
 }
 
-/// Judges objects in at most so many steps.
+/// Checks all objects within `steps` steps in total.
 pub(super) fn judge(
     objects: &[Numbered<'_>],
     events: &[Event<u32, u32>],

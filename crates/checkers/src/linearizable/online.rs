@@ -1,9 +1,9 @@
-//! Checks a history line by line during a run, and stops at the first definite violation.
+//! Checks a history event by event during a run, and stops at the first definite violation.
 //!
-//! An operation that has not completed may yet turn out to have any outcome, so it counts as one of
-//! unknown outcome, and what was possible when it began is kept. When it completes, the lines since
-//! then are gone through once more. So a line costs about as much as an operation lasts, and memory
-//! follows the operations that are open and the lines since the oldest of them began.
+//! A pending operation may still have any outcome, so it is treated as unknown, and the search
+//! state at its invocation is saved. When it completes, the events since then are replayed. The
+//! cost of an event therefore grows with the duration of its operation, and memory with the pending
+//! operations and the events since the oldest one began.
 
 use super::explain::{list, or};
 use super::frontier::{Frontier, Stop};
@@ -15,16 +15,16 @@ use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-/// How many steps there are at first. Whoever asks line by line waits for each answer.
+/// The initial step budget. It is small, because the caller waits for each event's result.
 const FIRST_STEPS: u64 = 60_000;
 
-/// How many steps more for every line, so that a long run is judged to its end.
+/// The extra budget per event, so that a long run is checked to its end.
 const STEPS_PER_LINE: u64 = 2048;
 
-/// How many configurations are kept of an object that is too hard to keep them all.
+/// The number of configurations to keep for an object that has too many to keep them all.
 const FEW: usize = 64;
 
-/// A check for linearizability of a history that is still being written.
+/// An incremental linearizability checker, for a history that is still being recorded.
 pub struct Online<M: Model> {
     model: M,
     /// The number of each object's track.
@@ -34,13 +34,13 @@ pub struct Online<M: Model> {
     open: FxHashMap<u32, usize>,
     lines: u32,
     steps: u64,
-    /// How many more steps there are for every line.
+    /// The steps added to the budget for each event.
     more: u64,
     most: usize,
     verdict: Verdict,
 }
 
-/// Where an operation stands.
+/// The status of an operation.
 #[derive_where(Clone)]
 enum Fate<M: Model> {
     Pending,
@@ -52,11 +52,11 @@ enum Fate<M: Model> {
 #[derive_where(Clone)]
 enum Line<M: Model> {
     Begin(u32, Rc<M::Op>),
-    /// With the number of the line.
+    /// A completion: the operation's ID and the event's index.
     End(u32, u32),
 }
 
-/// All that an object can have come to at some line.
+/// The search state of an object at some event.
 #[derive_where(Clone)]
 struct Point<M: Model> {
     frontier: Frontier<M, Rc<M::Op>, Rc<M::Ret>>,
@@ -70,34 +70,34 @@ struct Pending<M: Model> {
     actor: Actor,
     call: u32,
     op: Rc<M::Op>,
-    /// Its line in the log, counted from the first one ever.
+    /// The position of its invocation in the log, counting discarded entries.
     at: usize,
-    /// What there was before it.
+    /// The search state before its invocation.
     before: Point<M>,
 }
 
-/// What was seen of one object.
+/// The checker's state for one object.
 struct Track<M: Model> {
     now: Point<M>,
     pending: Vec<Pending<M>>,
-    /// The lines since the oldest pending operation began, and how many went before them.
+    /// The events since the oldest pending operation began. `gone` counts the earlier ones.
     log: VecDeque<Line<M>>,
     gone: usize,
-    /// Of every operation that begins in the log.
+    /// The status of every operation that is invoked in `log`.
     fates: FxHashMap<u32, Fate<M>>,
-    /// How many configurations are kept.
+    /// The maximum number of configurations to keep.
     enough: usize,
 }
 
 impl<M: Model<Op: Clone, Ret: Clone>> Online<M> {
-    /// Nothing has happened yet; as much memory as [`Budget`] gives by default, 60,000 steps and
-    /// 2,048 more for every line: a fifth of a second at most, and a few milliseconds a line.
+    /// Creates a checker with the default memory limit of [`Budget`]. It has 60,000 steps, plus
+    /// 2,048 for each event: at most a fifth of a second, plus a few milliseconds per event.
     pub fn new(model: M) -> Self {
         Self::within(model, &Budget::default())
     }
 
-    /// Nothing has happened yet. The budget is for all lines together; without a number of steps
-    /// they are those of [`Online::new`].
+    /// Creates a checker with one budget for all events together. If the budget has no step limit,
+    /// the limit is that of [`Online::new`].
     pub fn within(model: M, budget: &Budget) -> Self {
         Self {
             model,
@@ -112,17 +112,16 @@ impl<M: Model<Op: Clone, Ret: Clone>> Online<M> {
         }
     }
 
-    /// What can be said so far.
+    /// Returns the verdict so far.
     pub fn verdict(&self) -> &Verdict {
         &self.verdict
     }
 
-    /// The next line of the history.
+    /// Checks the next event of the history.
     ///
     /// # Errors
     ///
-    /// The verdict, once it is no longer `Holds`: at the line that no order explains, and at all
-    /// later ones.
+    /// Returns the verdict once it is no longer `Holds`, for that event and all later ones.
     pub fn event(&mut self, event: &Event<M::Op, M::Ret>) -> Result<(), Verdict> {
         if self.verdict.holds()
             && let Err(verdict) = self.next(event)
@@ -146,7 +145,7 @@ impl<M: Model<Op: Clone, Ret: Clone>> Online<M> {
             What::Fail(_) => Fate::Failed,
             What::Info => Fate::Unknown,
         };
-        // A completion without an invocation is passed over.
+        // Ignore a completion without an invocation.
         let Some(track) = self.open.remove(&event.op) else { return Ok(()) };
         let track = &mut self.tracks[track];
         let (steps, most) = (&mut self.steps, self.most);
@@ -191,7 +190,7 @@ where
         self.pending.push(Pending { id, actor, call, op, at, before });
     }
 
-    /// An operation completes. If that cannot be, or not be told, the operation and why.
+    /// Completes an operation. On a violation or an exhausted budget, returns it with the reason.
     fn end(
         &mut self,
         model: &M,
@@ -230,9 +229,9 @@ where
         None
     }
 
-    /// Goes through the lines since an operation began, with what is known now. All that can be is
-    /// looked for with half of the steps that are left. If they do not do, [`FEW`] configurations
-    /// are kept from then on: as long as one is left, the history holds.
+    /// Replays the events since an operation began, now that its outcome is known. An exhaustive
+    /// search gets half of the remaining steps. If they run out, only [`FEW`] configurations are
+    /// kept from then on, and the history holds as long as one survives.
     fn again(
         &mut self,
         model: &M,
@@ -249,7 +248,7 @@ where
         outcome
     }
 
-    /// Goes through the lines from `at` on, with what is known now.
+    /// Replays the log from position `at`, with the outcomes known so far.
     fn replay(&mut self, model: &M, point: &mut Point<M>, at: usize) -> Result<(), Stop> {
         for line in self.log.iter().skip(at - self.gone) {
             match line {

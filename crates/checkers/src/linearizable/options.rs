@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 /// The limits at which a check gives up and returns `Unknown`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Budget {
-    /// The most model steps. The default is [`STEPS`](crate::STEPS), which says how they are
-    /// counted.
+    /// The maximum number of model steps. The default is [`STEPS`](crate::STEPS), which says how
+    /// they are counted.
     pub steps: Option<u64>,
-    /// The most bytes per thread, not counting the history. States are measured with `size_of`. A
-    /// method that needs more is skipped or stopped.
+    /// The maximum memory per thread in bytes, not counting the history. States are measured with
+    /// `size_of`. A method that needs more is skipped or stopped.
     pub memory: usize,
 }
 
@@ -23,7 +23,7 @@ impl Default for Budget {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Consistency {
-    /// It keeps real time: what completed before another began is before it.
+    /// The order respects real time: an operation that completed before another began precedes it.
     #[default]
     Linearizable,
     /// The order respects each process's own order, but not real time. All objects are checked
@@ -40,22 +40,22 @@ pub struct Options {
     pub budget: Budget,
     /// The consistency model to check.
     pub consistency: Consistency,
-    /// How many threads judge objects, each one after the other; 0 is as good as 1. The report
-    /// does not depend on it.
+    /// The number of threads that check objects in parallel; 0 is treated as 1. The report does not
+    /// depend on it.
     pub threads: usize,
-    /// Whether a history that holds comes with its [`orders`](crate::Report::orders).
+    /// Whether to report the [`orders`](crate::Report::orders) of a history that holds.
     pub orders: bool,
-    /// Whether one that does not comes with an [`explanation`](crate::Report::explanation).
+    /// Whether to report an [`explanation`](crate::Report::explanation) of a violation.
     pub explain: bool,
-    /// The one method to use, for comparisons; without it the cheapest that can judge.
+    /// Forces one method, for comparisons. By default the cheapest applicable one is used.
     pub method: Option<Method>,
 }
 
-/// How an object's operations were judged.
+/// A method of checking one object.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Method {
-    /// The model's own procedure, [`Model::decide`](crate::Model::decide).
+    /// The model's decision procedure, [`Model::decide`](crate::Model::decide).
     Decision,
     /// Just-in-time linearization: tracks all possible states while it reads the history.
     JustInTime,

@@ -4,9 +4,9 @@ use super::lineage::Taken;
 use super::part::{Part, Span};
 use crate::Model;
 
-/// An order of every completed operation of a part, as numbers in it, around those that were
-/// `taken` in this order. The others counted as done without a change: each goes where the state
-/// satisfies it and stays as it is, or right before a write that overwrites it.
+/// Extends the order `taken` to all completed operations of a part, as indices into the part. The
+/// search counted the others as done without a state change, so each is inserted where the state
+/// satisfies it and stays unchanged, or just before a write that overwrites it.
 pub(super) fn complete<M: Model>(part: &Part<'_, M>, taken: &[Taken]) -> Vec<usize> {
     let model = part.model;
     let mut seen = vec![false; part.len()];
@@ -16,7 +16,7 @@ pub(super) fn complete<M: Model>(part: &Part<'_, M>, taken: &[Taken]) -> Vec<usi
     let mut waiting: Vec<usize> = Vec::new();
     let mut next = 0;
     for nth in 0..=taken.len() {
-        // The state lasts until this event, and `write` follows.
+        // The state lasts until the event `until`, and `follows` takes effect next.
         let (until, follows) = match taken.get(nth) {
             Some(taken) => (taken.at, Some(taken.number as usize)),
             None => (u32::MAX, None),

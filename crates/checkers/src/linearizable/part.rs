@@ -1,4 +1,4 @@
-//! A history cut into one part per object, eight bytes an operation.
+//! Splits a history into one part per object, at eight bytes per operation.
 
 use crate::Model;
 use derive_where::derive_where;
@@ -7,10 +7,10 @@ use history::{Event, History, Operation, Outcome, What};
 /// [`Span::completed`] of an operation of unknown outcome.
 pub(crate) const OPEN: u32 = u32::MAX;
 
-/// [`Span::completed`] of one that failed, until it is dropped.
+/// [`Span::completed`] of a failed operation, until it is dropped.
 const FAILED: u32 = u32::MAX - 1;
 
-/// Where an operation's two lines stand among the events.
+/// The event indices of an operation's invocation and completion.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Span {
     pub invoked: u32,
@@ -34,7 +34,7 @@ pub(crate) struct Part<'a, M: Model> {
     pub spans: &'a [(M::Key, Span)],
 }
 
-/// Every operation that did not fail, object by object.
+/// Returns the spans of all operations that did not fail, sorted by key.
 ///
 /// # Panics
 ///
@@ -68,27 +68,27 @@ pub(crate) fn cut<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> Vec<
 }
 
 impl<'a, M: Model> Part<'a, M> {
-    /// The object's state before anything happened.
+    /// Returns the object's initial state.
     pub fn initial(&self) -> M::State {
         self.model.initial(&self.spans[0].0)
     }
 
-    /// How many operations there are.
+    /// Returns the number of operations.
     pub fn len(&self) -> usize {
         self.spans.len()
     }
 
-    /// The operation of number `nth` in this part.
+    /// Returns the operation at index `nth` of this part.
     pub fn call(&self, nth: usize) -> Call<'a, M> {
         call(self.events, self.spans[nth].1)
     }
 
-    /// Every operation, in the order of invocation.
+    /// Iterates over the operations in invocation order.
     pub fn calls(self) -> impl ExactSizeIterator<Item = Call<'a, M>> + Clone {
         self.spans.iter().map(move |(_, span)| call(self.events, *span))
     }
 
-    /// The number in the history of this part's operation `nth`.
+    /// Returns the history-wide ID of this part's operation `nth`.
     pub fn id(&self, nth: usize) -> u32 {
         self.events[self.spans[nth].1.invoked as usize].op
     }

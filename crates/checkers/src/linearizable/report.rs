@@ -7,33 +7,33 @@ use super::part::{OPEN, Part};
 use crate::{Model, Verdict};
 use serde::{Deserialize, Serialize};
 
-/// How one object was judged.
+/// The statistics of checking one object.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PartReport {
-    /// The number in the history of the first operation on it.
+    /// The ID of the first operation on the object.
     pub first: u32,
-    /// How many operations it has that did not fail.
+    /// The number of its operations that did not fail.
     pub operations: usize,
-    /// How many of them have an unknown outcome.
+    /// The number of its operations with an unknown outcome.
     pub unknown: usize,
-    /// What was tried, in this order; the last one gave the verdict.
+    /// The methods tried, in order. The last one gave the verdict.
     pub methods: Vec<Method>,
-    /// How many steps of the model that took.
+    /// The number of model steps taken.
     pub steps: u64,
-    /// How many configurations or dead ends were remembered at most.
+    /// The peak number of stored configurations or dead ends.
     pub peak: usize,
 }
 
 /// The result of a check.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Report {
-    /// Whether there is an order.
+    /// The verdict for the whole history.
     pub verdict: Verdict,
-    /// How each object was judged, in the order of their keys. If one is violated, those are left
-    /// out that were not judged before it was found.
+    /// The statistics of each object, in key order. After a violation, the objects that were not
+    /// yet decided are omitted.
     pub parts: Vec<PartReport>,
-    /// For each object that holds, if wanted, an order that proves it: numbers of operations in
-    /// the history. [`validate`](crate::validate) replays them.
+    /// If requested, a linearization of each object that holds, as operation IDs.
+    /// [`validate`](crate::validate) replays them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub orders: Vec<Vec<u32>>,
     /// Why no order exists, if an explanation was requested.

@@ -1,19 +1,19 @@
-//! The search of Wing and Gong, with Lowe's memory: place one operation after the other, each in
-//! a state in which the model allows it, and go back where nothing fits.
+//! Wing and Gong's search, with Lowe's memoization: place operations one at a time, each in a state
+//! in which the model allows it, and backtrack when nothing fits.
 //!
-//! An operation can be next if no other one that is still to be placed had completed before it was
-//! invoked. The operations stand in a list in the order of their invocations, so these are the
-//! ones from its head on until one was invoked after a completion seen on the way. Placing an
-//! operation unlinks it; going back links it in again.
+//! An operation can be next if no unplaced operation completed before it was invoked. The
+//! operations form a linked list in invocation order, so the candidates run from its head up to the
+//! first one that was invoked after a completion seen on the way. Placing an operation unlinks it,
+//! and backtracking relinks it.
 //!
-//! What keeps it fast:
+//! These rules keep the search fast:
 //!
-//! - An operation that only observes is placed as soon as it fits, and never tried elsewhere: any
-//!   order with it later has an equal one with it now.
+//! - An observer is placed as soon as it fits, and never tried elsewhere: any order that has it
+//!   later is equivalent to one that has it now.
 //! - Operations of unknown outcome are tried after the others, and only where they make a
 //!   difference ([`Search::is_pointless`]).
-//! - What turned out to lead nowhere, as (operations placed, state), is remembered and not entered
-//!   again. An order that the first attempt finds remembers nothing.
+//! - Dead ends are memoized as (operations placed, state) and never revisited. A search that does
+//!   not backtrack stores nothing.
 
 use super::part::{Call, OPEN};
 use super::taken::Taken;
@@ -37,14 +37,14 @@ pub(super) enum End {
 struct Entry<'a, M: Model> {
     op: &'a M::Op,
     ret: Option<&'a M::Ret>,
-    /// Its number among the operations given.
+    /// Its index among the given operations.
     nth: usize,
     invoked: usize,
     completed: usize,
     observes: bool,
 }
 
-/// Its neighbours among the operations of its kind that are still to be placed.
+/// An operation's neighbours in its list of unplaced operations.
 #[derive(Clone, Copy)]
 struct Link {
     next: usize,
@@ -56,21 +56,21 @@ struct Choice<S> {
     operation: usize,
     /// The earliest completion among those before it in the list.
     bound: usize,
-    /// How many had been placed.
+    /// The number of operations placed before it.
     placed: usize,
     /// The state it was placed in.
     state: S,
 }
 
-/// The operations of one object, as far as they are placed.
+/// A depth-first search for a linearization of one object's operations.
 pub(super) struct Search<'a, M: Model, T: Taken> {
     model: &'a M,
-    /// The optional ones, which are those of unknown outcome, then those that must be placed.
+    /// The optional (unknown-outcome) operations, followed by the required ones.
     entries: Vec<Entry<'a, M>>,
     optional: usize,
-    /// Of each entry; then the ends of the two lists.
+    /// The links of each entry, followed by the sentinels of the two lists.
     links: Vec<Link>,
-    /// How many that must be placed are not.
+    /// The number of required operations that are not placed yet.
     missing: usize,
     observers: bool,
     taken: T,
@@ -79,10 +79,10 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
     placed: Vec<usize>,
     choices: Vec<Choice<M::State>>,
     dead: FxHashSet<(T::Key, M::State)>,
-    /// The latest completion that was not passed.
+    /// The latest completion at which the search got stuck.
     furthest: usize,
     steps: u64,
-    /// How many more bytes may be remembered, about.
+    /// The approximate number of bytes left for memoization.
     pub memory: usize,
     /// If set, an operation of unknown outcome takes effect within so many events or never. The
     /// search is then incomplete, so [`End::Impossible`] proves nothing.
@@ -93,7 +93,7 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
 }
 
 impl<'a, M: Model, T: Taken> Search<'a, M, T> {
-    /// Nothing is placed yet. The operations come in the order of their invocations.
+    /// Creates a search with nothing placed. `operations` must be in invocation order.
     pub fn new(
         model: &'a M,
         initial: M::State,
@@ -109,7 +109,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         };
         let mut entries = Vec::with_capacity(operations.len());
         let operations = operations.enumerate();
-        // An observation that nobody received tells nothing.
+        // An observer with an unknown result constrains nothing.
         entries.extend(
             operations.clone().map(entry).filter(|entry| entry.ret.is_none() && !entry.observes),
         );
@@ -143,7 +143,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         search
     }
 
-    /// Makes a ring of the operations `from..to` and the end of their list.
+    /// Links the operations `from..to` into a ring with the sentinel `end`.
     fn close(&mut self, from: usize, to: usize, end: usize) {
         let (first, last) = if from == to { (end, end) } else { (from, to - 1) };
         self.links[end] = Link { next: first, previous: last };
@@ -160,13 +160,13 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         (old..self.optional).find(|&i| !self.taken.has(i)).unwrap_or(end)
     }
 
-    /// The first operation still to be placed that must be, or the end of these.
+    /// Returns the first unplaced required operation, or the sentinel of their list.
     fn first(&self) -> usize {
         self.links[self.entries.len() + 1].next
     }
 
-    /// Has [`Search::refusals`] list the states, up to `most` of them, in which the operation that
-    /// completed as event `completed` was tried in vain.
+    /// Makes [`Search::refusals`] collect up to `most` states that reject the operation whose
+    /// completion is the event `completed`.
     pub fn watch(&mut self, completed: usize, most: usize) {
         self.watched = self.entries.iter().position(|entry| entry.completed == completed);
         self.most = most;
@@ -182,7 +182,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         self.dead.len()
     }
 
-    /// What was placed, in this order, as numbers of the operations given.
+    /// Returns the placed operations in order, as indices of the given operations.
     pub fn order(&self) -> impl Iterator<Item = usize> {
         self.placed.iter().map(|&i| self.entries[i].nth)
     }
@@ -202,7 +202,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
                 return End::Placed;
             }
             if self.is_dead() || !self.place_next(None) {
-                // What is given up at once is found out again as quickly as it is looked up.
+                // Do not memoize an immediate dead end: rediscovering it is as cheap as a lookup.
                 let mut remember = false;
                 loop {
                     let Some(choice) = self.go_back(remember) else {
@@ -240,7 +240,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         }
     }
 
-    /// Places the next operation that fits: after the given choice was taken back, another one.
+    /// Places the next operation that fits, resuming after the undone choice `instead`, if any.
     fn place_next(&mut self, instead: Option<(usize, usize)>) -> bool {
         let (mut i, mut bound) = match instead {
             None => (self.first(), usize::MAX),
@@ -276,12 +276,12 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         false
     }
 
-    /// Whether another order does as well without an optional operation, if `i`, which leads to
-    /// `next`, is placed now: because `i` is that operation and changes nothing, or because it is
-    /// the last one placed and `i` would lead to the same state without it.
+    /// Returns `true` if placing `i`, which leads to `next`, makes an optional operation redundant:
+    /// either `i` is optional and changes nothing, or the last placed operation is optional and `i`
+    /// would reach the same state without it.
     ///
-    /// Leaving such orders out is right although they are remembered as dead: an order with the
-    /// fewest optional operations of all is never pointless, however its beginning is reached.
+    /// This pruning is sound even with memoization: an order with the fewest optional operations is
+    /// never pointless, however its prefix is reached.
     fn is_pointless(&mut self, i: usize, next: &M::State) -> bool {
         if i < self.optional && *next == self.state {
             return true;
@@ -318,15 +318,15 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         self.missing -= usize::from(i >= self.optional);
     }
 
-    /// Undoes the last choice and what was observed after it, and says which it was. If
-    /// `remember`, what it led to is not entered again.
+    /// Undoes the last choice and the observers placed after it, and returns that choice. If
+    /// `remember`, memoizes the dead end.
     fn go_back(&mut self, remember: bool) -> Option<(usize, usize)> {
         let Choice { operation, bound, placed, state } = self.choices.pop()?;
         let dead = std::mem::replace(&mut self.state, state);
         if remember {
             self.steps = self.steps.saturating_sub(super::DEAD_END);
             let key = self.taken.key(self.first());
-            // A table is half empty at times.
+            // Allow for a hash table that is half empty.
             let bytes = T::bytes(&key) + 2 * size_of::<(T::Key, M::State)>();
             self.memory = self.memory.saturating_sub(bytes);
             self.dead.insert((key, dead));

@@ -1,8 +1,8 @@
-//! Sequential consistency: an order that keeps each process's own, and not real time.
+//! Sequential consistency: an order that respects each process's program order, but not real time.
 //!
-//! Depth-first: a process after the other does its next operation, and what turned out to lead
-//! nowhere, as (how far each process came, states of the objects), is not entered again. Deciding
-//! it is NP-complete even for registers; this is for histories of a few hundred operations.
+//! The search is depth-first over which process goes next. Dead ends are memoized as (position of
+//! each process, states of the objects). The problem is NP-complete even for registers, so this is
+//! meant for histories of a few hundred operations.
 
 use super::judge::GaveUp;
 use super::options::Options;
@@ -11,8 +11,8 @@ use crate::{Anomaly, Model, Verdict};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
-/// Judges all objects of a history together, in at most so many steps. Also how many those were,
-/// and how many dead ends were remembered.
+/// Checks all objects of a history together, within `steps` steps. Also returns the number of steps
+/// taken and of dead ends stored.
 pub(super) fn judge<M: Model>(
     parts: &[Part<'_, M>],
     steps: u64,
@@ -21,7 +21,7 @@ pub(super) fn judge<M: Model>(
     let mut processes: BTreeMap<_, Vec<(usize, Call<'_, M>)>> = BTreeMap::new();
     for (object, part) in parts.iter().enumerate() {
         for call in part.calls() {
-            // An observation that nobody received tells nothing.
+            // An observer with an unknown result constrains nothing.
             if call.ret.is_some() || !part.model.observes(call.op, None) {
                 let event = &part.events[call.span.invoked as usize];
                 processes.entry((event.actor, event.process)).or_default().push((object, call));
@@ -53,7 +53,7 @@ pub(super) fn judge<M: Model>(
     (verdict, steps - search.left, search.dead.len())
 }
 
-/// How far each process came, and the states of the objects.
+/// The position of each process, and the states of the objects.
 type Place<S> = (Box<[u32]>, Box<[S]>);
 
 struct Search<'a, M: Model> {
@@ -61,7 +61,7 @@ struct Search<'a, M: Model> {
     processes: Vec<Vec<(usize, Call<'a, M>)>>,
     at: Box<[u32]>,
     states: Box<[M::State]>,
-    /// How many operations that completed have no place yet, and how few that ever were.
+    /// The number of completed operations that are not placed yet. `least` is its minimum so far.
     missing: usize,
     least: usize,
     dead: FxHashSet<Place<M::State>>,
@@ -69,7 +69,7 @@ struct Search<'a, M: Model> {
     memory: usize,
 }
 
-/// An operation that was placed: of which process, on which object, in which state.
+/// A placed operation: its process, its object, and the object's previous state.
 struct Placed<S> {
     process: usize,
     object: usize,
@@ -124,7 +124,7 @@ impl<M: Model> Search<'_, M> {
         }
     }
 
-    /// A process whose next operation is an observer that fits: it can as well be next of all.
+    /// Finds a process whose next operation is an observer that fits, and so can safely go next.
     fn satisfied(&mut self) -> Option<usize> {
         (0..self.processes.len()).find(|&process| {
             let (object, call) = match self.processes[process].get(self.at[process] as usize) {

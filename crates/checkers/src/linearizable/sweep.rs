@@ -10,10 +10,10 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::iter::Peekable;
 
-/// How many steps a copy of all configurations takes, about.
+/// The approximate cost in steps of copying all configurations.
 const COPY: u64 = 64;
 
-/// What happens next in a part.
+/// An event of a part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Line {
     /// The part's operation of this number is invoked, and completes later.
@@ -24,7 +24,7 @@ pub(super) enum Line {
     Complete(usize, u32),
 }
 
-/// The lines of a part in their order. They take as much memory as operations are open.
+/// An iterator over a part's events. Its memory is proportional to the open operations.
 #[derive_where(Clone)]
 pub(super) struct Lines<'a, M: Model> {
     part: Part<'a, M>,
@@ -67,7 +67,8 @@ pub(super) struct Sweep<'a, M: Model> {
     pub frontier: Frontier<M, &'a M::Op, &'a M::Ret>,
     /// The slots of the operations that are open.
     slots: Vec<(usize, usize)>,
-    /// Operations that are taken for such of unknown outcome, by number; none beyond its end.
+    /// Which operations, by index, are treated as having an unknown outcome. The default is
+    /// `false`.
     pub weak: Vec<bool>,
 }
 
@@ -84,12 +85,12 @@ impl<'a, M: Model> Sweep<'a, M> {
         self
     }
 
-    /// The line that comes next.
+    /// Returns the next event without processing it.
     pub fn peek(&mut self) -> Option<Line> {
         self.lines.peek().copied()
     }
 
-    /// Goes on by one line, which it returns; `None` at the end.
+    /// Processes and returns the next event, or `None` at the end.
     pub fn advance(&mut self) -> Option<(Line, Result<(), Stop>)> {
         let line = self.lines.next()?;
         let Part { model, .. } = self.part;
@@ -130,8 +131,8 @@ impl<'a, M: Model> Sweep<'a, M> {
         begun.is_some_and(|(_, slot)| self.frontier.has_taken_effect(*slot))
     }
 
-    /// Whether this operation could complete now, begun or not; `None` if that takes too many of
-    /// these steps.
+    /// Whether this operation could complete now, even if it has not been invoked yet. Returns
+    /// `None` if that is undecided within `steps`.
     pub fn could_complete(&self, nth: usize, steps: &mut u64) -> Option<bool> {
         let Part { model, .. } = self.part;
         let mut frontier = self.frontier.clone();
@@ -152,12 +153,12 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Goes on to the end. If it stops before, the operation at whose line it did.
+    /// Runs to the end. If the search stops early, returns the operation at which it did.
     pub fn run(&mut self) -> Result<(), (usize, Stop)> {
         self.run_until(u32::MAX)
     }
 
-    /// Goes on to the completion that is event `end`, or to the end.
+    /// Runs up to and including the completion at event `end`, or else to the end.
     pub fn run_until(&mut self, end: u32) -> Result<(), (usize, Stop)> {
         while let Some((line, outcome)) = self.advance() {
             if let Err(stop) = outcome {
@@ -171,7 +172,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         Ok(())
     }
 
-    /// What took effect, in order, if that was remembered.
+    /// Returns the operations that took effect, in order, if that was recorded.
     pub fn order(self) -> Vec<Taken> {
         let past = self.frontier.past();
         self.frontier.lineage.map_or_else(Vec::new, |lineage| lineage.order(past))

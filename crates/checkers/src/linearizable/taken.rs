@@ -1,26 +1,26 @@
-//! Which operations have been placed, as a set of bits that can be remembered.
+//! Bit sets of placed operations, which serve as memoization keys.
 
 use std::hash::Hash;
 
 /// A set of operations: the optional ones are `0..optional`, the others follow in the order of
 /// their invocations.
 pub(super) trait Taken {
-    /// The set as it is remembered.
+    /// The set's representation as a memoization key.
     type Key: Eq + Hash;
 
-    /// The empty set, out of so many operations.
+    /// Creates an empty set for `all` operations.
     fn new(optional: usize, all: usize) -> Self;
 
-    /// Puts an operation in, or takes it out.
+    /// Toggles an operation's membership.
     fn flip(&mut self, operation: usize);
 
     /// Returns whether an optional operation is in the set.
     fn has(&self, optional: usize) -> bool;
 
-    /// The set, if `first` is the first operation that is not optional and not in it.
+    /// Returns the set's key. `first` is the first required operation that is not in the set.
     fn key(&self, first: usize) -> Self::Key;
 
-    /// How many bytes a key takes beside itself.
+    /// Returns the heap size of a key, in bytes.
     fn bytes(key: &Self::Key) -> usize;
 }
 
@@ -48,13 +48,12 @@ impl Taken for u128 {
     }
 }
 
-/// A set of any size. Its key leaves out the words that are full up to the first operation still
-/// to be placed, and those that are empty at the end: so it grows with how many operations
-/// overlap, and not with the length of the history.
+/// A set of any size. Its key omits the full words before the first unplaced operation and the
+/// empty words at the end, so its size depends on concurrency and not on the history's length.
 pub(super) struct Words {
     words: Vec<u64>,
     optional: usize,
-    /// How many words the optional operations have: the others begin with a word of their own.
+    /// The number of words for optional operations. The required ones start in a new word.
     base: usize,
     /// The words from this index on are all zero.
     end: usize,

@@ -7,22 +7,21 @@ use super::part::Part;
 use crate::Model;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// How many steps there are for each operation in the first turn, and how many times as many in
-/// every further one.
+/// The steps per operation in the first turn, and the growth factor for each later turn.
 const FIRST: u64 = 256;
 const LONGER: u64 = 16;
 
-/// How many operations an object counts for beside those that it has.
+/// The constant added to an object's operation count to get its weight.
 const LEAST: u64 = 16;
 
-/// How many objects are judged at once before their findings are looked at.
+/// The number of objects that are checked in one parallel batch.
 const AT_ONCE: usize = 1024;
 
-/// Judges parts, each in so many steps.
+/// Checks a batch of parts, each with its own step budget.
 type Round<'p, 'a, M> = &'p dyn Fn(&[(Part<'a, M>, u64)]) -> Vec<Judged>;
 
-/// Judges all parts in at most so many steps and hands out what it finds, as soon as that is
-/// final; it ends with the first violation.
+/// Checks all parts within `steps` steps, and passes each result to `found` once it is final. Stops
+/// at the first violation.
 pub(super) fn each<'a, M: Model>(
     parts: &[Part<'a, M>],
     steps: u64,
@@ -35,7 +34,7 @@ pub(super) fn each<'a, M: Model>(
     take(parts, steps, (1, &one), found);
 }
 
-/// As [`each`], with the same findings, on some threads.
+/// Like [`each`], with the same results, but on several threads.
 pub(super) fn each_on<'a, M>(
     threads: usize,
     parts: &[Part<'a, M>],
@@ -77,16 +76,16 @@ fn take<'a, M: Model>(
     mut found: impl FnMut(usize, Judged),
 ) {
     let weight = |nth: usize| parts[nth].len() as u64 + LEAST;
-    // Those that are not judged yet, with what was found in their last turn.
+    // The undecided parts, with the result of their last turn.
     let mut waiting: Vec<(usize, Option<Judged>)> = (0..parts.len()).map(|n| (n, None)).collect();
     let mut longest = FIRST;
-    // How many steps a turn had, for how much weight.
+    // The steps and the total weight of the previous turn.
     let mut before = None;
     while !waiting.is_empty() {
         let all: u64 = waiting.iter().map(|(nth, _)| weight(*nth)).sum();
         let steps = if waiting.len() == 1 { left } else { left.min(longest.saturating_mul(all)) };
         let product = |a: u64, b: u64| u128::from(a) * u128::from(b);
-        // Another turn must be twice as long, or it will show no more.
+        // Another turn is only worthwhile with at least twice the budget.
         let short = |(last, of): (u64, u64)| product(steps, of) < 2 * product(last, all);
         if steps == 0 && before.is_some() || before.is_some_and(short) {
             break;

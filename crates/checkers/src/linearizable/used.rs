@@ -1,18 +1,17 @@
-//! Which operations of unknown outcome have taken effect: multisets of their groups, each kept
-//! once and known by a number.
+//! Tracks which unknown-outcome operations have taken effect, as interned multisets of groups.
 
 use rustc_hash::FxHashMap;
 
-/// A multiset: groups in ascending order, each with how many of it.
+/// A multiset: groups in ascending order, each with its count.
 type Counts = Box<[(u32, u32)]>;
 
-/// Multisets by number; the empty one is 0.
+/// The interned multisets. The empty one has index 0.
 #[derive(Clone, Debug)]
 pub(super) struct Used {
     sets: Vec<Counts>,
     totals: Vec<u32>,
     numbers: FxHashMap<Counts, u32>,
-    /// What [`Used::with`] gave.
+    /// A cache of the results of [`Used::with`].
     with: FxHashMap<(u32, u32), u32>,
 }
 
@@ -28,7 +27,7 @@ impl Used {
         self.sets.len()
     }
 
-    /// How many there are in `set`.
+    /// Returns the total count of `set`.
     pub fn total(&self, set: u32) -> u32 {
         self.totals[set as usize]
     }
@@ -81,7 +80,7 @@ impl Used {
         })
     }
 
-    /// Forgets all sets but those of the numbers given, which become the new ones.
+    /// Discards all sets except the given ones, and updates their indices in place.
     pub fn keep<'a>(&mut self, numbers: impl Iterator<Item = &'a mut u32>) {
         let old = std::mem::replace(self, Self::new());
         for number in numbers {

@@ -3,13 +3,13 @@
 use crate::Model;
 use history::{History, Outcome};
 
-/// Whether orders of operations, one for each object, prove that a history is linearizable: each
-/// names every completed operation on its object once, none that failed, keeps real time, and
-/// gives the answers that were seen.
+/// Checks that `orders`, one for each object, prove a history linearizable. Each order must contain
+/// every completed operation on its object exactly once and no failed one, respect real time, and
+/// produce the observed results.
 ///
 /// # Errors
 ///
-/// What is wrong with them.
+/// Returns a description of the first defect found.
 pub fn validate<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,

@@ -1,12 +1,12 @@
-//! A list that shares its tail with the lists it was made from: what a state is made of where it
-//! grows with the history. A copy, an addition and a hash each take constant time.
+//! Persistent lists and queues, for model states that grow with the history. Cloning, pushing and
+//! hashing take constant time.
 
 use rustc_hash::FxHasher;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// Items, of which the newest is at hand.
+/// A persistent singly linked list, newest item first.
 pub(super) struct Chain<V>(Option<Arc<Node<V>>>);
 
 struct Node<V> {
@@ -47,12 +47,12 @@ impl<V> Chain<V> {
         self.0.as_ref().map(|node| &node.item)
     }
 
-    /// Without the newest item.
+    /// Returns the list without its newest item.
     pub fn rest(&self) -> Self {
         Self(self.0.as_ref().and_then(|node| node.rest.0.clone()))
     }
 
-    /// The newest first.
+    /// Iterates from the newest item to the oldest.
     pub fn iter(&self) -> impl Iterator<Item = &V> {
         std::iter::successors(self.0.as_deref(), |node| node.rest.0.as_deref())
             .map(|node| &node.item)
@@ -125,7 +125,7 @@ impl<V> Hash for Chain<V> {
     }
 }
 
-/// The oldest first.
+/// Lists the oldest item first.
 impl<V: fmt::Debug> fmt::Debug for Chain<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let items: Vec<&V> = self.iter().collect();
@@ -133,7 +133,7 @@ impl<V: fmt::Debug> fmt::Debug for Chain<V> {
     }
 }
 
-/// One node after the other: a long list must not take a stack as deep as itself.
+/// Drops iteratively, so that a long list cannot overflow the stack.
 impl<V> Drop for Chain<V> {
     fn drop(&mut self) {
         let mut next = self.0.take();
@@ -143,14 +143,14 @@ impl<V> Drop for Chain<V> {
     }
 }
 
-/// Items that leave in the order in which they came.
+/// A persistent FIFO queue, made of two lists.
 #[derive(Clone)]
 pub(super) struct Line<V> {
-    /// The next to leave is the newest of these.
+    /// The front of the queue. Its newest item is the next to leave.
     front: Chain<V>,
     back: Chain<V>,
-    /// The sum of every item's hash times the power of its place; the same for the same items,
-    /// however they are spread over the two lists.
+    /// A polynomial hash of the items, which does not depend on how they are split between the two
+    /// lists.
     hash: u64,
     power: u64,
 }
@@ -158,7 +158,8 @@ pub(super) struct Line<V> {
 /// `BASE * INVERSE` is 1, modulo 2^64.
 const INVERSE: u64 = inverse(BASE);
 
-/// By Newton's iteration: each round doubles the bits that are right, and three are to begin with.
+/// Inverts modulo 2^64 by Newton's iteration, which starts with three correct bits and doubles them
+/// in each round.
 const fn inverse(odd: u64) -> u64 {
     let mut inverse = odd;
     let mut round = 0;
@@ -182,7 +183,7 @@ impl<V> Line<V> {
         self.front.len() + self.back.len()
     }
 
-    /// The next to leave first.
+    /// Returns the items from front to back.
     fn items(&self) -> Vec<&V> {
         let mut items: Vec<&V> = self.back.iter().collect();
         items.reverse();
@@ -200,7 +201,7 @@ impl<V: Clone + Hash> Line<V> {
         Self { front: self.front.clone(), back: self.back.push(item), hash, power }
     }
 
-    /// The item that leaves, and who stays.
+    /// Returns the front item and the remaining queue.
     pub fn leave(&self) -> Option<(V, Self)> {
         let mut front = self.front.clone();
         let mut back = self.back.clone();
@@ -228,7 +229,7 @@ impl<V: PartialEq> PartialEq for Line<V> {
         if one.front.len() == two.front.len() {
             return one.front == two.front && one.back == two.back;
         }
-        // What the one has in front and the other at the back is told from its two ends.
+        // The items in one queue's `front` but the other's `back` are stored in opposite orders.
         let (fronts, backs) = (two.front.len(), one.back.len());
         let middle: Vec<&V> = two.back.iter().skip(backs).collect();
         two.front.iter().eq(one.front.iter().take(fronts))
@@ -258,8 +259,7 @@ mod tests {
     use std::collections::VecDeque;
 
     proptest! {
-        /// Two lines are equal if their items are, whatever they went through, and then their
-        /// hashes are too.
+        /// Queues with equal items are equal and have equal hashes, however they were built.
         #[test]
         fn a_line_is_what_stands_in_it(steps in prop::collection::vec((0..3_u8, 0..2_u8), 0..20)) {
             let (mut line, mut plain) = (Line::new(), VecDeque::new());

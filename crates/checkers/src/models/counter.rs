@@ -7,25 +7,25 @@ use crate::{Decision, Model};
 use history::Operation;
 use serde::{Deserialize, Serialize};
 
-/// A counter that begins with this total; [`Keyed`](crate::Keyed) makes many of it.
+/// A counter with the given initial value. Use [`Keyed`](crate::Keyed) for many counters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Counter(pub i64);
 
-/// What is asked of a counter.
+/// An operation on a counter.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum CounterOp {
-    /// What is the total?
+    /// Reads the value.
     Read,
-    /// Add this.
+    /// Adds an amount.
     Add(i64),
 }
 
-/// What a counter answers.
+/// The result of a counter operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum CounterRet {
-    /// The total; to an addition, with what it added.
+    /// The counter's value. For an addition, it includes the amount added.
     Total(i64),
-    /// To an addition: done.
+    /// The addition succeeded, without returning a value.
     Done,
 }
 
@@ -62,8 +62,8 @@ impl Model for Counter {
         a == b
     }
 
-    /// Judges histories in which no amount is negative, and either all additions say what they
-    /// came to, or none does. Of the latter, those with different amounts can only be refused.
+    /// Decides histories without negative amounts, in which either all additions return the new
+    /// value or none does. If none does and the amounts differ, it can only find violations.
     fn decide<'a>(
         &self,
         (): &(),

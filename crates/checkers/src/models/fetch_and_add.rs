@@ -1,4 +1,4 @@
-//! Fetch-and-add: every addition says what the total was before it.
+//! Fetch-and-add: every addition returns the previous value.
 
 use crate::polynomial::fetch_and_add::{self, Addition};
 use crate::polynomial::{Span, answer};
@@ -6,20 +6,20 @@ use crate::{Decision, Model};
 use history::Operation;
 use serde::{Deserialize, Serialize};
 
-/// A total that begins with this; [`Keyed`](crate::Keyed) makes many of it.
+/// A fetch-and-add counter with the given initial value. Use [`Keyed`](crate::Keyed) for many.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct FetchAndAdd(pub i64);
 
-/// What is asked of it.
+/// An operation on a fetch-and-add counter.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum FetchAndAddOp {
-    /// What is the total?
+    /// Reads the value.
     Read,
-    /// What is the total? And add this to it.
+    /// Adds an amount and returns the previous value.
     FetchAndAdd(i64),
 }
 
-/// What it answers: the total, before the addition if there is one.
+/// The counter's value before the operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Fetched(pub i64);
 
@@ -53,7 +53,7 @@ impl Model for FetchAndAdd {
         op.amount() == 0
     }
 
-    /// Judges histories in which no amount is negative.
+    /// Decides histories in which no amount is negative.
     fn decide<'a>(
         &self,
         (): &(),

@@ -1,4 +1,4 @@
-//! Strings under keys: get, put, append.
+//! A key-value store of strings, with get, put and append.
 
 use crate::polynomial::texts::{self, Change};
 use crate::polynomial::{Span, answer};
@@ -7,27 +7,27 @@ use history::Operation;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Strings under keys, each empty at first.
+/// A key-value store in which every key initially holds the empty string.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct KeyValue;
 
-/// What is asked of the string under a key.
+/// An operation on a key-value store.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum KeyValueOp {
-    /// What is under this key?
+    /// Reads the value of a key.
     Get(String),
-    /// Under this key, let it be that.
+    /// Sets a key (the first string) to a value (the second).
     Put(String, String),
-    /// To what is under this key, add that at its end.
+    /// Appends the second string to the value of a key.
     Append(String, String),
 }
 
-/// What is answered.
+/// The result of a key-value operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum KeyValueRet {
-    /// To a get: the whole string.
+    /// The whole value that a get returned.
     Value(String),
-    /// To a put and an append: done.
+    /// The put or append succeeded.
     Done,
 }
 
@@ -74,7 +74,7 @@ impl Model for KeyValue {
         a == b
     }
 
-    /// Finds orders where every text that was written can be found again in what was read.
+    /// Finds an order if the written strings can be identified in the values read.
     fn decide<'a>(
         &self,
         _: &String,
@@ -88,7 +88,7 @@ impl Model for KeyValue {
                 (Get(_), Some(Value(seen))) => Change::Read(seen),
                 (Put(_, text), None | Some(Done)) => Change::Put(text),
                 (Append(_, text), None | Some(Done)) => Change::Append(text),
-                // An answer to another question: the search says so.
+                // The search reports a result of the wrong kind.
                 _ => return None,
             };
             changes.push((Span::of(place, &operation)?, change));

@@ -1,4 +1,4 @@
-//! A log: what is appended gets the next offset and stays there.
+//! An append-only log: each value gets the next offset and keeps it.
 
 use super::chain::Chain;
 use crate::polynomial::log::{self, Entry};
@@ -10,36 +10,36 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::marker::PhantomData;
 
-/// A log, empty at first, with offsets from 0; [`Keyed`](crate::Keyed) makes many of it.
+/// An initially empty log, with offsets from 0. Use [`Keyed`](crate::Keyed) for many logs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Log<V = u64>(PhantomData<V>);
 
-/// What is asked of a log.
+/// An operation on a log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum LogOp<V = u64> {
-    /// Put this at the end.
+    /// Appends a value.
     Append(V),
-    /// What is at this offset?
+    /// Reads the value at an offset.
     Read(u64),
 }
 
-/// What a log answers.
+/// The result of a log operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum LogRet<V = u64> {
-    /// To an append: the offset it got.
+    /// The offset that an append was assigned.
     Offset(u64),
-    /// To a read: what is there.
+    /// The value that a read returned.
     Value(V),
-    /// To a read: the log ends before it.
+    /// The read's offset is past the end of the log.
     End,
 }
 
-/// What a log holds.
+/// The contents of a log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct LogState<V>(Chain<V>);
 
 impl<V> Log<V> {
-    /// An empty log.
+    /// Creates the model of an empty log.
     pub fn new() -> Self {
         Self(PhantomData)
     }
@@ -65,7 +65,7 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Log<V> {
     ) -> Option<LogState<V>> {
         use {LogOp::*, LogRet::*};
         let end = log.len() as u64;
-        // How far from the newest an offset is.
+        // Converts an offset to a distance from the newest entry.
         let back = |offset: &u64| end.checked_sub(*offset)?.checked_sub(1);
         let fits = match (op, ret) {
             (_, None) => true,

@@ -1,4 +1,4 @@
-//! Several registers that one operation reads and writes at one moment.
+//! Several registers that one operation reads and writes atomically.
 
 use crate::isolation::RwOp;
 use crate::polynomial::{Span, Values, answer, transactions};
@@ -9,22 +9,22 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// Registers under keys, which begin with these values: what is read is what was written last. A
-/// key that is not among them cannot be read before it is written.
+/// Keyed registers with the given initial values. A read returns the last value written. A key
+/// without an initial value cannot be read before it is written.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct MultiRegister<K = u64, V = u64>(pub BTreeMap<K, V>);
 
-/// One step of an operation, which is a list of them: they take effect in their order, and nobody
-/// else's between them.
+/// One access of an operation. An operation's accesses take effect atomically and in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Access<K = u64, V = u64> {
-    /// What is the value under this key?
+    /// Reads the value of a key.
     Read(K),
-    /// Let this be the value under that key.
+    /// Writes a value to a key.
     Write(K, V),
 }
 
-/// For every access in its order what it read; `None` for a write, and for a read that did not say.
+/// The value that each access read, in order. It is `None` for a write, and for a read whose value
+/// was not recorded.
 pub type Accessed<V = u64> = Vec<Option<V>>;
 
 impl<K, V> Model for MultiRegister<K, V>

@@ -1,9 +1,10 @@
-//! Locks: one holder at a time, and with a fence, grants that are told apart by a growing number.
+//! Mutual exclusion locks, with and without fencing tokens.
 //!
-//! A hold begins when the grant is handled, and ends when the release is sent or at the holder's
-//! own bound, whichever is first. The history must say so: an `Acquire` is complete when the
-//! holder handles the grant, and a hold that ran out is a `Release` at its bound. A holder that
-//! crashed leaves a `Release` of unknown outcome; without one its hold would never end.
+//! A hold begins when the holder handles the grant. It ends when the holder sends the release or
+//! reaches its own deadline, whichever is first. The history must reflect that: an `Acquire`
+//! completes when the grant is handled, and an expired hold is a `Release` at its deadline. A
+//! crashed holder leaves a `Release` with an unknown outcome; without one, its hold would never
+//! end.
 
 use crate::polynomial::{Span, Values, answer, fences, lock};
 use crate::{Decision, Model};
@@ -14,21 +15,21 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Mutex;
 
-/// What is asked of a [`Mutex`].
+/// An operation on a [`Mutex`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum MutexOp {
-    /// Let this owner hold it.
+    /// Acquires the lock for this owner.
     Acquire(u64),
-    /// This owner's hold ends.
+    /// Releases this owner's lock.
     Release(u64),
 }
 
-/// What a [`Mutex`] answers.
+/// The result of an operation on a [`Mutex`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum MutexRet {
-    /// The acquirer holds it; or, the hold has ended.
+    /// The lock was acquired or released.
     Done,
-    /// Nothing changed: it is held, or not held by who releases it.
+    /// Nothing changed: an acquire found the lock held, or a release came from a non-holder.
     Refused,
 }
 
@@ -74,7 +75,7 @@ impl Model for Mutex {
         }
     }
 
-    /// Judges histories in which no owner's completed operations overlap each other.
+    /// Decides histories in which no owner's completed operations overlap each other.
     fn decide<'a>(
         &self,
         (): &(),
@@ -96,52 +97,52 @@ impl Model for Mutex {
     }
 }
 
-/// A lock that one owner holds at a time, and whose every grant has a greater fence than all
-/// grants before it.
+/// A lock that one owner holds at a time, and whose grants have increasing fencing tokens.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct FencedMutex;
 
-/// What is asked of a [`FencedMutex`].
+/// An operation on a [`FencedMutex`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum FencedOp {
-    /// Let this owner hold it.
+    /// Acquires the lock.
     Acquire {
-        /// Who asks.
+        /// The requesting owner.
         owner: u64,
     },
-    /// A hold ends.
+    /// Releases the lock.
     Release {
-        /// Whose.
+        /// The releasing owner.
         owner: u64,
-        /// Which of this owner's holds.
+        /// The fencing token of the hold to release.
         fence: u64,
     },
 }
 
-/// What a [`FencedMutex`] answers.
+/// The result of an operation on a [`FencedMutex`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum FencedRet {
-    /// The acquirer holds it under this fence.
+    /// The lock was acquired, with this fencing token.
     Granted(u64),
-    /// The hold has ended.
+    /// The lock was released.
     Released,
-    /// Nothing changed: it is held, or not held by who releases it under that fence.
+    /// Nothing changed: an acquire found the lock held, or a release did not match the current
+    /// owner and token.
     Refused,
 }
 
-/// What a [`FencedMutex`] remembers.
+/// The state of a [`FencedMutex`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct FencedState {
-    /// Who holds it.
+    /// The current holder.
     pub owner: Option<u64>,
-    /// The fence of the last grant, or the smallest that it can have had where nobody saw it.
+    /// The token of the last grant, or a lower bound on it if it was not observed.
     pub fence: u64,
-    /// Whether that grant's fence was seen.
+    /// Whether that token was observed.
     pub seen: bool,
 }
 
 impl FencedState {
-    /// Whether this owner's hold under this fence can be the present one.
+    /// Returns `true` if the current hold can be that of `owner` with the token `fence`.
     fn is_held_by(self, owner: u64, fence: u64) -> bool {
         let fits = if self.seen { fence == self.fence } else { fence >= self.fence };
         self.owner == Some(owner) && fits
@@ -206,7 +207,7 @@ impl Model for FencedMutex {
         }
     }
 
-    /// Judges every history, but for refused operations that do not fit in easily.
+    /// Decides every history, unless refused operations are hard to place.
     fn decide<'a>(
         &self,
         (): &(),
@@ -221,7 +222,7 @@ impl Model for FencedMutex {
                 (Acquire { .. }, Some(Refused)) => Turn::Held,
                 (Release { owner, fence }, None | Some(Released)) => Turn::Release(owner, fence),
                 (Release { owner, fence }, Some(Refused)) => Turn::NotHeldBy(owner, fence),
-                // An answer to another question: the search says so.
+                // The search reports a result of the wrong kind.
                 _ => return None,
             };
             turns.push((Span::of(place, &operation)?, turn));

@@ -10,37 +10,36 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::marker::PhantomData;
 
-/// A queue, empty at first: what leaves is what has been in it for longest.
-/// [`Keyed`](crate::Keyed) makes many of it.
+/// An initially empty FIFO queue. Use [`Keyed`](crate::Keyed) for many queues.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Queue<V = u64>(PhantomData<V>);
 
-/// What is asked of a queue.
+/// An operation on a queue.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum QueueOp<V = u64> {
-    /// Put this at the end.
+    /// Adds a value at the back.
     Enqueue(V),
-    /// Take what is at the front.
+    /// Removes the value at the front.
     Dequeue,
 }
 
-/// What a queue answers.
+/// The result of a queue operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum QueueRet<V = u64> {
-    /// To an enqueue: done.
+    /// The enqueue succeeded.
     Done,
-    /// To a dequeue: what was taken.
+    /// The value that a dequeue removed.
     Value(V),
-    /// To a dequeue: there was nothing.
+    /// The dequeue found the queue empty.
     Empty,
 }
 
-/// What stands in a queue.
+/// The contents of a queue.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct QueueState<V>(Line<V>);
 
 impl<V> Queue<V> {
-    /// An empty queue.
+    /// Creates the model of an empty queue.
     pub fn new() -> Self {
         Self(PhantomData)
     }
@@ -86,7 +85,7 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Queue<V> {
         format!("{queue:?}")
     }
 
-    /// Judges histories in which no value is enqueued twice.
+    /// Decides histories in which no value is enqueued twice.
     fn decide<'a>(
         &self,
         (): &(),
@@ -101,7 +100,7 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Queue<V> {
                 (Dequeue, Some(Value(value))) => Move::Out(values.number(value)),
                 (Dequeue, Some(Empty)) => Move::Empty,
                 (Dequeue, None) => Move::Lost,
-                // An answer to another question: the search says so.
+                // The search reports a result of the wrong kind.
                 _ => return None,
             };
             moves.push((Span::of(place, &operation)?, what));

@@ -1,24 +1,24 @@
-//! Locks that their holder may acquire again, with and without fences, as Hazelcast has them.
+//! Reentrant locks, with and without fencing tokens, as in Hazelcast.
 
 use super::{FencedRet, MutexOp, MutexRet};
 use crate::Model;
 
-/// A lock that its holder may acquire so many times, and must release as often. With 1 it is a
-/// [`Mutex`](super::Mutex).
+/// A lock that its holder may acquire up to the given number of times, and must release as often.
+/// With a limit of 1 it is a [`Mutex`](super::Mutex).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReentrantMutex(pub u32);
 
 impl Default for ReentrantMutex {
-    /// Twice, as in Jepsen's test of Hazelcast.
+    /// Allows two acquisitions, as in Jepsen's test of Hazelcast.
     fn default() -> Self {
         Self(2)
     }
 }
 
-/// What a [`ReentrantMutex`] remembers: its holder, and how often it acquired it.
+/// The state of a [`ReentrantMutex`]: its holder and hold count, or `None` if it is free.
 pub type Holds = Option<(u64, u32)>;
 
-/// Who holds it after an operation that took effect; `None` if it cannot have.
+/// Returns the state after `op` succeeds, or `None` if it cannot.
 fn after(holds: Holds, op: MutexOp, most: u32) -> Option<Holds> {
     match (op, holds) {
         (MutexOp::Acquire(owner), None) => (most > 0).then_some(Some((owner, 1))),
@@ -74,29 +74,31 @@ impl Model for ReentrantMutex {
     }
 }
 
-/// A [`ReentrantMutex`] whose holds have fences: each one is greater than all that were seen
-/// before. Who acquires it once more gets the same fence. A grant may come without a fence, which
-/// is [`Granted(0)`](FencedRet::Granted); then the next one of that hold may bring it. With 1 it is
-/// the fenced lock that is not reentrant, of which [`FencedMutex`](super::FencedMutex) asks more: a
-/// fence with every grant and every release.
+/// A [`ReentrantMutex`] with fencing tokens.
+///
+/// Each hold's token is greater than all tokens seen before, and a reentrant acquire gets the same
+/// token. A grant may lack a token, which is written [`Granted(0)`](FencedRet::Granted); a later
+/// grant of that hold may then supply it. With a limit of 1, this is a non-reentrant fenced lock.
+/// [`FencedMutex`](super::FencedMutex) is stricter: it requires a token with every grant and
+/// release.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReentrantFencedMutex(pub u32);
 
 impl Default for ReentrantFencedMutex {
-    /// Twice, as in Jepsen's test of Hazelcast.
+    /// Allows two acquisitions, as in Jepsen's test of Hazelcast.
     fn default() -> Self {
         Self(2)
     }
 }
 
-/// What a [`ReentrantFencedMutex`] remembers.
+/// The state of a [`ReentrantFencedMutex`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct ReentrantFencedState {
-    /// Its holder, and how often it acquired it.
+    /// The holder and its hold count.
     pub holds: Holds,
-    /// The fence of this hold, as far as it was seen; otherwise 0.
+    /// The fencing token of the current hold, or 0 if none was observed.
     pub fence: u64,
-    /// The greatest fence that was ever seen.
+    /// The highest token ever observed.
     pub greatest: u64,
 }
 

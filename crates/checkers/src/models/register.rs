@@ -1,4 +1,4 @@
-//! A register: what is read is what was written last. With compare-and-set.
+//! A register with compare-and-set: a read returns the last value written.
 
 use crate::polynomial::register::{self, Access};
 use crate::polynomial::{Span, Values, answer};
@@ -8,29 +8,29 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// A register that begins with this value; [`Keyed`](crate::Keyed) makes many of it.
+/// A register with the given initial value. Use [`Keyed`](crate::Keyed) for many registers.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Register<V = u64>(pub V);
 
-/// What is asked of a register.
+/// An operation on a register.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum RegisterOp<V = u64> {
-    /// What is its value?
+    /// Reads the value.
     Read,
-    /// Take this value.
+    /// Writes a value.
     Write(V),
-    /// Take the second value if yours is the first.
+    /// Writes the second value if the register holds the first.
     CompareAndSet(V, V),
 }
 
-/// What a register answers.
+/// The result of a register operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum RegisterRet<V = u64> {
-    /// To a read: the value.
+    /// The value that a read returned.
     Value(V),
-    /// To a write, or to a compare-and-set that found what it expected.
+    /// The write or compare-and-set succeeded.
     Done,
-    /// To a compare-and-set that found another value.
+    /// The compare-and-set found a different value.
     Refused,
 }
 
@@ -72,8 +72,8 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Register<V> {
         matches!(op, RegisterOp::Write(_)) && matches!(ret, None | Some(RegisterRet::Done))
     }
 
-    /// Judges histories in which every value is written once and is not the initial one. Refused
-    /// compare-and-sets are fitted in where that is easy.
+    /// Decides histories in which all written values are distinct and differ from the initial one.
+    /// Refused compare-and-sets are placed where that is easy.
     fn decide<'a>(
         &self,
         (): &(),
@@ -96,7 +96,7 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Register<V> {
                     Access::Swap(values.number(old), values.number(new))
                 }
                 (CompareAndSet(old, _), Some(Refused)) => Access::Refused(values.number(old)),
-                // An answer to another question: the search says so.
+                // The search reports a result of the wrong kind.
                 _ => return None,
             };
             accesses.push((Span::of(place, &operation)?, access));

@@ -1,4 +1,4 @@
-//! A set, and one whose members can be listed.
+//! Sets, with and without an operation that lists all members.
 
 use crate::polynomial::flips::{self, Look};
 use crate::polynomial::{Span, answer};
@@ -11,34 +11,34 @@ use std::hash::Hash;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-/// A set, empty at first. Every element is an object of its own.
+/// An initially empty set. Each element is checked as an independent object.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Set<V = u64>(PhantomData<V>);
 
-/// What is asked of a set.
+/// An operation on a set.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum SetOp<V = u64> {
-    /// Let this be in it.
+    /// Adds an element.
     Add(V),
-    /// Let this not be in it.
+    /// Removes an element.
     Remove(V),
-    /// Is this in it?
+    /// Tests whether an element is present.
     Contains(V),
 }
 
-/// What a set answers.
+/// The result of a set operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum SetRet {
-    /// To an addition or a removal: done, whether or not it changed anything.
+    /// The addition or removal succeeded, whether or not it changed the set.
     Done,
-    /// It was not in it and was added; it was in it and was removed; it is in it.
+    /// The addition or removal changed the set, or the tested element is present.
     Yes,
-    /// It was in it already; it was not in it to be removed; it is not in it.
+    /// The addition or removal changed nothing, or the tested element is absent.
     No,
 }
 
 impl<V> Set<V> {
-    /// An empty set.
+    /// Creates the model of an empty set.
     pub fn new() -> Self {
         Self(PhantomData)
     }
@@ -51,7 +51,7 @@ impl<V> SetOp<V> {
     }
 }
 
-/// Whether the element is in the set after `op`, if it was before as `present` says.
+/// Returns whether the element is present after `op`, or `None` if `ret` is impossible.
 fn step<V>(present: bool, op: &SetOp<V>, ret: Option<SetRet>) -> Option<bool> {
     let (yes, after) = match op {
         SetOp::Add(_) => (!present, true),
@@ -67,7 +67,7 @@ fn step<V>(present: bool, op: &SetOp<V>, ret: Option<SetRet>) -> Option<bool> {
     fits.then_some(after)
 }
 
-/// Whether `op`, with that answer, changes nothing.
+/// Returns `true` if `op` with this result changes nothing.
 fn observes<V>(op: &SetOp<V>, ret: Option<SetRet>) -> bool {
     matches!(op, SetOp::Contains(_)) || ret == Some(SetRet::No)
 }
@@ -106,7 +106,7 @@ impl<V: Ord + Clone + Debug + 'static> Model for Set<V> {
         if *present { "in the set".to_owned() } else { "not in the set".to_owned() }
     }
 
-    /// Judges histories in which additions and removals say whether they changed anything.
+    /// Decides histories in which additions and removals report whether they changed the set.
     fn decide<'a>(
         &self,
         element: &V,
@@ -132,31 +132,31 @@ impl<V: Ord + Clone + Debug + 'static> Model for Set<V> {
     }
 }
 
-/// A set, empty at first, whose members can be listed: so it is one object, and costs more to
-/// judge than a [`Set`].
+/// An initially empty set whose members can be listed. That makes it a single object, which is more
+/// expensive to check than a [`Set`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ListedSet<V = u64>(PhantomData<V>);
 
-/// What is asked of a set whose members can be listed.
+/// An operation on a set whose members can be listed.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ListedSetOp<V = u64> {
-    /// Something about one element.
+    /// An operation on one element.
     One(SetOp<V>),
-    /// What is in it?
+    /// Lists all members.
     List,
 }
 
-/// What it answers.
+/// The result of an operation on such a set.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(bound(deserialize = "V: Ord + Deserialize<'de>"))]
 pub enum ListedSetRet<V = u64> {
-    /// What a set answers about one element.
+    /// The result of an operation on one element.
     One(SetRet),
-    /// All its members.
+    /// The members that a listing returned.
     Members(BTreeSet<V>),
 }
 
-/// As messages tell it: what is said of one element is said as a [`Set`] says it.
+/// Formats an operation on one element in the same way as for a [`Set`].
 impl<V: Debug> Debug for ListedSetOp<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -176,7 +176,7 @@ impl<V: Debug> Debug for ListedSetRet<V> {
 }
 
 impl<V> ListedSet<V> {
-    /// An empty set.
+    /// Creates the model of an empty set.
     pub fn new() -> Self {
         Self(PhantomData)
     }

@@ -10,37 +10,36 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::marker::PhantomData;
 
-/// A stack, empty at first: what leaves is what came last. [`Keyed`](crate::Keyed) makes many of
-/// it.
+/// An initially empty LIFO stack. Use [`Keyed`](crate::Keyed) for many stacks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Stack<V = u64>(PhantomData<V>);
 
-/// What is asked of a stack.
+/// An operation on a stack.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum StackOp<V = u64> {
-    /// Put this on top.
+    /// Pushes a value.
     Push(V),
-    /// Take what is on top.
+    /// Removes the top value.
     Pop,
 }
 
-/// What a stack answers.
+/// The result of a stack operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum StackRet<V = u64> {
-    /// To a push: done.
+    /// The push succeeded.
     Done,
-    /// To a pop: what was taken.
+    /// The value that a pop removed.
     Value(V),
-    /// To a pop: there was nothing.
+    /// The pop found the stack empty.
     Empty,
 }
 
-/// What lies on a stack.
+/// The contents of a stack.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct StackState<V>(Chain<V>);
 
 impl<V> Stack<V> {
-    /// An empty stack.
+    /// Creates the model of an empty stack.
     pub fn new() -> Self {
         Self(PhantomData)
     }
@@ -83,7 +82,7 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Stack<V> {
         format!("{stack:?}, the last on top")
     }
 
-    /// Judges histories in which no value is pushed twice.
+    /// Decides histories in which no value is pushed twice.
     fn decide<'a>(
         &self,
         (): &(),
@@ -98,7 +97,7 @@ impl<V: Clone + Eq + Hash + Debug + 'static> Model for Stack<V> {
                 (Pop, Some(Value(value))) => Move::Out(values.number(value)),
                 (Pop, Some(Empty)) => Move::Empty,
                 (Pop, None) => Move::Lost,
-                // An answer to another question: the search says so.
+                // The search reports a result of the wrong kind.
                 _ => return None,
             };
             moves.push((Span::of(place, &operation)?, what));

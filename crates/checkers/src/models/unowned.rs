@@ -1,10 +1,10 @@
-//! A lock that does not know who holds it.
+//! A lock that does not track its holder.
 
 use super::{MutexOp, MutexRet};
 use crate::Model;
 
-/// A lock that anybody may release, whoever acquired it: Knossos' `mutex`. Its operations name
-/// owners, for those who read the history; the lock takes no notice of them.
+/// A lock that any client may release, like Knossos' `mutex`. The owners in its operations are only
+/// for readers of the history; the model ignores them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct UnownedMutex;
 

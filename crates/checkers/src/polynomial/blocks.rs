@@ -1,16 +1,17 @@
-//! Blocks: groups of operations that stand together in every order, such as a write and the reads
-//! of what it wrote, or an acquisition and its release.
+//! Blocks: groups of operations that are contiguous in every linearization, such as a write and the
+//! reads of its value, or an acquisition and its release.
 //!
-//! Block A must come before block B if one of A's operations completed before one of B's was
-//! invoked: if A's earliest completion (`end`) is before B's latest invocation (`begin`). If that
-//! leads around in a circle, two of its blocks already contradict each other: let M be the block
-//! of the circle that begins last, N its successor there. Then M ends before N begins, and N,
-//! which must precede another block of the circle, ends before that one begins, and so before M
-//! begins. If no two contradict each other, the blocks can stand in the order of what comes first,
-//! their end or their begin. (Gibbons and Korach, "Testing Shared Memories", 1997: a block whose
-//! end is before its begin is a forward zone, any other a backward zone.)
+//! Block A must precede block B if one of A's operations completed before one of B's was invoked:
+//! that is, if A's earliest completion (`end`) is before B's latest invocation (`begin`).
+//!
+//! Any cycle in this relation contains two blocks that contradict each other. Let M be the block in
+//! the cycle that begins last, and N its successor. Then M ends before N begins. N precedes another
+//! block of the cycle, so it ends before that one begins, and hence before M begins. If no two
+//! blocks contradict each other, sorting by the smaller of `end` and `begin` gives a valid order.
+//! (Gibbons and Korach, "Testing Shared Memories", 1997: a block whose end is before its begin is a
+//! forward zone, and any other a backward zone.)
 
-/// When a block must have begun, and by when it must have ended: each with its operation.
+/// The time bounds of a block, each as an event and its operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Block {
     /// The earliest completion.
@@ -20,10 +21,10 @@ pub(crate) struct Block {
 }
 
 impl Block {
-    /// Of no operations.
+    /// The block of no operations.
     pub const EMPTY: Self = Self { end: (super::OPEN, super::NONE), begin: (0, super::NONE) };
 
-    /// Takes an operation in.
+    /// Adds an operation to the block.
     pub fn add(&mut self, invoked: u32, completed: u32, operation: u32) {
         if completed < self.end.0 {
             self.end = (completed, operation);
@@ -33,7 +34,7 @@ impl Block {
         }
     }
 
-    /// Takes another block in.
+    /// Merges another block into this one.
     pub fn join(&mut self, other: &Self) {
         if other.end.0 < self.end.0 {
             self.end = other.end;
@@ -49,7 +50,7 @@ impl Block {
     }
 }
 
-/// The blocks in an order, or two that must each come before the other.
+/// Returns an order of the blocks, or two that must each precede the other.
 pub(crate) fn arrange(blocks: &[Block]) -> Result<Vec<u32>, (u32, u32)> {
     let first = |block: &Block| block.end.0.min(block.begin.0);
     let keys: Vec<u64> = (0..).zip(blocks).map(|(nth, b)| pack(first(b), nth)).collect();
@@ -66,18 +67,18 @@ pub(crate) fn arrange(blocks: &[Block]) -> Result<Vec<u32>, (u32, u32)> {
     Ok(order)
 }
 
-/// Two numbers as one that sorts like the pair.
+/// Packs two numbers into one that sorts like the pair.
 pub(crate) fn pack(major: u32, minor: u32) -> u64 {
     u64::from(major) << 32 | u64::from(minor)
 }
 
-/// How many keys are sorted by digits: fewer are sorted sooner by comparing them.
+/// The number of keys from which a radix sort is faster than a comparison sort.
 const MANY: usize = 4096;
 
-/// The bits of a digit.
+/// The number of bits per radix digit.
 const DIGIT: u32 = 11;
 
-/// Packed keys in their order, where those with the same first number stand in it already.
+/// Sorts packed keys. Keys with the same major part must already be in order.
 pub(crate) fn sorted(mut keys: Vec<u64>) -> Vec<u64> {
     if keys.len() < MANY {
         keys.sort_unstable();

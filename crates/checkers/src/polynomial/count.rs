@@ -1,12 +1,12 @@
 //! A counter whose additions do not return the total.
 //!
-//! Additions of the same positive amount are alike but for their times. So they are made only when
-//! one is about to complete, or a read that needs them is, and the one that must complete first is
-//! made first: then the count is never higher than it must be, in O(n log n).
+//! Additions of the same positive amount differ only in their timing. So one is applied only when
+//! it, or a read that needs it, is about to complete, and the earliest deadline goes first. The
+//! count is then never higher than it must be. This takes O(n log n).
 //!
-//! For amounts that differ, finding out which additions a read saw is a subset sum. There are only
-//! bounds: a read cannot see less than what had been added before it, nor more than what had
-//! begun. What breaks them is refused, and about the rest there is no answer.
+//! If the amounts differ, finding the additions that a read saw is subset sum, so only bounds are
+//! checked: a read sees at least the additions that completed before it, and at most those that had
+//! begun. A read out of bounds is a conflict; otherwise the history is undecided.
 
 use super::blocks::pack;
 use super::{NONE, OPEN, Span, conflict};
@@ -14,17 +14,17 @@ use crate::Decision;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-/// What an operation does.
+/// An operation on the counter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Step {
-    /// Adds this.
+    /// Adds this amount.
     Add(i64),
-    /// Sees this total.
+    /// Reads this total.
     Read(i64),
 }
 
-/// Judges operations in the order of invocation; reads are completed ones. `None` if an amount is
-/// negative, or if amounts differ and the bounds hold.
+/// Decides operations given in invocation order; reads must be completed. Returns `None` if an
+/// amount is negative, or if the amounts differ and the bounds hold.
 pub(crate) fn decide(operations: &[(Span, Step)], initial: i64) -> Option<Decision> {
     let amounts = || {
         operations.iter().filter_map(|(_, step)| match step {
@@ -42,7 +42,7 @@ pub(crate) fn decide(operations: &[(Span, Step)], initial: i64) -> Option<Decisi
     bounds(operations, initial)
 }
 
-/// When operations begin and end.
+/// Returns all invocations and completions in order, each packed with its operation.
 fn events(operations: &[(Span, Step)]) -> Vec<u64> {
     let mut events = Vec::with_capacity(2 * operations.len());
     for (nth, (span, _)) in (0..).zip(operations) {
@@ -55,8 +55,8 @@ fn events(operations: &[(Span, Step)]) -> Vec<u64> {
     events
 }
 
-/// A read that saw too little, with additions that had completed before it and, unless it is the
-/// beginning, a read that most of them cannot have come before.
+/// Builds the conflict for a read that saw too little. It names additions that completed before the
+/// read, and possibly an earlier read that most of them must follow.
 fn too_little(operations: &[(Span, Step)], initial: i64, read: &Span, seen: i64) -> Decision {
     let mut added: Vec<(u32, i64, u32)> = Vec::new();
     let mut reads = vec![(0, initial, NONE)];
@@ -82,7 +82,7 @@ fn too_little(operations: &[(Span, Step)], initial: i64, read: &Span, seen: i64)
         let gained = i128::from(before) - i128::from(initial);
         let least = i128::from(initial) + gained.max(early) + all - early;
         if least > best.0 {
-            // Those that can have come before that read are of interest if they are too many.
+            // The additions that may precede that read matter only if they exceed its total.
             best = (least, place, if early > gained { 0 } else { later }, before);
         }
     }
@@ -127,7 +127,7 @@ fn too_much(read: &Span, seen: i64, most: i64) -> Decision {
     conflict([read.place], reason)
 }
 
-/// A counter whose additions are alike.
+/// The greedy check for a counter whose additions all have the same amount.
 struct Count<'a> {
     operations: &'a [(Span, Step)],
     initial: i64,
@@ -135,7 +135,7 @@ struct Count<'a> {
     total: i64,
     order: Vec<u32>,
     placed: Vec<bool>,
-    /// Additions not made yet: who must complete first at hand.
+    /// The pending additions, earliest completion first.
     adding: BinaryHeap<Reverse<u64>>,
     /// Reads that wait for a higher total.
     waiting: BTreeMap<i64, Vec<u32>>,
@@ -164,7 +164,7 @@ impl<'a> Count<'a> {
                 Step::Add(_) if at == span.invoked => {
                     self.adding.push(Reverse(pack(span.completed, nth)));
                 }
-                // It is the first to complete of all that are left.
+                // It has the earliest completion of all pending additions.
                 Step::Add(_) if !self.placed[nth as usize] => {
                     self.add()?;
                 }
@@ -198,8 +198,8 @@ impl<'a> Count<'a> {
         self.order.push(self.operations[nth as usize].0.place);
     }
 
-    /// Makes the addition that must complete first; `Some(false)` if there is none, `None` if the
-    /// total grows too large.
+    /// Applies the addition with the earliest completion. Returns `Some(false)` if there is none,
+    /// and `None` on overflow.
     fn add(&mut self) -> Option<bool> {
         let Some(Reverse(key)) = self.adding.pop() else { return Some(false) };
         self.total = self.total.checked_add(self.amount)?;
@@ -210,7 +210,7 @@ impl<'a> Count<'a> {
         Some(true)
     }
 
-    /// A total that steps of this amount pass over.
+    /// Builds the conflict for a total that steps of this amount skip.
     fn between(&self, read: &Span, seen: i64) -> Option<Decision> {
         let reason = format!("{seen} was read, and additions of {} pass over it", self.amount);
         Some(conflict([read.place], reason))

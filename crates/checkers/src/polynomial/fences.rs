@@ -1,15 +1,15 @@
-//! A lock with fences, in O(n log n): the fences say in which order it was held, and one pass over
-//! that order checks it against real time.
+//! Decides a fenced lock in O(n log n): the fencing tokens give the order of the holds, and one
+//! pass checks that order against real time.
 //!
-//! An acquisition of unknown outcome got the fence that its owner released and that nobody else was
-//! granted; of several the first invoked got the smallest. Others are left out, and so is a release
-//! of unknown outcome of a fence that nobody was granted.
+//! A token that was released but never seen granted is assigned to an unknown-outcome acquisition
+//! by its owner; the earliest invoked gets the smallest token. Other such acquisitions are dropped,
+//! as is an unknown-outcome release of a token that was never granted.
 
 use super::{NONE, OPEN, Span, conflict, observers, sequence};
 use crate::Decision;
 use std::collections::{BTreeMap, VecDeque};
 
-/// What an operation does to the lock.
+/// An operation on the lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Turn {
     /// The owner gets it, under this fence if it is known.
@@ -22,7 +22,7 @@ pub(crate) enum Turn {
     NotHeldBy(u64, u64),
 }
 
-/// What happened under one fence.
+/// The acquisition and release of one fencing token.
 #[derive(Clone, Copy, Default)]
 struct Hold {
     owner: u64,
@@ -36,8 +36,8 @@ impl Hold {
     }
 }
 
-/// Judges operations in the order of invocation; refusals are completed ones. `None` if refused
-/// ones do not fit into the order of the others.
+/// Decides operations given in invocation order; refusals must be completed. Returns `None` if the
+/// refusals do not fit into the order of the others.
 pub(crate) fn decide(operations: &[(Span, Turn)]) -> Option<Decision> {
     let mut holds: BTreeMap<u64, Hold> = BTreeMap::new();
     let mut unknown: BTreeMap<u64, VecDeque<Span>> = BTreeMap::new();
@@ -68,8 +68,7 @@ pub(crate) fn decide(operations: &[(Span, Turn)]) -> Option<Decision> {
     order(&holds, &refused)
 }
 
-/// Puts the releases to the acquisitions, and acquisitions of unknown outcome where one must have
-/// been.
+/// Matches releases to acquisitions, using unknown-outcome acquisitions where one is missing.
 fn release(
     operations: &[(Span, Turn)],
     holds: &mut BTreeMap<u64, Hold>,
@@ -113,7 +112,7 @@ fn release(
     Ok(())
 }
 
-/// The order of the fences, with the refused operations in it.
+/// Orders the holds by token, and inserts the refused operations.
 fn order(holds: &BTreeMap<u64, Hold>, refused: &[(Span, Turn)]) -> Option<Decision> {
     let mut order: Vec<Span> = Vec::with_capacity(2 * holds.len());
     let mut stretches = vec![0];

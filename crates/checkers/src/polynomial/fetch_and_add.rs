@@ -1,15 +1,15 @@
-//! Fetch-and-add of amounts that are not negative, in O(n log n): the totals that were seen say in
-//! which order the additions came, and one pass over it checks it against real time.
+//! Decides fetch-and-add with non-negative amounts in O(n log n): the observed totals give the
+//! order of the additions, and one pass checks that order against real time.
 //!
-//! Where a total is missing, additions of unknown outcome took effect; if all these have the same
-//! amount, it is clear how many did, and the first invoked are taken first.
+//! Gaps between totals are filled with unknown-outcome additions. If those all have the same
+//! amount, their number is determined, and the earliest invoked are used first.
 
 use super::{OPEN, Span, conflict, sequence};
 use crate::Decision;
 use std::collections::VecDeque;
 
-/// An operation that saw `seen` and added `amount`, which is 0 for a read; `seen` is of no meaning
-/// while the outcome is unknown.
+/// An operation that saw `seen` and added `amount`, which is 0 for a read. `seen` is meaningless if
+/// the outcome is unknown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Addition {
     pub span: Span,
@@ -17,8 +17,8 @@ pub(crate) struct Addition {
     pub amount: i64,
 }
 
-/// Judges operations in the order of invocation. `None` if an amount is negative, or if it depends
-/// on which additions of unknown outcome took effect.
+/// Decides operations given in invocation order. Returns `None` if an amount is negative, or if the
+/// verdict depends on which unknown-outcome additions took effect.
 pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> {
     if operations.iter().any(|addition| addition.amount < 0) {
         return None;

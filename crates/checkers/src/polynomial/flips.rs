@@ -1,10 +1,10 @@
-//! Something that is either there or not, such as an element of a set, in O(n log n); values need
+//! Decides a boolean state, such as the membership of one set element, in O(n log n). Values need
 //! not be unique, because there is only one.
 //!
-//! Every operation that changes it turns it over, and all that turn it the same way are alike but
-//! for their times. So it is turned only when an operation that is about to complete needs it, and
-//! then by the operation that must complete first: whatever another order has done by then can
-//! still be done. A read can take any moment at which the state matches its answer.
+//! Every change flips the state, and flips in the same direction differ only in their timing. So
+//! the state is flipped only when an operation that is about to complete needs it, by the pending
+//! flip with the earliest deadline; anything that another order did by then is still possible. A
+//! read can take effect at any moment at which the state matches its result.
 
 use super::blocks::pack;
 use super::{NONE, OPEN, Span, conflict};
@@ -12,17 +12,17 @@ use crate::Decision;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// What an operation says of it.
+/// An operation on the boolean state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Look {
-    /// Makes it so: it was otherwise before, or else the outcome is unknown.
+    /// Flips the state to this value, unless the outcome is unknown.
     Turns(bool),
-    /// Finds it so.
+    /// Observes this value.
     Sees(bool),
 }
 
-/// Judges operations in the order of invocation, of something that is not there at first. `name`
-/// says what it is.
+/// Decides operations given in invocation order, on an element that is initially absent. `name`
+/// formats the element.
 pub(crate) fn decide(operations: &[(Span, Look)], name: impl Fn() -> String) -> Decision {
     let mut events: Vec<(u32, u32)> = Vec::with_capacity(2 * operations.len());
     for (nth, (span, _)) in (0..).zip(operations) {
@@ -34,7 +34,7 @@ pub(crate) fn decide(operations: &[(Span, Look)], name: impl Fn() -> String) -> 
     events.sort_unstable();
     let mut thing = Thing { operations, last: NONE, ..Thing::default() };
     thing.placed = vec![false; operations.len()];
-    // The last moment at which nothing ran, and so at which it was clear how it was.
+    // The last moment at which no operation was running, so that the state was certain.
     let (mut running, mut calm, mut before) = (0, 0, NONE);
     for (now, &(at, nth)) in events.iter().enumerate() {
         let (span, look) = operations[nth as usize];
@@ -66,18 +66,18 @@ pub(crate) fn decide(operations: &[(Span, Look)], name: impl Fn() -> String) -> 
     Decision::Order(thing.order)
 }
 
-/// How it is, and who waits.
+/// The current state and the pending operations.
 #[derive(Default)]
 struct Thing<'a> {
     operations: &'a [(Span, Look)],
     there: bool,
     order: Vec<u32>,
     placed: Vec<bool>,
-    /// Who turns it to not there, and to there: who must complete first at hand.
+    /// The pending flips to `false` and to `true`, earliest completion first.
     turning: [BinaryHeap<Reverse<u64>>; 2],
-    /// Who wants to see it not there, and there.
+    /// The pending reads of `false` and of `true`.
     looking: [Vec<u32>; 2],
-    /// Who turned it last, if anybody did.
+    /// The operation that last flipped the state, if any.
     last: u32,
 }
 
@@ -102,12 +102,12 @@ impl Thing<'_> {
     fn end(&mut self, nth: u32) -> bool {
         match self.operations[nth as usize].1 {
             Look::Sees(_) => self.turn(),
-            // It is the first to complete of all that turn it the same way.
+            // It has the earliest completion of all pending flips in its direction.
             Look::Turns(to) => (to != self.there || self.turn()) && self.turn(),
         }
     }
 
-    /// Has it turned over by the operation that must complete first, if any can.
+    /// Applies the pending flip with the earliest completion. Returns `false` if there is none.
     fn turn(&mut self) -> bool {
         let to = !self.there;
         let Some(Reverse(key)) = self.turning[usize::from(to)].pop() else { return false };

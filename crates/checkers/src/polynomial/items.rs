@@ -4,31 +4,31 @@ use super::blocks::pack;
 use super::{NONE, OPEN, Span, conflict};
 use crate::Decision;
 
-/// What an operation does to a queue or a stack, with numbers for values.
+/// An operation on a queue or a stack, with interned values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Move {
-    /// Puts this in.
+    /// Inserts this value.
     In(u32),
-    /// Takes this out.
+    /// Removes this value.
     Out(u32),
-    /// Finds nothing to take.
+    /// Finds the container empty.
     Empty,
-    /// Takes out what nobody knows, if anything: its outcome is unknown.
+    /// A removal with an unknown outcome, which may have removed any value.
     Lost,
 }
 
 /// A value that was in the container.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Item {
-    /// The event after which it can go in, and the one before which it must: for one that was
-    /// taken out that is before the end of its removal at the latest.
+    /// The events between which it is inserted. For a removed value, the second is no later than
+    /// the removal's completion.
     pub enter: (u32, u32),
-    /// The same for its removal, which cannot come before it goes in; [`FAR`](super::FAR) for the
-    /// second if the removal's outcome is unknown, [`OPEN`] for both if there is none.
+    /// The events between which it is removed, which cannot precede its insertion. The second is
+    /// [`FAR`](super::FAR) if the outcome is unknown, and both are [`OPEN`] without a removal.
     pub leave: (u32, u32),
-    /// The places of its two operations.
+    /// The indices of its insertion and its removal.
     pub places: (u32, u32),
-    /// Its number.
+    /// Its interned value.
     pub value: u32,
 }
 
@@ -39,7 +39,7 @@ impl Item {
     }
 }
 
-/// All that a history says of a container.
+/// A container's history, grouped by value.
 pub(crate) struct Items {
     /// The values that must have been in it.
     pub items: Vec<Item>,
@@ -49,14 +49,14 @@ pub(crate) struct Items {
     pub lost: Vec<Span>,
 }
 
-/// The words for going in and out.
+/// The verbs for insertion and removal in messages.
 pub(crate) struct Words {
     pub entered: &'static str,
     pub left: &'static str,
 }
 
-/// Puts the operations on each value together. An insertion of unknown outcome whose value never
-/// came out again is left out: nobody misses it. `Err(None)` if a value goes in twice.
+/// Pairs the operations on each value. An unknown-outcome insertion whose value was never removed
+/// is dropped. Returns `Err(None)` if a value is inserted twice.
 pub(crate) fn collect(
     operations: &[(Span, Move)],
     values: usize,
@@ -77,7 +77,7 @@ pub(crate) fn collect(
             }
             Move::Out(value) => {
                 let pair = &mut pairs[value as usize];
-                // Two removals are only wrong if there is no second insertion, so that comes last.
+                // Two removals conflict only if there is no second insertion, so check that later.
                 if pair.1 == NONE {
                     pair.1 = nth;
                 }
@@ -124,14 +124,14 @@ pub(crate) fn collect(
     Ok(Items { items, empties, lost })
 }
 
-/// The times at which something must be inside, as far as they hang together.
+/// The maximal intervals during which the container cannot be empty.
 pub(crate) struct Presence {
-    /// From an event on and until another one, in order, none touching the next.
+    /// Disjoint, sorted pairs of a start and an end event.
     runs: Vec<(u32, u32)>,
 }
 
 impl Presence {
-    /// Of these items.
+    /// Computes the intervals for `items`.
     pub fn new(items: &[Item]) -> Self {
         let stays = items.iter().filter(|item| item.stays());
         let mut keys: Vec<u64> = stays.map(|item| pack(item.enter.1, item.leave.0)).collect();
@@ -147,8 +147,8 @@ impl Presence {
         Self { runs }
     }
 
-    /// The first moment in this span at which nothing need be inside: right after the event that
-    /// it names, which is an invocation.
+    /// Returns the first moment in `span` at which the container can be empty, as the invocation
+    /// that it immediately follows.
     pub fn gap(&self, span: &Span) -> Option<u32> {
         let after = self.runs.partition_point(|run| run.0 <= span.invoked);
         let run = after.checked_sub(1).map(|last| self.runs[last]);
@@ -157,7 +157,8 @@ impl Presence {
     }
 }
 
-/// As few items as keep something inside from event `from` to event `to`; they are known to.
+/// Returns the fewest items that keep the container non-empty from event `from` to event `to`. Such
+/// a cover must exist.
 pub(crate) fn cover(items: impl Iterator<Item = Item>, from: u32, to: u32) -> Vec<Item> {
     let mut items: Vec<Item> = items.filter(Item::stays).collect();
     items.sort_unstable_by_key(|item| item.enter.1);
@@ -175,7 +176,7 @@ pub(crate) fn cover(items: impl Iterator<Item = Item>, from: u32, to: u32) -> Ve
     chosen
 }
 
-/// The conflict of a removal that found nothing while something was inside all the time.
+/// Builds the conflict for a removal that found nothing although the container was never empty.
 pub(crate) fn never_empty(
     items: &[Item],
     empty: &Span,

@@ -1,23 +1,24 @@
 //! A lock with owners, in O(n log n).
 //!
-//! An acquisition and its release are a *hold*, a [block](super::blocks): nobody else's comes
-//! between them. If an owner's operations do not overlap each other, they say which belong
-//! together. A hold without a release never ends, so it stands behind all others.
+//! An acquisition and its release form a *hold*, which is a [block](super::blocks): no other hold
+//! comes between them. If an owner's operations do not overlap, their order pairs them up. A hold
+//! without a release never ends, so it comes last.
 //!
-//! Operations of unknown outcome took effect where nothing else explains the owner's next step: a
-//! release between two acquisitions, an acquisition before a release. The first invoked is taken
-//! first, for all of them may end at any time. What nobody needs is left out; only an acquisition
-//! and a release of one owner *together* could make room for others, so then there is no answer.
+//! An unknown-outcome operation took effect if nothing else explains the owner's next step: a
+//! release between two acquisitions, or an acquisition before a release. The earliest invoked is
+//! used first, since all of them may end at any time. Unneeded ones are dropped. Only an
+//! acquisition and a release by one owner *together* could let others in, and that case is left
+//! undecided.
 //!
-//! Refused operations are fitted into the order of the others; if one does not fit, a search has
-//! to judge.
+//! Refused operations are inserted into the order of the others. If one does not fit, a search
+//! decides.
 
 use super::blocks::{self, Block};
 use super::{FAR, NONE, OPEN, Span, conflict, observers};
 use crate::Decision;
 use std::collections::VecDeque;
 
-/// What an operation does to the lock, with numbers for owners.
+/// An operation on the lock, with interned owners.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Turn {
     /// This owner gets it.
@@ -54,9 +55,9 @@ impl Hold {
     }
 }
 
-/// Judges operations in the order of invocation; refusals are completed ones. `owners` is how many
-/// there are, `name` how a person knows them. `None` if an owner's operations overlap, or if it
-/// depends on the choice of those of unknown outcome.
+/// Decides operations given in invocation order; refusals must be completed. `owners` is the number
+/// of owners, and `name` formats one. Returns `None` if an owner's operations overlap, or if the
+/// verdict depends on which unknown-outcome operations took effect.
 pub(crate) fn decide(
     operations: &[(Span, Turn)],
     owners: usize,
@@ -95,7 +96,7 @@ pub(crate) fn decide(
         }
     };
     let mut order = Vec::with_capacity(operations.len());
-    // After each operation, which hold is on, or which one is over: odd and even numbers.
+    // The stretch after each operation: odd during a hold, and even between holds.
     let mut stretches = vec![0];
     for (rank, &nth) in (0..).zip(&sequence) {
         let hold = &holds[nth as usize];
@@ -142,8 +143,8 @@ impl Turns {
         (!overlaps).then_some(())
     }
 
-    /// Adds the owner's holds to the others', and says whether operations of unknown outcome of
-    /// both kinds are left that no completed one needs.
+    /// Appends this owner's holds to `holds`. Returns whether unused unknown-outcome operations of
+    /// both kinds remain.
     fn holds(
         mut self,
         owner: u32,
@@ -151,7 +152,7 @@ impl Turns {
         name: impl Fn(u32) -> String,
     ) -> Result<bool, Decision> {
         let mut held: Option<Span> = None;
-        // What each step of unknown outcome explains.
+        // The unknown-outcome operations used so far.
         let mut filled: Vec<u32> = Vec::new();
         for (nth, &(span, acquires)) in self.known.iter().enumerate() {
             let missing = acquires == held.is_some();

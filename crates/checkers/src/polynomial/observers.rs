@@ -1,19 +1,19 @@
-//! Operations that change nothing, put into an order of those that change something.
+//! Inserts read-only operations into an order of state-changing ones.
 
 use super::blocks::{pack, sorted};
 use super::{OPEN, Span};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Where each observer can stand in an order of other operations.
+/// Finds a position for each observer in an order of other operations.
 ///
-/// `order` respects real time. Between two places where the state changes lies a *stretch*:
-/// `stretches[p]` is the number of the one that holds after the first `p` operations. The
-/// `observers` come in the order of invocation; `fits` says whether one may stand in a stretch.
+/// `order` must respect real time. A *stretch* is a run of positions with the same state, and
+/// `stretches[p]` identifies the one after the first `p` operations. The `observers` are in
+/// invocation order, and `fits` says whether one is satisfied in a stretch.
 ///
-/// Each is put as early as it can stand, which leaves most room for the others: so if one finds no
-/// place, there is none for it in this order. The answer has for each the number of operations
-/// before it, or `None`.
+/// Each observer is placed as early as possible, which leaves the most freedom to the others. So if
+/// one finds no position, it has none in this order. The result gives the number of operations
+/// before each observer, or `None`.
 pub(crate) fn places(
     order: &[Span],
     stretches: &[u32],
@@ -25,12 +25,12 @@ pub(crate) fn places(
     };
     let mut completed = by(|span| span.completed).into_iter().peekable();
     let invoked = by(|span| span.invoked);
-    // The first in the order of all that were invoked as the n-th or later.
+    // For each n, the earliest position of an operation that was invoked n-th or later.
     let mut first_of_later = vec![order.len() as u32; order.len() + 1];
     for (nth, &key) in invoked.iter().enumerate().rev() {
         first_of_later[nth] = first_of_later[nth + 1].min(key as u32);
     }
-    // Observers that were placed and have not completed before the one at hand is invoked.
+    // The placed observers that had not completed when the current one was invoked.
     let mut running: BinaryHeap<Reverse<u64>> = BinaryHeap::new();
     let mut earliest = 0;
     let place = |(nth, span): (usize, &Span)| {
@@ -62,7 +62,7 @@ pub(crate) fn places(
     observers.iter().enumerate().map(place).collect()
 }
 
-/// The order with the observers in it: each after as many operations as `places` says.
+/// Merges the observers into `order`, each at its position in `places`.
 pub(crate) fn merge(order: &[Span], observers: &[Span], places: &[u32]) -> Vec<u32> {
     let keys = (0..).zip(places).map(|(nth, &at)| pack(at, nth)).collect();
     let mut keys = sorted(keys).into_iter().peekable();

@@ -1,23 +1,25 @@
-//! A first-in first-out queue whose values all differ, in O(n log n).
+//! Decides a FIFO queue with distinct values in O(n log n).
 //!
-//! The values go through the queue in one order, the same in and out. Value x must come before y
-//! in it if x's enqueue completed before y's was invoked, or its dequeue before y's. That is the
-//! union of two interval orders, and a circle in such a union contains two values that contradict
-//! each other: of two edges of the first kind in it, x to y and z to w, one of x to w and z to y is
-//! an edge too, and either cuts the circle short. So one value after the other is taken whose
-//! enqueue *and* whose dequeue can be first of all that are left, with a cursor for each; where
-//! none is left to take, the value whose enqueue ends first and the one whose dequeue ends first
-//! contradict each other. (Decrease and conquer: Lee and Mathur, "Efficient Decrease-and-Conquer
-//! Linearizability Monitoring", 2024.)
+//! The values enter and leave the queue in the same order. Value x must precede y if x's enqueue
+//! completed before y's was invoked, or likewise for their dequeues. This is the union of two
+//! interval orders, and any cycle in such a union contains two values that contradict each other:
+//! given two edges of one kind, x to y and z to w, either x to w or z to y is an edge too, and
+//! shortens the cycle.
 //!
-//! A dequeue that found nothing goes where no value need be in the queue, and is then like a value
-//! that comes in and goes out at that moment: it parts those that must go before from the others.
+//! So the procedure repeatedly takes a value whose enqueue *and* dequeue can both be first among
+//! the rest, with a cursor for each. If there is none, the value whose enqueue completes first and
+//! the one whose dequeue completes first contradict each other. (Lee and Mathur, "Efficient
+//! Decrease-and-Conquer Linearizability Monitoring", 2024.)
+//!
+//! An empty dequeue is placed at a moment when the queue can be empty. It then acts like a value
+//! that enters and leaves at that moment, and so separates the earlier values from the later ones.
 //!
 //! In the order of the values, each operation takes effect as early as it can.
 //!
-//! A dequeue of unknown outcome may have taken any value that nobody else did. Values that must
-//! have left are given to them, the first to come in to the first invoked, for they all may end at
-//! any time. Whether a dequeue that found nothing forces one of them is not known here.
+//! A dequeue with an unknown outcome may have taken any value that no other dequeue returned.
+//! Values that must have left are assigned to such dequeues, the first enqueued to the first
+//! invoked, since all of them may end at any time. Whether an empty dequeue forces such an
+//! assignment is left undecided.
 
 use super::blocks::{pack, sorted};
 use super::items::{self, Item, Items, Move, Presence, Words};
@@ -25,9 +27,9 @@ use super::{FAR, NONE, OPEN, Span, conflict};
 use crate::Decision;
 use std::collections::VecDeque;
 
-/// Judges operations in the order of invocation; those that found nothing are completed ones.
-/// `values` is how many values there are, `name` how a person knows them. `None` if a value is
-/// enqueued twice, or if it depends on which value a dequeue of unknown outcome took.
+/// Decides operations given in invocation order; empty dequeues must be completed. `values` is the
+/// number of values, and `name` formats one. Returns `None` if a value is enqueued twice, or if the
+/// verdict depends on which value an unknown-outcome dequeue took.
 pub(crate) fn decide(
     operations: &[(Span, Move)],
     values: usize,
@@ -60,8 +62,8 @@ pub(crate) fn decide(
     })
 }
 
-/// Gives values that nobody dequeued to dequeues of unknown outcome: at least those that must have
-/// left, because one that came in after them did. The conflict if there are too few dequeues.
+/// Assigns values that were never dequeued to unknown-outcome dequeues, at least those that must
+/// have left because a later value did. Returns a conflict if there are too few dequeues.
 fn give_away(
     items: &mut [Item],
     lost: &[Span],
@@ -69,7 +71,7 @@ fn give_away(
 ) -> Result<(), Decision> {
     let mut left: Vec<Item> = items.iter().filter(|item| item.leave.0 != OPEN).copied().collect();
     left.sort_unstable_by_key(|item| item.enter.0);
-    // Of those that came in last, the one whose dequeue ended first.
+    // For each suffix of `left`, the item whose dequeue completed first.
     let mut first: Vec<Item> = left.clone();
     for nth in (1..first.len()).rev() {
         if first[nth].leave.1 < first[nth - 1].leave.1 {
@@ -106,10 +108,10 @@ fn give_away(
     Ok(())
 }
 
-/// A time that an item has.
+/// Selects one of an item's times.
 type Key = fn(&Item) -> u32;
 
-/// Items in the order of one of their times, of which some have been taken away.
+/// A cursor over items sorted by one of their times, which skips those already taken.
 struct Cursor<'a> {
     items: &'a [Item],
     key: Key,
@@ -123,7 +125,7 @@ impl<'a> Cursor<'a> {
         Self { items, key, order: sorted(order), next: 0 }
     }
 
-    /// The first that is still there, and its time.
+    /// Returns the first item that is not taken, and its time.
     fn first(&mut self, taken: &[bool]) -> Option<(usize, u32)> {
         while let Some(&key) = self.order.get(self.next) {
             let nth = key as u32 as usize;
@@ -135,7 +137,7 @@ impl<'a> Cursor<'a> {
         None
     }
 
-    /// The next one, if its time is not after this.
+    /// Advances past and returns the next item, if its time is at most `time`.
     fn until(&mut self, time: u32) -> Option<usize> {
         let key = *self.order.get(self.next)?;
         (key <= pack(time, u32::MAX)).then(|| {
@@ -145,8 +147,8 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// The order in which items go through the queue; or two of which each must come before the other,
-/// because it goes in first, or comes out first.
+/// Returns the order in which the items pass through the queue, or two items of which one must
+/// enter first and the other leave first.
 fn sequence(items: &[Item]) -> Result<Vec<u32>, (usize, usize)> {
     let mut entering = Cursor::new(items, |item| item.enter.0);
     let mut entered = Cursor::new(items, |item| item.enter.1);
@@ -177,12 +179,11 @@ fn sequence(items: &[Item]) -> Result<Vec<u32>, (usize, usize)> {
     Ok(sequence)
 }
 
-/// The operations in an order in which the items go through the queue in this sequence: each as
-/// early as it can be.
+/// Orders the operations so that the items pass through in `sequence`, each as early as possible.
 fn schedule(items: &[Item], sequence: &[u32]) -> Vec<u32> {
     let mut order = Vec::with_capacity(2 * items.len());
     let (mut enter, mut leave) = (0, 0);
-    // Who came in, and has not been put into the order as leaving yet: when, and where.
+    // The time and the operation of each dequeue that is not in `order` yet.
     let mut leaving: VecDeque<(u32, u32)> = VecDeque::new();
     for &nth in sequence {
         let Item { enter: (earliest, _), leave: (after, _), places, value } = items[nth as usize];
@@ -203,7 +204,7 @@ fn schedule(items: &[Item], sequence: &[u32]) -> Vec<u32> {
     order
 }
 
-/// The conflict of a value that came in before another one and left after it.
+/// Builds the conflict for a value that entered before another but left after it.
 fn overtaken(x: &Item, y: &Item, name: impl Fn(u32) -> String) -> Decision {
     let (first, second) = (name(x.value), name(y.value));
     let reason = match x.leave.0 {

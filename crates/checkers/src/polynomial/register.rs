@@ -1,48 +1,47 @@
-//! A register whose written values all differ, in O(n log n).
+//! Decides a register with distinct written values in O(n log n).
 //!
-//! What was read says which write it came from. So the write of a value and the reads of it are a
-//! *cluster*, which stands together in every order, and a compare-and-set that found what it
-//! expected glues its cluster behind that of the value it replaced: chains of clusters are
-//! [blocks](super::blocks). Inside a chain the order is given, and one pass over it checks it.
+//! Each read identifies its write. So a write and its reads form a *cluster*, which is contiguous
+//! in every order, and a successful compare-and-set links its cluster directly after that of the
+//! value it replaced. Such chains of clusters are [blocks](super::blocks). The order within a chain
+//! is fixed, and one pass checks it.
 //!
-//! A write of unknown outcome took effect if its value was read, or replaced by one that was; else
-//! it is left out, which never hurts anybody.
+//! A write with an unknown outcome took effect if its value was read, or was replaced by one that
+//! was. Otherwise it is dropped, which is always safe.
 //!
-//! A compare-and-set that was refused says what the register did *not* hold. No polynomial
-//! procedure is known for these; they are fitted into the order that the others have. Where one
-//! does not fit, it becomes a reader of some other value that can have been there while it ran,
-//! and everything is arranged again. If that does not succeed soon, a search has to judge.
+//! A refused compare-and-set shows what the register did *not* hold. No polynomial procedure is
+//! known for these, so they are inserted into the order of the others. One that does not fit
+//! becomes a read of another value that may have been current while it ran, and the order is
+//! rebuilt. If that does not succeed within a few rounds, a search decides.
 
 use super::blocks::{self, Block};
 use super::{NONE, OPEN, Span, conflict, observers};
 use crate::Decision;
 
-/// What an operation does to the register, with numbers for values. The initial value is
-/// [`INITIAL`].
+/// An operation on the register, with interned values. The initial value is [`INITIAL`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Access {
-    /// Sees this. (Also a compare-and-set that replaced this by itself.)
+    /// Reads this value. A compare-and-set of a value to itself is also a read.
     Read(u32),
-    /// Leaves this.
+    /// Writes this value.
     Write(u32),
-    /// Sees the first, leaves the second, another value.
+    /// Replaces the first value with the second, which differs from it.
     Swap(u32, u32),
-    /// Sees another value than this.
+    /// Observes some value other than this one.
     Refused(u32),
 }
 
-/// The number of the value in which the register begins.
+/// The number of the register's initial value.
 pub(crate) const INITIAL: u32 = 0;
 
-/// How often the order is made anew for the sake of refused ones.
+/// The maximum number of times that the order is rebuilt to fit refused operations.
 const ROUNDS: usize = 16;
 
-/// How far in the order a value is looked for that a refused one can have seen.
+/// How far to look in the order for a value that a refused operation may have seen.
 const NEAR: usize = 48;
 
-/// Judges operations in the order of invocation; reads and refusals are completed ones. `values`
-/// is how many values there are, `name` how a person knows them. `None` if a value is written
-/// twice, or if refused ones cannot be fitted in.
+/// Decides operations given in invocation order; reads and refusals must be completed. `values` is
+/// the number of values, and `name` formats one. Returns `None` if a value is written twice, or if
+/// the refusals do not fit.
 pub(crate) fn decide(
     operations: &[(Span, Access)],
     values: usize,
@@ -73,11 +72,11 @@ pub(crate) fn decide(
     None
 }
 
-/// How refused ones fitted in.
+/// The result of inserting the refused operations.
 enum Fit {
     Order(Vec<u32>),
     Conflict(Decision),
-    /// Some are readers now: arrange everything again.
+    /// Some became reads, so the order must be rebuilt.
     Again,
     Nowhere,
 }
@@ -85,19 +84,18 @@ enum Fit {
 /// The write of a value, and the reads of it.
 #[derive(Clone, Copy)]
 struct Cluster {
-    /// When it must have begun and ended.
+    /// The cluster's time bounds.
     block: Block,
     writer: u32,
     /// The value that the writer replaced, if it is a swap.
     from: u32,
-    /// The value that a swap put in the place of this one.
+    /// The value with which a swap replaced this one.
     next: u32,
     /// Its last reader; each reader points to the one before.
     reader: u32,
-    /// Whether it must have been there.
+    /// Whether the register must have held this value.
     needed: bool,
-    /// Which value shows that it was, if none of its own operations completed: one that a swap
-    /// put in its place.
+    /// If none of its own operations completed: the value whose swap proves that it was held.
     shown_by: u32,
 }
 
@@ -107,7 +105,7 @@ struct Register<'a, N> {
     clusters: Vec<Cluster>,
     /// For each reader the one before it of the same value.
     readers: Vec<u32>,
-    /// The value that a refused one is taken to have seen, once one had to be decided.
+    /// The value that each refused operation is assumed to have seen, where one was chosen.
     seen: Vec<u32>,
     /// The values of the clusters in their order.
     sequence: Vec<u32>,
@@ -161,7 +159,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         self.operations.get(operation as usize).map_or(NONE, |(span, _)| span.place)
     }
 
-    /// A conflict between operations and, where one's outcome is unknown, what shows that it took
+    /// Builds a conflict, adding the evidence that each unknown-outcome operation in it took
     /// effect.
     fn conflict(&self, operations: &[u32], reason: String) -> Decision {
         let mut all = operations.to_vec();
@@ -177,7 +175,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         conflict(all.into_iter().map(|operation| self.place(operation)), reason)
     }
 
-    /// The order of all but the refused ones.
+    /// Orders all operations except the refused ones.
     fn arrange(&mut self) -> Result<Vec<u32>, Decision> {
         if self.sequence.is_empty() {
             self.link()?;
@@ -200,7 +198,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         Ok(self.order())
     }
 
-    /// Finds out which clusters must have been there, and which replaced which.
+    /// Determines which values the register must have held, and which replaced which.
     fn link(&mut self) -> Result<(), Decision> {
         self.clusters[INITIAL as usize].needed = true;
         for value in 0..self.clusters.len() as u32 {
@@ -220,7 +218,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
                 continue;
             }
             if writer == NONE {
-                // It was read, or else a swap that is looked at in its turn expected it.
+                // Either it was read, or a swap expected it and is reported in its own iteration.
                 if block.end.1 != NONE {
                     let value = (self.name)(value);
                     let reason = format!("{value} was read, and no write of it took effect");
@@ -294,7 +292,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         }
     }
 
-    /// The value that a refused one is taken to have seen, or none.
+    /// Returns the value that a refused operation is assumed to have seen, or `NONE`.
     fn seen_by(&self, operation: usize) -> u32 {
         self.seen.get(operation).copied().unwrap_or(NONE)
     }
@@ -313,7 +311,8 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         Vec::new()
     }
 
-    /// One of a value's operations ended before one on a value before it in the chain began.
+    /// Builds the conflict for an operation on `value` that completed before one on an earlier
+    /// value of its chain began.
     fn turned(&self, value: u32, earlier: u32) -> Decision {
         let before = self.value_of(earlier);
         let (old, new) = ((self.name)(before), (self.name)(value));
@@ -323,7 +322,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         self.conflict(&operations, reason)
     }
 
-    /// Values of which each was put in the place of another one among them.
+    /// Builds the conflict for a cycle of swaps.
     fn circle(&self) -> Decision {
         let mut value = INITIAL;
         let mut left = vec![true; self.clusters.len()];
@@ -355,7 +354,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         self.conflict(&operations, reason)
     }
 
-    /// Two chains of which each must come before the other.
+    /// Builds the conflict for two chains that must each precede the other.
     fn apart(&self, a: &Block, b: &Block) -> Decision {
         let mut operations = Vec::new();
         for block in [a, b] {
@@ -422,8 +421,8 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         order
     }
 
-    /// Fits the refused ones into an order. Where one finds no place, decides what it saw. What was
-    /// decided so in an earlier round proves nothing, so conflicts are looked for in the first.
+    /// Inserts the refused operations into an order, and chooses a value for each that does not
+    /// fit. Such choices prove nothing, so conflicts are reported only in the first round.
     fn fit(&mut self, order: &[u32], refused: &[u32], first: bool) -> Fit {
         let span = |nth: &u32| self.operations[*nth as usize].0;
         let spans: Vec<Span> = order.iter().map(span).collect();
@@ -476,8 +475,8 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
         if decided { Fit::Again } else { Fit::Nowhere }
     }
 
-    /// A value, near this rank in the order but not of it, that an operation can have seen without
-    /// a conflict with others that are near.
+    /// Finds another value near `rank` in the order that an operation may have seen, without
+    /// conflicting with nearby blocks.
     fn could_have_seen(&self, operation: u32, rank: usize) -> Option<u32> {
         let Span { invoked, completed, .. } = self.operations[operation as usize].0;
         let (first, last) = (rank.saturating_sub(NEAR), (rank + NEAR).min(self.sequence.len() - 1));

@@ -1,9 +1,9 @@
-//! Operations whose order is given by what they answered: whether it respects real time.
+//! Checks that an order implied by the results respects real time.
 
 use super::Span;
 
-/// Two operations that stand in this order though the second had completed before the first was
-/// invoked: the first such second one, and of those before it the one invoked last.
+/// Finds the first operation in `order` that completed before an earlier one was invoked. Returns
+/// the earlier operation that was invoked last, and then that one.
 pub(crate) fn turned<'a>(order: impl Iterator<Item = &'a Span>) -> Option<(&'a Span, &'a Span)> {
     let mut latest: Option<&Span> = None;
     for span in order {

@@ -1,19 +1,19 @@
-//! A stack whose values all differ.
+//! Decides a stack with distinct values.
 //!
-//! A value must be on the stack from the end of its push to the beginning of its pop: its *core*.
-//! One whose push and pop overlap has none; it is pushed and popped at one moment, which disturbs
-//! nobody.
+//! A value must be on the stack from the end of its push to the start of its pop; this is its
+//! *core*. A value whose push and pop overlap has no core. It is pushed and popped at one moment,
+//! which affects nothing else.
 //!
-//! At a moment that no core covers, the stack can be empty: values that an order has on it then
-//! can be popped just before, or pushed just after. So the *runs* of cores that hang together are
-//! judged one by one. While a run lasts the stack is never empty, so one value is below all
-//! others: one that can be pushed before the run begins and popped after it has ended. Any such
-//! value will do, for the others go on top of it in whatever order they have without it. It is
-//! taken away, the run falls apart into smaller ones, and so on. A run without such a value is a
-//! conflict, and so are the few values whose cores cover it.
+//! The stack can be empty at any moment that no core covers, because its values can be popped just
+//! before or pushed just after. So each *run* of overlapping cores is checked separately. The stack
+//! is never empty during a run, so one value is below all others: one that can be pushed before the
+//! run starts and popped after it ends. Any such value will do, because the others can go on top of
+//! it in any order that is valid without it. Removing it splits the run into smaller ones, which
+//! are handled in the same way. A run without such a value is a conflict, as are the few values
+//! whose cores cover it.
 //!
-//! Each step takes O(log n) with three trees, but for the search for the lowest value, which may
-//! pass pushes that overlap the beginning of the run in vain: O(k log n) for k clients at worst.
+//! Each step takes O(log n) with three trees, except that the search for the bottom value may skip
+//! pushes that overlap the start of the run: O(k log n) for k clients in the worst case.
 //!
 //! Pops of unknown outcome are left out if that does no harm. Otherwise they take the values that
 //! nobody popped, the most urgent first. That is a guess, so it can only yield an order.
@@ -28,9 +28,9 @@ use std::collections::BTreeSet;
 /// How many times pops of unknown outcome are assigned to values.
 const GUESSES: usize = 32;
 
-/// Judges operations in the order of invocation; those that found nothing are completed ones.
-/// `values` is how many values there are, `name` how a person knows them. `None` if a value is
-/// pushed twice, or if it depends on which value a pop of unknown outcome took.
+/// Decides operations given in invocation order; empty pops must be completed. `values` is the
+/// number of values, and `name` formats one. Returns `None` if a value is pushed twice, or if the
+/// verdict depends on which value an unknown-outcome pop took.
 pub(crate) fn decide(
     operations: &[(Span, Move)],
     values: usize,
@@ -147,7 +147,7 @@ struct Step {
     place: u32,
 }
 
-/// The pushes and pops with what happens at one moment between them.
+/// Merges the pushes and pops with the operations that take effect at a single moment.
 fn merge(steps: &[Step], moments: &[(u32, u32, u32)]) -> Vec<u32> {
     let mut order = Vec::with_capacity(steps.len() + 2 * moments.len());
     let mut moments = moments.iter().peekable();
@@ -165,12 +165,12 @@ fn merge(steps: &[Step], moments: &[(u32, u32, u32)]) -> Vec<u32> {
     order
 }
 
-/// Values in the order in which their cores begin, taken away from the lowest on.
+/// The values sorted by the start of their cores, to be removed from the bottom up.
 struct Layers<'a> {
     items: &'a [Item],
-    /// For each core, where it begins and ends in the row of all begins and ends.
+    /// The positions of each core's start and end in `row`.
     places: Vec<(u32, u32)>,
-    /// For each of that row, its event, and how many have begun up to it.
+    /// All starts and ends in order, each with its event and the number of cores started so far.
     row: Vec<(u32, u32)>,
     /// How many cores cover the moment after each.
     depths: Depths,
@@ -179,9 +179,9 @@ struct Layers<'a> {
     alive: Alive,
 }
 
-/// What is still to be done.
+/// An item on the work stack.
 enum Task {
-    /// Judge the runs of the cores that begin as these.
+    /// Checks the runs of the cores in this index range.
     Runs(usize, usize),
     /// Pop this value, at this event.
     Pop(usize, u32),
@@ -211,7 +211,7 @@ impl<'a> Layers<'a> {
         Self { items, places, row, depths: Depths::new(&depths), reach, alive }
     }
 
-    /// The pushes and pops in an order, or the values of a run of which none can be the lowest.
+    /// Returns the pushes and pops in order, or the values of a run that has no bottom value.
     fn peel(mut self) -> Result<Vec<Step>, Vec<Item>> {
         let mut steps = Vec::with_capacity(2 * self.items.len());
         let mut tasks = vec![Task::Runs(0, self.items.len())];
@@ -253,7 +253,7 @@ impl<'a> Layers<'a> {
     }
 }
 
-/// The conflict of a run in which no value can be below the others.
+/// Builds the conflict for a run in which no value can be below the others.
 fn no_bottom(run: &[Item], name: impl Fn(u32) -> String) -> Decision {
     let places = run.iter().flat_map(|item| [item.places.0, item.places.1]);
     let names: Vec<String> = run.iter().map(|item| name(item.value)).collect();

@@ -1,12 +1,13 @@
-//! A text that is written, added to and read, in O(n log n), where no piece begins another one.
+//! Orders puts, appends and reads of a string in O(n log n), if no written piece is a prefix of
+//! another.
 //!
-//! Then what was read says which pieces it was made of, and in which order. So each text that was
-//! there is a value of its own, a piece that was added took the place of one text by another, and
-//! the whole is a [register](super::register). A piece that nobody saw was written over before
-//! anybody looked: it is like a value that nobody read.
+//! A read then splits into pieces in only one way. So each observed string is a distinct value, an
+//! append swaps one string for another, and the whole is a [register](super::register). A piece
+//! that no read saw was overwritten first, and is treated as an unread value.
 //!
-//! Of pieces that are the same, each text has the last that can have been read. That is a guess, so
-//! only an order counts; why there is none is for a search to say, which also says it in few words.
+//! Among equal pieces, each string is attributed to the last one that can have been read. That is a
+//! guess, so only an order is trusted. Violations are left to the search, which also explains them
+//! more briefly.
 
 use super::register::{self, Access, INITIAL};
 use super::{NONE, Span};
@@ -14,7 +15,7 @@ use crate::Decision;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 
-/// What an operation does to the text, which is empty at first.
+/// An operation on the string, which is initially empty.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Change<'a> {
     Read(&'a str),
@@ -22,7 +23,7 @@ pub(crate) enum Change<'a> {
     Append(&'a str),
 }
 
-/// An order of operations, which come in that of invocation; reads are completed ones.
+/// Finds an order of operations given in invocation order; reads must be completed.
 pub(crate) fn order(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
     let mut texts = Texts::new(operations)?;
     let mut read = Vec::with_capacity(operations.len());
@@ -51,29 +52,29 @@ pub(crate) fn order(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
     matches!(decision, Decision::Order(_)).then_some(decision)
 }
 
-/// A text that somebody saw.
+/// A string that a read observed, in whole or as a prefix.
 #[derive(Clone, Copy)]
 struct Seen {
     /// The text without its last piece, and which piece that is.
     before: u32,
     piece: u32,
-    /// When the first one who saw it had done so.
+    /// The earliest completion of a read that observed it.
     until: u32,
 }
 
 struct Texts<'a> {
     operations: &'a [(Span, Change<'a>)],
-    /// With the operation that wrote each. In their order a text begins with the last one that is
-    /// not behind it, or with none.
+    /// The sorted pieces, each with its writer. A string can only start with the last piece that
+    /// does not sort after it.
     pieces: Vec<(&'a str, u32)>,
-    /// The number of each text is its value.
+    /// The observed strings, indexed by their register value.
     seen: Vec<Seen>,
-    /// By the text before and the last piece.
+    /// The value of each string, by its prefix and its last piece.
     numbers: FxHashMap<(u32, u32), u32>,
 }
 
 impl<'a> Texts<'a> {
-    /// `None` if a piece is empty, or another one begins with it.
+    /// Returns `None` if a piece is empty or is a prefix of another.
     fn new(operations: &'a [(Span, Change<'a>)]) -> Option<Self> {
         let piece = |(nth, (_, change)): (u32, &(Span, Change<'a>))| match *change {
             Change::Put(piece) | Change::Append(piece) => Some((piece, nth)),
@@ -89,7 +90,7 @@ impl<'a> Texts<'a> {
         Some(Self { operations, pieces, seen: vec![empty], numbers: FxHashMap::default() })
     }
 
-    /// The number of a text that had been read then. `None` if nobody wrote a part of it.
+    /// Interns a string that was read by event `completed`. Returns `None` for an unwritten piece.
     fn take_apart(&mut self, mut rest: &str, completed: u32) -> Option<u32> {
         let mut value = INITIAL;
         while !rest.is_empty() {
@@ -107,7 +108,7 @@ impl<'a> Texts<'a> {
         Some(value)
     }
 
-    /// For each operation the text that it made, if somebody saw one. `None` if a text is nobody's.
+    /// Returns the observed string that each operation produced, or `None` if one has no writer.
     fn writers(&self) -> Option<Vec<u32>> {
         let mut made = vec![NONE; self.operations.len()];
         let mut values: Vec<u32> = (1..self.seen.len() as u32).collect();

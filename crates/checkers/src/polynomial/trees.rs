@@ -1,9 +1,9 @@
-//! Three trees over a row of places, for taking things away one by one.
+//! Three trees over an array, which support removing elements one by one.
 
-/// How deep each place lies. Ranges can be raised to the surface, depth by depth.
+/// A segment tree of depths, with range decrement and a search for the first zero.
 pub(crate) struct Depths {
-    /// Of the lower of two siblings zero, of the other one how much more it has: so the depth of a
-    /// place is the sum on its way up, and a node's sum is the least depth below it.
+    /// Each node holds its subtree's minimum relative to its parent's. So a leaf's depth is the sum
+    /// along its path to the root, and the smaller of two siblings is zero.
     nodes: Vec<i32>,
     leaves: usize,
 }
@@ -19,7 +19,7 @@ impl Depths {
         tree
     }
 
-    /// Moves up what both children have.
+    /// Moves the minimum of a node's children up into the node.
     fn settle(&mut self, node: usize) {
         let less = self.nodes[2 * node].min(self.nodes[2 * node + 1]);
         self.nodes[2 * node] -= less;
@@ -27,7 +27,7 @@ impl Depths {
         self.nodes[node] += less;
     }
 
-    /// Takes one from the depth of the places `from..to`.
+    /// Decrements the depths in `from..to`.
     pub fn lower(&mut self, from: usize, to: usize) {
         let (mut left, mut right) = (from + self.leaves, to + self.leaves);
         while left < right {
@@ -50,7 +50,7 @@ impl Depths {
         }
     }
 
-    /// The first place from this one on with depth zero; there is one.
+    /// Returns the first index at or after `from` with depth zero, which must exist.
     pub fn first_zero(&self, from: usize) -> usize {
         let mut node = from + self.leaves;
         let mut sum: i32 = 0;
@@ -77,14 +77,14 @@ impl Depths {
     }
 }
 
-/// How early and how late each item of a row reaches.
+/// A segment tree of intervals, for finding one that contains a given interval.
 pub(crate) struct Reach {
-    /// The earliest and the latest below each node.
+    /// The earliest start and the latest end in each subtree.
     nodes: Vec<(u32, u32)>,
     leaves: usize,
 }
 
-/// What reaches nowhere.
+/// The empty interval.
 const NOWHERE: (u32, u32) = (u32::MAX, 0);
 
 impl Reach {
@@ -103,7 +103,7 @@ impl Reach {
         self.nodes[node] = (left.0.min(right.0), left.1.max(right.1));
     }
 
-    /// Takes an item away.
+    /// Removes an item.
     pub fn remove(&mut self, nth: usize) {
         let mut node = nth + self.leaves;
         self.nodes[node] = NOWHERE;
@@ -113,7 +113,7 @@ impl Reach {
         }
     }
 
-    /// The first item of `from..to` that reaches from before `early` to after `late`.
+    /// Returns the first item in `from..to` that starts before `early` and ends after `late`.
     pub fn find(&self, from: usize, to: usize, early: u32, late: u32) -> Option<usize> {
         self.find_below(1, (0, self.leaves), (from, to), (early, late))
     }
@@ -139,9 +139,9 @@ impl Reach {
     }
 }
 
-/// Which of a row of items are still there.
+/// A union-find structure that skips removed items.
 pub(crate) struct Alive {
-    /// Itself if it is there; else one after it, as far as is known.
+    /// An item's own index if it is present, and otherwise a later index to try.
     next: Vec<u32>,
 }
 
@@ -154,12 +154,12 @@ impl Alive {
         self.next[nth] == nth as u32
     }
 
-    /// Takes one away.
+    /// Removes an item.
     pub fn remove(&mut self, nth: usize) {
         self.next[nth] = nth as u32 + 1;
     }
 
-    /// The first from this one on that is there, or the end.
+    /// Returns the first present item at or after `nth`, or the end.
     pub fn from(&mut self, mut nth: usize) -> usize {
         while self.next[nth] as usize != nth {
             let next = self.next[nth] as usize;

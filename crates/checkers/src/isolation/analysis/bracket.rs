@@ -16,7 +16,7 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         self.satisfies_citing(criterion, &by_call)
     }
 
-    /// Like [`satisfies`](Self::satisfies), with your own way to name transactions.
+    /// Like [`satisfies`](Self::satisfies), but names transactions with `cite`.
     pub fn satisfies_citing(&self, criterion: Criterion, cite: Cite<'_>) -> Verdict {
         match criterion {
             Criterion::Level(level) => self.check_citing(level, cite),

@@ -1,32 +1,33 @@
-//! What a reader is promised to see.
+//! Visibility guarantees for readers.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// Which writes a transaction must see, if not newer ones.
+/// A guarantee about which writes a transaction must see, unless it sees newer ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Guarantee {
-    /// Those that its process made before.
+    /// A transaction sees the earlier writes of its own process.
     ReadYourWrites,
-    /// Those that its process read before.
+    /// A transaction sees the writes that its process has read before.
     MonotonicReads,
-    /// Those that another process made before one that this process has read from.
+    /// A process that has read a write also sees the earlier writes of that write's process.
     MonotonicWrites,
-    /// Those that another process read before it wrote what this process has read.
+    /// A process that has read a write also sees the writes that its writer had read before.
     WritesFollowReads,
-    /// All but the last of these: read your writes, monotonic reads and monotonic writes.
+    /// The combination of read your writes, monotonic reads and monotonic writes.
     Pram,
-    /// All writes of every transaction that it reads from, and of those before it in its process.
+    /// A transaction sees all writes of each transaction that it reads from, and of the earlier
+    /// transactions in its process.
     ReadAtomic,
-    /// All that may have caused it: what its process did and read before, and what came before that
-    /// in the same way.
+    /// A transaction sees its whole causal past: everything that its process wrote or read before,
+    /// transitively.
     Causal,
 }
 
 impl Guarantee {
-    /// All of them.
+    /// All guarantees.
     pub const ALL: [Self; 7] = [
         Self::ReadYourWrites,
         Self::MonotonicReads,
@@ -37,13 +38,12 @@ impl Guarantee {
         Self::Causal,
     ];
 
-    /// Whether it also promises that transactions are whole: what aborted, or was overwritten
-    /// within its transaction, is not read.
+    /// Whether it also requires atomic transactions, and so forbids aborted and intermediate reads.
     pub(super) fn is_of_transactions(self) -> bool {
         matches!(self, Self::ReadAtomic | Self::Causal)
     }
 
-    /// Whether this is one of what `whole` promises together.
+    /// Whether this guarantee is `whole` or one of its components.
     pub(super) fn is_part_of(self, whole: Self) -> bool {
         let parts = [Self::ReadYourWrites, Self::MonotonicReads, Self::MonotonicWrites];
         self == whole || whole == Self::Pram && parts.contains(&self)
@@ -68,7 +68,7 @@ impl fmt::Display for Guarantee {
     }
 }
 
-/// No guarantee has this name.
+/// The error for a name that is not a guarantee.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnknownGuarantee(pub String);
 
@@ -84,7 +84,7 @@ impl std::error::Error for UnknownGuarantee {}
 impl FromStr for Guarantee {
     type Err = UnknownGuarantee;
 
-    /// A guarantee by its name.
+    /// Parses a guarantee's name.
     fn from_str(name: &str) -> Result<Self, UnknownGuarantee> {
         let named = Self::ALL.into_iter().find(|guarantee| guarantee.name() == name);
         named.ok_or_else(|| UnknownGuarantee(name.to_owned()))

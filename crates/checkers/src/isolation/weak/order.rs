@@ -1,4 +1,4 @@
-//! What must come before what, in one order of all transactions.
+//! The constraints on a total order of all transactions.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -12,7 +12,7 @@ pub(super) enum Why {
     Read(u32),
     /// It wrote an earlier version of this key, as a read of a list shows.
     Version(u32),
-    /// It is what there was at first.
+    /// It is the initial state.
     Beginning,
     /// `reader` had to see its write of `key`, and read that of the other one.
     Seen { reader: u32, key: u32 },
@@ -25,8 +25,8 @@ struct Edge {
     why: Why,
 }
 
-/// Transactions by number, then the beginning, then helpers that stand for many transactions: only
-/// the edge out of a helper says why.
+/// A constraint graph. Its nodes are the transactions, then the initial state, then helpers that
+/// stand for many transactions. Only the edge out of a helper carries the reason.
 pub(super) struct Order {
     transactions: u32,
     nodes: u32,
@@ -36,34 +36,34 @@ pub(super) struct Order {
 }
 
 impl Order {
-    /// Nothing is known of them but when they ended: they are sorted like that as far as it goes.
+    /// Creates a graph without edges. Sorting breaks ties by the completion `times`.
     pub fn new(times: Vec<u32>) -> Self {
         let transactions = times.len() as u32;
         Self { transactions, nodes: transactions + 1, edges: Vec::new(), times }
     }
 
-    /// How much is known.
+    /// Returns the number of edges.
     pub fn len(&self) -> usize {
         self.edges.len()
     }
 
-    /// Forgets what came after.
+    /// Removes all edges after the first `len`.
     pub fn truncate(&mut self, len: usize) {
         self.edges.truncate(len);
     }
 
-    /// Whether what came after `len` fits an order in which each node has this place.
+    /// Whether the edges after the first `len` respect the node positions `places`.
     pub fn fits(&self, len: usize, places: &[u32]) -> bool {
         let forward = |edge: &Edge| places[edge.from as usize] < places[edge.to as usize];
         self.edges[len..].iter().all(forward)
     }
 
-    /// The node that stands for what there was before any of them.
+    /// Returns the node of the initial state.
     pub fn beginning(&self) -> u32 {
         self.transactions
     }
 
-    /// A node that stands for others.
+    /// Adds a helper node.
     pub fn helper(&mut self) -> u32 {
         self.nodes += 1;
         self.nodes - 1
@@ -73,7 +73,7 @@ impl Order {
         self.edges.push(Edge { from, to, why });
     }
 
-    /// The edges by where they come from, and where those of each node begin.
+    /// Returns the offset of each node's outgoing edges, and the edges sorted by source.
     fn leaving(&self) -> (Vec<usize>, Vec<Edge>) {
         let mut starts = vec![0; self.nodes as usize + 1];
         self.edges.iter().for_each(|edge| starts[edge.from as usize + 1] += 1);
@@ -90,7 +90,7 @@ impl Order {
         (starts, sorted)
     }
 
-    /// Every node after all that must come before it, or those that can be placed.
+    /// Sorts topologically, omitting the nodes on or after a cycle.
     fn placed(&self) -> Vec<u32> {
         let (starts, edges) = self.leaving();
         let mut before = vec![0_u32; self.nodes as usize];
@@ -112,17 +112,17 @@ impl Order {
         placed
     }
 
-    /// An order of all nodes, if there is one.
+    /// Returns a topological order, or `None` if there is a cycle.
     pub fn sorted(&self) -> Option<Vec<u32>> {
         Some(self.placed()).filter(|placed| placed.len() == self.nodes as usize)
     }
 
-    /// A short cycle, where there is no order: each transaction, and why it is before the next.
+    /// Returns a short cycle of a cyclic graph: each transaction, and why it precedes the next.
     pub fn cycle(&self) -> Vec<(u32, Why)> {
         let mut left = vec![true; self.nodes as usize];
         self.placed().into_iter().for_each(|node| left[node as usize] = false);
         let inside = |edge: &&Edge| left[edge.from as usize] && left[edge.to as usize];
-        // What is left has something left before it: going back, some node comes again.
+        // Every remaining node has a remaining predecessor, so walking back must reach a cycle.
         let mut before = vec![None; self.nodes as usize];
         self.edges
             .iter()
@@ -182,5 +182,5 @@ impl Order {
     }
 }
 
-/// How many nodes of a cycle are tried for a shorter one.
+/// The number of nodes on a cycle from which a shorter cycle is sought.
 const TRIES: usize = 32;

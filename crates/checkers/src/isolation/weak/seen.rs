@@ -9,10 +9,10 @@ use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
-/// How many numbers may say, at a time, what came before each transaction.
+/// The maximum number of vector clock entries that are stored at one time.
 const MOST: usize = 1 << 26;
 
-/// Where a transaction stands: which process, and how many of it there are up to this one.
+/// A transaction's process, and its one-based position in that process.
 #[derive(Clone, Copy, Default)]
 struct Place {
     process: u32,
@@ -31,19 +31,19 @@ struct Write {
 /// The writes of one process to one key.
 struct Writes {
     process: u32,
-    /// The process's transaction that made the first of them.
+    /// The position in the process of the first of these writes.
     first: u32,
-    /// In [`Sight::writes`].
+    /// The start of their range in [`Sight::writes`].
     from: u32,
     to: u32,
 }
 
-/// Who wrote and read what, by process.
+/// An index of all reads and writes by process.
 pub(super) struct Sight {
     places: Vec<Place>,
     /// The transactions of each process that took effect, in order.
     processes: Vec<Vec<u32>>,
-    /// What each transaction read of others: the key and who wrote it, or the beginning.
+    /// Each transaction's external reads: the key, and its writer or the initial state.
     reads: Vec<Vec<(u32, u32)>>,
     writes: Vec<Write>,
     /// By key.
@@ -99,7 +99,7 @@ impl Sight {
         sight
     }
 
-    /// The order of processes, and writers before their readers.
+    /// Builds the base order: process order, and writers before their readers.
     pub fn order(&self, facts: &Facts, txns: &[table::Txn], writes: &[table::Write]) -> Order {
         let time = |txn: &table::Txn| match txn.fate {
             Fate::Committed => txn.completed,
@@ -139,8 +139,8 @@ impl Sight {
         self.processes.len()
     }
 
-    /// What follows from what a process read, if it has this guarantee. `known` is what
-    /// [`Sight::known`] found, for those guarantees that need it.
+    /// Adds the constraints that `guarantee` puts on one process's reads. `known` comes from
+    /// [`Sight::known`], for the guarantees that need it.
     pub fn constrain(
         &self,
         guarantee: Guarantee,
@@ -175,7 +175,7 @@ impl Sight {
         }
     }
 
-    /// Who reads one write of a transaction sees all.
+    /// Requires that a reader of one write of a transaction sees all of its writes.
     fn whole_transactions(&self, process: usize, order: &mut Order) {
         let beginning = order.beginning();
         for &reader in &self.processes[process] {
@@ -203,7 +203,7 @@ impl Sight {
         }
     }
 
-    /// What was read last is enough: it comes after all that was read before.
+    /// Adds monotonic reads. The last read of a key suffices, because it follows all earlier ones.
     fn own_reads(&self, process: usize, order: &mut Order) {
         let beginning = order.beginning();
         let mut last: FxHashMap<u32, Vec<u32>> = FxHashMap::default();
@@ -220,10 +220,9 @@ impl Sight {
         }
     }
 
-    /// What other processes had written, or read, before they wrote what this one has read.
+    /// Adds monotonic writes if `writes` is set, and writes-follow-reads otherwise.
     fn others(&self, process: usize, known: &Known, writes: bool, order: &mut Order) {
-        // How far it has seen the others: as many transactions of each as there are up to the last
-        // that it read from.
+        // For each process, the position of its latest transaction that this one read from.
         let mut observed: FxHashMap<u32, u32> = FxHashMap::default();
         for &reader in &self.processes[process] {
             let reads = &self.reads[reader as usize];
@@ -246,7 +245,7 @@ impl Sight {
         }
     }
 
-    /// What each process had read by when, of each key.
+    /// Records, for each key, when each process first read each write.
     pub fn known(&self, order: &mut Order) -> Known {
         let mut known = Known(Vec::new());
         known.0.resize_with(self.writers.len(), BTreeMap::default);
@@ -272,8 +271,8 @@ impl Sight {
         known
     }
 
-    /// Goes through all transactions, sorted so that causes come first, with what came before each.
-    /// `false` if that is too much to remember.
+    /// Adds the causal constraints, using vector clocks along the topological order `sorted`.
+    /// Returns `false` if the clocks need too much memory.
     #[must_use]
     pub fn causes(&self, sorted: &[u32], order: &mut Order) -> bool {
         let beginning = order.beginning();
@@ -293,7 +292,7 @@ impl Sight {
                 clock.iter_mut().zip(of_cause).for_each(|(mine, its)| *mine = (*mine).max(*its));
             }
             for &(key, read) in reads {
-                // What was before that write is before it without being seen here.
+                // The causal past of the write that was read already precedes it.
                 let known = if read == beginning { &nothing } else { clocks.of(read) };
                 for writes in &self.writers[key as usize] {
                     let process = writes.process as usize;
@@ -315,14 +314,14 @@ impl Sight {
         true
     }
 
-    /// What comes right before a transaction: what it read from, and the one before it.
+    /// Returns a transaction's direct causes: those it read from, and its process predecessor.
     fn causes_of(&self, reader: u32) -> impl Iterator<Item = u32> {
         let Place { process, nth } = self.places[reader as usize];
         let previous = (nth > 1).then(|| self.processes[process as usize][nth as usize - 2]);
         self.reads[reader as usize].iter().map(|(_, writer)| *writer).chain(previous)
     }
 
-    /// How often each transaction comes right before another one.
+    /// Counts, for each transaction, how often it is a direct cause of another.
     fn followers(&self, beginning: u32) -> Vec<u32> {
         let mut followers = vec![0; self.places.len()];
         let causes = self.processes.iter().flatten().flat_map(|txn| self.causes_of(*txn));
@@ -333,16 +332,15 @@ impl Sight {
     }
 }
 
-/// For each transaction, how many of each process come before it, itself among them; as long as
-/// another one asks.
+/// The vector clock of each transaction, which is kept only while a successor still needs it.
 struct Clocks {
     width: usize,
-    /// How many will still ask.
+    /// The number of remaining uses of each clock.
     followers: Vec<u32>,
-    /// Where each transaction's is.
+    /// The row of each transaction's clock in `numbers`.
     rows: Vec<u32>,
     numbers: Vec<u32>,
-    /// Rows that nobody needs any more.
+    /// The rows that can be reused.
     free: Vec<u32>,
 }
 
@@ -356,7 +354,7 @@ impl Clocks {
         &self.numbers[self.rows[txn as usize] as usize * self.width..][..self.width]
     }
 
-    /// `false` if there is no room.
+    /// Stores a transaction's clock. Returns `false` if the memory limit is exceeded.
     fn keep(&mut self, txn: u32, clock: &[u32]) -> bool {
         if self.followers[txn as usize] == 0 {
             return true;
@@ -370,7 +368,7 @@ impl Clocks {
         self.numbers.len() <= MOST
     }
 
-    /// One less will ask.
+    /// Releases one use of a transaction's clock.
     fn followed(&mut self, txn: u32) {
         let left = &mut self.followers[txn as usize];
         *left -= 1;
@@ -384,9 +382,9 @@ impl Clocks {
 #[derive(Default)]
 pub(super) struct Known(Vec<BTreeMap<u32, Vec<First>>>);
 
-/// That a process reads a write for the first time.
+/// A process's first read of a write.
 struct First {
-    /// In this transaction of the process.
+    /// The position of the reading transaction in its process.
     nth: u32,
     writer: u32,
     /// A node that comes after this writer and all before it.
@@ -394,7 +392,7 @@ struct First {
 }
 
 impl Known {
-    /// The reader must see what others had read, each up to how far it was observed.
+    /// Requires the reader to see what each process had read, up to its `observed` position.
     fn see(
         &self,
         observed: &FxHashMap<u32, u32>,
@@ -404,7 +402,7 @@ impl Known {
         for (process, all) in &self.0[key as usize] {
             let up_to = observed.get(process).copied().unwrap_or(0);
             let all = &all[..all.partition_point(|first| first.nth <= up_to)];
-            // The one that was read is no reason; those after it are put one by one.
+            // Skip the write that was read. Those after it need one edge each.
             let own = all.iter().position(|first| first.writer == read).unwrap_or(all.len());
             let helper = own.checked_sub(1).map(|last| all[last].helper);
             see(order, helper, reader, key, read);
@@ -415,15 +413,15 @@ impl Known {
     }
 }
 
-/// A reader must see `writer`'s write of the key and read another one: that one is later.
+/// Orders `writer`, whose write `reader` must see, before the writer that it actually `read`.
 fn see(order: &mut Order, writer: Option<u32>, reader: u32, key: u32, read: u32) {
     if let Some(writer) = writer.filter(|writer| *writer != read) {
         order.put(writer, read, Why::Seen { reader, key });
     }
 }
 
-/// What a transaction read of others, as far as that can be told, by key. `own` says of each key
-/// which transaction wrote it last.
+/// Returns a transaction's external reads with a known writer, sorted by key. `own` holds the last
+/// transaction that wrote each key.
 fn reads<K: Eq + Hash, V: Eq + Hash>(
     table: &Table<'_, K, V>,
     facts: &Facts,
