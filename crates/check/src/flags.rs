@@ -6,6 +6,7 @@ use checkers::isolation::{Criterion, lookup};
 use clap::{ArgGroup, Args};
 use history::recorded::Format;
 use history::value::Scalar;
+use std::convert::Infallible;
 use std::path::PathBuf;
 
 /// Check a recorded history
@@ -53,7 +54,7 @@ pub struct Against {
     #[arg(long, value_name = "SUM", allow_negative_numbers = true)]
     pub(crate) total: Option<i64>,
     /// For --checker bank: all accounts, such as 0,1,2 [default: the accounts that are read]
-    #[arg(long, value_name = "A,B", value_delimiter = ',', value_parser = initial)]
+    #[arg(long, value_name = "A,B", value_delimiter = ',', value_parser = account)]
     pub(crate) accounts: Vec<Scalar>,
     /// For --checker bank: allow balances below 0
     #[arg(long)]
@@ -124,6 +125,11 @@ fn initial(text: &str) -> Result<Scalar, String> {
         Scalar::Word(word) if &*word == "null" => Scalar::Nil,
         value => value,
     })
+}
+
+/// Parses an account's name. It needs no quotes, even if it has spaces.
+fn account(text: &str) -> Result<Scalar, Infallible> {
+    Ok(initial(text).unwrap_or_else(|_| Scalar::Text(text.into())))
 }
 
 /// Returns the error message for an unknown name, with the closest match.

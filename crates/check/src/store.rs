@@ -28,17 +28,23 @@ pub(crate) struct Input {
     pub(crate) assumptions: Vec<String>,
 }
 
-/// Resolves a path to a file. For a directory, the store supplies the flags that are missing.
+/// Resolves a path to a file. For a run's directory, or one of its files without flags, the store
+/// supplies the flags that are missing.
 pub(crate) fn resolve(path: &str, against: &Against) -> Result<Input, Refused> {
     let mut input =
         Input { file: path.to_owned(), against: against.clone(), assumptions: Vec::new() };
-    if path == "-" || !Path::new(path).is_dir() {
+    let given = Path::new(path);
+    let run = if path != "-" && given.is_dir() {
+        let run = find_run(given, 3, &mut input.assumptions)?.ok_or_else(|| {
+            Refused::file(format!("{path}: no {} in this directory", HISTORIES.join(", ")))
+        })?;
+        input.file = history(&run).unwrap_or_default().to_string_lossy().into_owned();
+        run
+    } else if !against.is_named() && HISTORIES.iter().any(|name| given.ends_with(name)) {
+        given.with_file_name(".")
+    } else {
         return Ok(with_final_polls(input));
-    }
-    let run = find_run(Path::new(path), 3, &mut input.assumptions)?.ok_or_else(|| {
-        Refused::file(format!("{path}: no {} in this directory", HISTORIES.join(", ")))
-    })?;
-    input.file = history(&run).unwrap_or_default().to_string_lossy().into_owned();
+    };
     let log = log_head(&run);
     if !against.is_named() {
         let real = run.canonicalize().unwrap_or(run);
@@ -146,7 +152,8 @@ fn log_head(run: &Path) -> String {
     read.map(|_| String::from_utf8_lossy(&head).into_owned()).unwrap_or_default()
 }
 
-/// Returns the keywords that a log gives for an option: `:name :a`, or `:name [:a :b]`.
+/// Returns the keywords that a log gives for an option: `:name :a`, `:name [:a :b]`, or on its
+/// command line `--name a,b`.
 fn option<'a>(log: &'a str, name: &str) -> Vec<&'a str> {
     let key = format!(":{name}");
     let values = log.split(&key).skip(1).find_map(|rest| {
@@ -157,5 +164,10 @@ fn option<'a>(log: &'a str, name: &str) -> Vec<&'a str> {
         }
     });
     let words = values.unwrap_or_default().split(|c: char| c.is_whitespace() || c == ',');
-    words.filter_map(|word| word.strip_prefix(':')).collect()
+    let words: Vec<&str> = words.filter_map(|word| word.strip_prefix(':')).collect();
+    let flag = || log.split_once(&format!(" --{name} "))?.1.split_whitespace().next();
+    match flag().filter(|_| words.is_empty()) {
+        Some(values) => values.split(',').collect(),
+        None => words,
+    }
 }

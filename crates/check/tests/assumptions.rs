@@ -88,6 +88,15 @@ fn values_are_understood_or_refused() {
             1,
             "{:a 2}",
         ),
+        (&["0 invoke add false; 0 ok add false"], "--model set", 0, "HOLDS"),
+        (
+            &[
+                "0 invoke put [1 2]; 0 ok put; 0 invoke delete [1 nil]; 0 ok delete; 0 invoke get [1 nil]; 0 ok get",
+            ],
+            "--model kv",
+            0,
+            "HOLDS",
+        ),
         (&[ids], "--checker unique-ids", 1, "duplicate"),
         (&[twice], "--model mutex", 0, "false means that nothing happened"),
         (&[WRITE, "0 invoke CAS [1 2]; 0 ok CAS :conflict"], "--model cas-register", 65, "line 4"),
@@ -124,6 +133,24 @@ fn values_are_understood_or_refused() {
 }
 
 #[test]
+fn unusual_columns_are_read_or_refused() {
+    let stale = "0,invoke,write,1,1\n0,ok,write,1,2\n0,invoke,read,,5\n0,ok,read,1,6\n\
+                 1,invoke,write,2,3\n1,ok,write,2,4\n";
+    let overlap = "0,invoke,write,1\n1,invoke,write,2\n1,ok,write,2\n0,ok,write,1\n";
+    let ids = "0,invoke,generate,\n0,ok,generate,1e3\n0,invoke,generate,\n0,ok,generate,10e2\n";
+    let cas = "0,invoke,cas,[1 2],\n0,ok,cas,[1 2],false\n";
+    for (header, rows, flags, wanted) in [
+        ("process,type,f,value,when", stale, "--model cas-register", 1),
+        ("process,type,f,value,elapsed_ms", stale, "--model cas-register", 65),
+        ("node,type,f,value", overlap, "--model cas-register", 0),
+        ("process,type,f,value", ids, "--checker unique-ids", 0),
+        ("process,type,f,value,applied", cas, "--model cas-register", 65),
+    ] {
+        assert_eq!(code(&format!("{header}\n{rows}"), flags), wanted, "{header}");
+    }
+}
+
+#[test]
 fn a_checker_skips_only_what_cannot_change_the_verdict() {
     let (right, wrong) = ("1 invoke read; 1 ok read 1", "1 invoke read; 1 ok read 2");
     let (refresh, bump) = ("0 invoke refresh; 0 ok refresh", "0 invoke bump 1; 0 ok bump 1");
@@ -144,6 +171,12 @@ fn only_the_marked_reads_of_an_eventual_counter_count() {
     expect(&[
         (&[ADD, stale, &read(1)], "--checker g-counter", 0, "HOLDS"),
         (&[ADD, stale, &read(1), &read(0)], "--checker g-counter", 1, "returned 0, not 1"),
+        (
+            &[ADD, &read(1), "1 invoke read; 1 ok read 0, :final? true"],
+            "--checker g-counter",
+            1,
+            "not 1",
+        ),
         (&[ADD, stale], "--checker pn-counter", 2, "no final read"),
     ]);
 }
@@ -238,6 +271,8 @@ fn a_store_names_the_history_and_the_workload() {
     expect(txns, "", 1, "the store names none");
     add(txns, "jepsen.log", "{:concurrency 2\n :consistency-models\n [:read-committed]\n}");
     expect(txns, "", 0, "--isolation read-committed");
+    add(txns, "jepsen.log", "lein run test --consistency-models read-uncommitted --rate 9");
+    expect(&format!("{txns}/history.edn"), "", 0, "--isolation read-uncommitted");
     expect("", "", 64, "several tests");
     add("latest", "history.edn", &edn(WRITE));
     expect("", "", 64, "--model cas-register");

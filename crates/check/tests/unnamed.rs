@@ -87,6 +87,10 @@ fn an_unknown_value_stays_what_it_was_first_seen_as() {
         ("--checker counter", "add nil", &["add 2 -> 2", "read nil -> 1"], 1),
         ("--checker counter", "add nil", &["add -2 -> -2", "read nil -> -7"], 0),
         ("--txn list-append", "txn nil", &["txn [[:r 1 nil]] -> [[:r 1 [5]]]"], 2),
+        ("--txn list-append", "txn [[:append 1 nil]]", &["txn [[:r 1 nil]] -> [[:r 1 [5]]]"], 2),
+        ("--txn rw-register", "txn [[:w 1 nil]]", &["txn [[:r 1 nil]] -> [[:r 1 5]]"], 2),
+        ("--model multi-register", "txn [[:w 1 nil]]", &["txn [[:r 1 nil]] -> [[:r 1 5]]"], 0),
+        ("--model multi-register", "txn [[:w 1 nil]]", &["txn [[:r 2 nil]] -> [[:r 2 5]]"], 1),
         // The operation does not say to which register it wrote.
         ("--model cas-register", "write nil", &["read [1 nil] -> [1 5]"], 2),
     ] {

@@ -167,7 +167,7 @@ impl Recording for FetchAndAddOp {
 }
 
 const TRANSFER: &str = "{:from a, :to b, :amount n}";
-const BALANCES: &str = "every account with its balance, {0 100, 1 20} or [100 20]";
+const BALANCES: &str = "every account with its balance as an integer, {0 100, 1 20} or [100 20]";
 
 impl Recording for BankOp<Scalar> {
     type Ret = BankRet<Scalar>;

@@ -24,7 +24,7 @@ pub static MODELS: &[Judge] = &[
     },
     Judge {
         name: "kv",
-        about: "get, put, append: strings under keys",
+        about: "get, put, append, delete: strings under keys",
         judge: registers::key_value,
     },
     Judge {

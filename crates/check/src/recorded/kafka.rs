@@ -3,6 +3,7 @@
 use super::parse::{Of, Parsed, Reading, parse};
 use super::rules::{by_lines, each};
 use super::source::Source;
+use super::unnamed::any_unknown;
 use super::{Dialect, Opinion, Recording, Terms, tally};
 use checkers::kafka::{self, Offset};
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
@@ -29,8 +30,14 @@ pub struct Completion {
 /// Checks the sends and polls of a history.
 pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let reading = Reading { rewrite: Some(expose_info), ..Reading::WORKLOAD };
-    let Parsed { told, doubts, .. } = parse::<Op>(&terms.dialect, source, reading)?;
-    Ok(each(restore_outcomes(told), &doubts, |told| {
+    let Parsed { told, mut doubts, .. } = parse::<Op>(&terms.dialect, source, reading)?;
+    let told = restore_outcomes(told);
+    let blank = |op: &Op| match op {
+        Op::Steps(steps) => sends(steps).any(|(_, value)| *value == Scalar::Nil),
+        _ => false,
+    };
+    doubts.omitted = doubts.omitted.or_else(|| any_unknown(&told.history, blank));
+    Ok(each(told, &doubts, |told| {
         let opinion = tally(&told.history, |_, steps| has_offsets(steps));
         let verdict = match opinion.operations {
             0 => opinion.verdict,

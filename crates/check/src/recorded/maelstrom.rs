@@ -19,7 +19,8 @@ use rustc_hash::FxHashSet;
 struct Marked(CounterOp, bool);
 
 impl Recording for Marked {
-    type Ret = CounterRet;
+    /// The result, and whether the completion has the mark.
+    type Ret = (CounterRet, bool);
 
     /// The `:key` field carries the mark.
     const OWN_KEYS: bool = true;
@@ -43,12 +44,16 @@ impl Recording for Marked {
         dialect: &Dialect,
         recorded: &Recorded<'_>,
         value: &Value<'_>,
-    ) -> Result<Answer<CounterRet>, Problem> {
-        self.0.answer(dialect, recorded, value)
+    ) -> Result<Answer<Self::Ret>, Problem> {
+        Ok(match self.0.answer(dialect, recorded, value)? {
+            Answer::Ok(ret) => Answer::Ok((ret, recorded.key.is_some())),
+            Answer::Fail => Answer::Fail,
+            Answer::Nothing => Answer::Nothing,
+        })
     }
 
-    fn constrained_by(&self, _: &CounterRet) -> bool {
-        self.0 == CounterOp::Read && self.1
+    fn constrained_by(&self, (_, is_final): &Self::Ret) -> bool {
+        self.0 == CounterOp::Read && (self.1 || *is_final)
     }
 }
 
@@ -70,15 +75,15 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misr
     }
     let suspect = parsed.unnamed.first().map(Unnamed::describe);
     let opinion = rule_parsed(parsed, "conservation: final reads", |history, cite| {
-        let counts = |Marked(op, is_final): &Marked| *is_final || *op != CounterOp::Read;
-        let finals = history.project(|op| counts(op).then_some(op.0), |_, ret| Some(*ret));
+        let counts = |op: &Marked, ret: &_| op.0 != CounterOp::Read || op.constrained_by(ret);
+        let finals = history.project(|op| Some(op.0), |op, ret| counts(op, ret).then_some(ret.0));
         eventual_counter(terms.number(), &finals, cite)
     });
     Ok(unless(suspect.as_deref(), opinion))
 }
 
 /// Marks the reads of Maelstrom's last phase, in which each process reads once.
-fn mark_last_reads(parsed: &mut Parsed<Marked, CounterRet>) {
+fn mark_last_reads(parsed: &mut Parsed<Marked, (CounterRet, bool)>) {
     let mut readers = FxHashSet::default();
     for event in parsed.told.history.events.iter_mut().rev() {
         match &mut event.what {

@@ -18,8 +18,8 @@ pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misrea
     Ok(rule_parsed(parsed, "delivery", |history, cite| check.check_citing(history, cite)))
 }
 
-/// Turns a dequeue that failed because the queue was empty into one that succeeded. Jepsen's clients
-/// give that reason as the error or as the value, or give none.
+/// Turns a dequeue that failed because the queue was empty into one that succeeded. Jepsen's
+/// clients give that reason as the error or as the value, or give none.
 fn found_empty(entry: &mut Entry<'_>, notes: &Assumptions) {
     let Entry { recorded, error, .. } = entry;
     if recorded.kind != Kind::Fail || !matches!(&*recorded.f, "dequeue" | "deq" | "remove") {

@@ -3,6 +3,7 @@
 use super::linearized::{open, open_parsed, symbolically};
 use super::parse::{Of, Reading, parse};
 use super::source::{Occurrences, Source};
+use super::unnamed::any_unknown;
 use super::{Dialect, Opinion, Recording, Terms, declined};
 use checkers::models::{Access, Accessed, KeyValue, KeyValueOp, KeyValueRet, MultiRegister};
 use checkers::models::{Register, RegisterOp, RegisterRet};
@@ -39,7 +40,13 @@ pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Opinio
         }
         initial => initial.clone(),
     };
-    Ok(open_parsed(terms, all(&parsed.told.history, &initial), parsed))
+    let model = all(&parsed.told.history, &initial);
+    let blank = |access: &Access<_, _>| matches!(access, Access::Write(_, Scalar::Nil));
+    if any_unknown(&parsed.told.history, |accesses| accesses.iter().any(blank)).is_some() {
+        notes.note("a write of nil with an unknown outcome may have written any value");
+        return Ok(symbolically(terms, model, parsed));
+    }
+    Ok(open_parsed(terms, model, parsed))
 }
 
 /// Checks strings under keys.
@@ -258,7 +265,8 @@ impl Recording for KeyValueOp {
             "get" | "read" => Ok(Self::Get(key)),
             "put" | "write" => Ok(Self::Put(key, text(&value.canonical()))),
             "append" => Ok(Self::Append(key, text(&value.canonical()))),
-            _ => Err(Problem::function(recorded, "get, put or append")),
+            "delete" => Ok(Self::Put(key, String::new())),
+            _ => Err(Problem::function(recorded, "get, put, append or delete")),
         }
     }
 

@@ -25,7 +25,8 @@ const EMPTY: &str = "the empty set";
 pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let parsed = parse::<Op>(&terms.dialect, source, Reading::MODEL)?;
     let exact = |told: Told<Of<Op>, Ret>, doubts: &Doubts| {
-        let lists = |event: &Event<Of<Op>, Ret>| matches!(&event.what, What::Invoke(of) if of.op == Op::List);
+        let lists =
+            |event: &Event<_, _>| matches!(event.what, What::Invoke(Of { op: Op::List, .. }));
         match told.history.events.iter().any(lists) {
             true => as_one_object(terms, told, &[], doubts),
             false => by_element(terms, told, doubts),
@@ -197,6 +198,10 @@ impl Recording for Op {
             (_, Kind::Fail, _) => Answer::Fail,
             (Self::List, ..) => {
                 Answer::Ok(Ret::Members(elements(recorded, value)?.into_iter().collect()))
+            }
+            // The result may only repeat the element.
+            (Self::One(SetOp::Add(Scalar::Bool(_)) | SetOp::Remove(Scalar::Bool(_))), ..) => {
+                one(SetRet::Done)
             }
             (Self::One(_), _, Value::Bool(true)) => one(SetRet::Yes),
             (Self::One(_), _, Value::Bool(false)) => one(SetRet::No),

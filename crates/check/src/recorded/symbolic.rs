@@ -201,7 +201,16 @@ impl Symbolic for MultiRegister<Scalar, Scalar> {
                 state.entry(key.clone()).or_insert_with(|| seen.clone());
             }
         }
-        self.step(&state, op, ret)
+        let mut state = self.step(&state, op, ret)?;
+        for access in op.iter().filter(|_| ret.is_none()) {
+            // The client may not have recorded what it wrote.
+            if let Access::Write(key, Scalar::Nil) = access
+                && state.get(key) == Some(&Scalar::Nil)
+            {
+                state.remove(key);
+            }
+        }
+        Some(state)
     }
 }
 

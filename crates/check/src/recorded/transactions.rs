@@ -2,10 +2,10 @@
 
 use super::doubts::unless;
 use super::names::{Name, Names};
-use super::parse::{Doubts, Parsed, Reading, parse_with};
+use super::parse::{Doubts, Of, Parsed, Reading, parse_with};
 use super::rules::{by_lines, each};
 use super::source::{Lines, Source};
-use super::unnamed::Unnamed;
+use super::unnamed::{Unnamed, any_unknown};
 use super::{Dialect, Evidence, Opinion, Recording, Shown, sessions, tally};
 use checkers::isolation::{
     Analysis, Criterion, Judgement, Level, ListOp, Phenomenon, RwOp, Witness, list_append,
@@ -20,8 +20,9 @@ use rustc_hash::FxHashSet;
 /// Checks list-append transactions.
 pub(super) fn lists(criterion: Criterion, source: Source<'_>) -> Result<Opinion, Misread> {
     let Parsed { told, unnamed, doubts } = transactions::<ListOp<Name, Name>>(source)?;
+    let writer = unknown_writer(&told.history, &unnamed);
     let opinion = each(told, &doubts, |told| check(criterion, told, list_append(&told.history)));
-    Ok(unless_written_by(&unnamed, opinion))
+    Ok(unless_written_by(writer.as_deref(), opinion))
 }
 
 /// Checks transactions on registers that start at `initial`.
@@ -41,8 +42,9 @@ pub(super) fn registers(
         return Ok(opinion);
     }
     let Parsed { mut told, unnamed, doubts } = transactions::<RwOp<Name, Name>>(source)?;
+    let writer = unknown_writer(&told.history, &unnamed);
     if *initial == Scalar::Nil {
-        return Ok(unless_written_by(&unnamed, each(told, &doubts, |told| check(told))));
+        return Ok(unless_written_by(writer.as_deref(), each(told, &doubts, |told| check(told))));
     }
     // No register starts as nil, so nil is a value like any other.
     let nil = Name::new(Scalar::Nil);
@@ -52,7 +54,7 @@ pub(super) fn registers(
         }
     }
     let opinion = each(told, &doubts, |told| starting_at(initial, told, check));
-    Ok(unless_written_by(&unnamed, opinion))
+    Ok(unless_written_by(writer.as_deref(), opinion))
 }
 
 /// Returns the accesses of each committed transaction.
@@ -63,8 +65,9 @@ fn results<Op>(history: &mut History<Op, OnRegisters>) -> impl Iterator<Item = &
     })
 }
 
-/// Checks registers whose initial state reads as `initial`. If a transaction also writes that value,
-/// a read of it is ambiguous, so a violation counts only if it does not depend on such reads.
+/// Checks registers whose initial state reads as `initial`. If a transaction also writes that
+/// value, a read of it is ambiguous, so a violation counts only if it does not depend on such
+/// reads.
 fn starting_at(
     initial: &Scalar,
     told: &Told<OnRegisters, OnRegisters>,
@@ -101,12 +104,19 @@ fn starting_at(
     }
 }
 
-/// Makes a read of a value that nothing wrote unknown, if an unrecorded transaction may have
-/// written it.
-fn unless_written_by(unnamed: &[Unnamed], opinion: Opinion) -> Opinion {
+/// Describes a transaction of which neither the outcome nor what it wrote is known.
+fn unknown_writer<M: Micro>(
+    history: &History<Of<Vec<M>>, Vec<M>>,
+    unnamed: &[Unnamed],
+) -> Option<String> {
+    let blank = || any_unknown(history, |accesses| accesses.iter().any(M::writes_nil));
+    unnamed.first().map(Unnamed::describe).or_else(blank)
+}
+
+/// Makes a read of a value that nothing wrote unknown, if `writer` may have written it.
+fn unless_written_by(writer: Option<&str>, opinion: Opinion) -> Opinion {
     let phantom = opinion.verdict.anomaly().map(|it| it.class == Phenomenon::Phantom.to_string());
-    let suspect = unnamed.first().filter(|_| phantom == Some(true));
-    unless(suspect.map(Unnamed::describe).as_deref(), opinion)
+    unless(writer.filter(|_| phantom == Some(true)), opinion)
 }
 
 fn check<Op>(
@@ -168,6 +178,8 @@ trait Micro: Sized {
     /// The expected form of a transaction, for error messages.
     const EXPECTED: &'static str;
 
+    fn writes_nil(&self) -> bool;
+
     /// Parses a micro-operation from its function, key and value. Returns `None` if they do not
     /// fit.
     fn of(f: &str, key: Name, value: &Value<'_>, name: impl Fn(&Value<'_>) -> Name)
@@ -176,6 +188,10 @@ trait Micro: Sized {
 
 impl Micro for ListOp<Name, Name> {
     const EXPECTED: &'static str = "a list of [:append k v] and [:r k vs]";
+
+    fn writes_nil(&self) -> bool {
+        matches!(self, Self::Append(_, value) if **value == Scalar::Nil)
+    }
 
     fn of(
         f: &str,
@@ -196,6 +212,10 @@ impl Micro for ListOp<Name, Name> {
 
 impl Micro for RwOp<Name, Name> {
     const EXPECTED: &'static str = "a list of [:w k v] and [:r k v]";
+
+    fn writes_nil(&self) -> bool {
+        matches!(self, Self::Write(_, value) if **value == Scalar::Nil)
+    }
 
     fn of(
         f: &str,

@@ -149,3 +149,16 @@ pub(super) fn insert<Op, Ret>(
     added.for_each(|(_, new)| push(new, false));
     merged
 }
+
+/// Describes the first operation with an unknown outcome that `lacks_value` accepts.
+pub(super) fn any_unknown<Op, Ret>(
+    history: &History<Of<Op>, Ret>,
+    lacks_value: impl Fn(&Op) -> bool,
+) -> Option<String> {
+    let lacks = |event: &&Event<Of<Op>, Ret>| matches!(&event.what, What::Invoke(of) if lacks_value(&of.op));
+    // Listing the operations is too expensive for the usual history, which has no such one.
+    history.events.iter().find(lacks)?;
+    let mut operations = history.operations().into_iter();
+    let found = operations.find(|it| matches!(it.outcome, Outcome::Info) && lacks_value(&it.op.op));
+    Some(format!("the write without a value on line {}", found?.call))
+}

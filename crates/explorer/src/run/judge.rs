@@ -213,8 +213,8 @@ pub fn conclude<S: Scenario>(
     (verdict, samples)
 }
 
-/// Returns the verdict of a run that ran out of steps while time advanced. Its final checks must not
-/// run, because they expect the operations to have ended.
+/// Returns the verdict of a run that ran out of steps while time advanced. Its final checks must
+/// not run, because they expect the operations to have ended.
 pub(crate) fn too_long(steps: u64, now: u64) -> Verdict {
     let time = std::time::Duration::from_nanos(now);
     Verdict::Unknown(format!(

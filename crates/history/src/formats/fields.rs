@@ -31,6 +31,8 @@ pub(crate) enum Role {
     Success,
     /// Some time or duration, but not necessarily the time of the event.
     OtherTime,
+    /// The server of an operation, which stands for the process if there is none.
+    Node,
     /// A field that is known not to affect a verdict.
     Metadata,
     Unknown,
@@ -75,7 +77,7 @@ impl Role {
         const UNITS: &str = "s sec secs seconds ms millis milliseconds us µs micros microseconds \
                              ns nano nanos nanoseconds utc";
         const TIMES: &str = "time timestamp ts t at datetime clock wall walltime wallclock \
-                             eventtime unixtime unix epoch nanotime";
+                             eventtime unixtime unix epoch nanotime when instant";
         const STARTS: &str = "start started begin began invoke invoked invocation call called";
         const ENDS: &str = "end ended finish finished stop complete completed completion return \
                             returned";
@@ -92,19 +94,21 @@ impl Role {
         let bound = |stems| timed(&|name| has(stems, " time timestamp ts at", name));
         match name {
             "kind" | "event" | "eventtype" | "status" | "phase" | "outcome" => Self::Type,
-            "op" | "operation" | "function" | "func" | "fn" | "method" | "action" | "command"
-            | "cmd" => Self::Function,
+            "op" | "opname" | "optype" | "operation" | "function" | "func" | "fn" | "method"
+            | "action" | "command" | "cmd" => Self::Function,
             "val" | "v" | "txn" => Self::Value,
             "arg" | "argument" | "input" => Self::Argument,
             "result" | "output" | "ret" | "return" | "returned" | "returnvalue" | "response" => {
                 Self::Result
             }
-            "k" | "register" | "reg" | "object" | "obj" | "variable" | "var" => Self::Key,
+            "k" | "keyid" | "keyname" | "register" | "reg" | "object" | "obj" | "variable"
+            | "var" => Self::Key,
             "err" | "errormessage" => Self::Error,
             "isfinal" => Self::Final,
             "date" | "day" => Self::Date,
-            "ok" | "success" | "succeeded" => Self::Success,
-            "" | "exception" | "opindex" | "node" | "unnamed0" => Self::Metadata,
+            "ok" | "success" | "succeeded" | "applied" | "swapped" => Self::Success,
+            "" | "exception" | "opindex" | "unnamed0" => Self::Metadata,
+            "node" => Self::Node,
             _ if timed(&|name| is_in("latency duration", name)) => Self::Metadata,
             _ if timed(&|name| is_in(TIMES, name)) => Self::Time,
             _ if has(PROCESSES, " id name no num number", name) => Self::Process,
@@ -113,6 +117,7 @@ impl Role {
             _ if is_in(UNITS, name) || name.contains("time") && !name.contains("timeout") => {
                 Self::OtherTime
             }
+            _ if timed(&|name| is_in("elapsed trel moment tick ticks", name)) => Self::OtherTime,
             _ if name.ends_with("edat") => Self::OtherTime,
             _ => Self::Unknown,
         }
@@ -123,7 +128,7 @@ impl Role {
         match self {
             Self::Type => "is the type of event",
             Self::Function => "names the function",
-            Self::Process => "names the process",
+            Self::Process | Self::Node => "names the process",
             Self::Key => "names the key",
             Self::Error => "is the error",
             Self::Final => "marks final reads",

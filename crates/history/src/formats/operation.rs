@@ -142,7 +142,12 @@ impl Interpreter {
         };
         let fields = &mut Fields::default();
         self.names.sort(map, fields)?;
-        let process = match self.names.take(fields, Role::Process)? {
+        let mut process = self.names.take(fields, Role::Process)?;
+        if process.is_nil() {
+            process = self.names.take(fields, Role::Node)?;
+        }
+        fields.others.retain(|field| field.role != Role::Node);
+        let process = match process {
             process @ (Value::List(_) | Value::Set(_) | Value::Map(_) | Value::Bool(_)) => {
                 return Err(unexpected(&process, "a :process by its number or its name"));
             }
