@@ -70,6 +70,6 @@ impl Watch<'_> {
     /// Writes directly to standard error, because the test harness captures `eprintln!` until the
     /// end.
     fn print(&self, line: &str) {
-        let _told = writeln!(std::io::stderr(), "{}", explorer::printable(&line));
+        let _told = writeln!(std::io::stderr(), "{}", explorer::printable(line));
     }
 }
