@@ -162,7 +162,7 @@ pub static CHECKERS: &[Judge] = &[
     },
 ];
 
-/// The kinds of transactions for `--txn`. They are checked against [`Terms::level`].
+/// The kinds of transactions for `--txn`. They are checked against an isolation level.
 pub static TXNS: &[Judge] = &[
     Judge {
         name: "list-append",
