@@ -12,8 +12,7 @@ use std::path::PathBuf;
 /// Check a recorded history
 #[derive(Args, Clone)]
 #[command(after_help = "Examples:\n  \
-    tribunal check store/latest\n  \
-    tribunal check jepsen.log --model cas-register\n  \
+    tribunal check store/latest --model cas-register\n  \
     tribunal check history.edn --txn list-append --isolation serializable")]
 pub struct Arguments {
     /// A file, a run's directory in a Jepsen or Maelstrom store, or - for standard input

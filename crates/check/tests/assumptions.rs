@@ -137,13 +137,11 @@ fn unusual_columns_are_read_or_refused() {
     let stale = "0,invoke,write,1,1\n0,ok,write,1,2\n0,invoke,read,,5\n0,ok,read,1,6\n\
                  1,invoke,write,2,3\n1,ok,write,2,4\n";
     let overlap = "0,invoke,write,1\n1,invoke,write,2\n1,ok,write,2\n0,ok,write,1\n";
-    let ids = "0,invoke,generate,\n0,ok,generate,1e3\n0,invoke,generate,\n0,ok,generate,10e2\n";
     let cas = "0,invoke,cas,[1 2],\n0,ok,cas,[1 2],false\n";
     for (header, rows, flags, wanted) in [
         ("process,type,f,value,when", stale, "--model cas-register", 1),
         ("process,type,f,value,elapsed_ms", stale, "--model cas-register", 65),
         ("node,type,f,value", overlap, "--model cas-register", 0),
-        ("process,type,f,value", ids, "--checker unique-ids", 0),
         ("process,type,f,value,applied", cas, "--model cas-register", 65),
     ] {
         assert_eq!(code(&format!("{header}\n{rows}"), flags), wanted, "{header}");

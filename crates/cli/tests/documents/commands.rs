@@ -177,7 +177,7 @@ impl Reader {
             [.., "--help"] => 0,
             ["serve", ..] => return self.serve(words),
             // Without a model it lists those that fit.
-            ["check", _] => 64,
+            ["check", "history.edn"] => 64,
             // These files have a stale read or a write skew; see `prepare`.
             ["check", file, ..] => i32::from(*file == "history.edn" || file.ends_with(".jsonl")),
             ["explore", rest @ ..] => i32::from(rest.iter().any(is_broken)),

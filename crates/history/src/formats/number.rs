@@ -41,11 +41,9 @@ pub(crate) fn number<'a>(word: &str) -> Option<Value<'a>> {
 }
 
 /// Like [`number`], for a word that may be a string. One with leading zeros, such as `007`, is not
-/// a number, and neither is one that may be hexadecimal, such as `10e2`.
+/// a number.
 pub(crate) fn unpadded<'a>(word: &str) -> Option<Value<'a>> {
-    let is_padded = matches!(word.as_bytes(), [b'0', b'0'..=b'9', ..]);
-    let is_hex = word.contains('e') && word.bytes().all(|byte| byte.is_ascii_hexdigit());
-    if is_padded || is_hex { None } else { number(word) }
+    if matches!(word.as_bytes(), [b'0', b'0'..=b'9', ..]) { None } else { number(word) }
 }
 
 fn radix<'a>(negative: bool, digits: &str, base: u32) -> Option<Value<'a>> {

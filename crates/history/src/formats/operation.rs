@@ -228,6 +228,12 @@ impl Interpreter {
 
     /// Removes the time of a client's line. All such lines must have it in the same field.
     fn time<'a>(&mut self, kind: Kind, fields: &mut Fields<'a>) -> Result<Value<'a>, Problem> {
+        // Beside other times, `when` is more likely a detail of the operation.
+        for field in fields.others.iter_mut().filter(|field| field.name == "when") {
+            if self.time_field.as_deref().is_some_and(|name| name != "when") {
+                field.role = Role::Unknown;
+            }
+        }
         let (name, time) = match fields.take_standard(Role::Time) {
             None | Some(Value::Nil) => match self.other_time(kind, fields)? {
                 Some(found) => found,
