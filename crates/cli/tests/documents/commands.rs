@@ -176,8 +176,10 @@ impl Reader {
         let expected = match words {
             [.., "--help"] => 0,
             ["serve", ..] => return self.serve(words),
+            // The store names the workload.
+            ["check", "store/latest"] => 0,
             // Without a model it lists those that fit.
-            ["check", "history.edn"] => 64,
+            ["check", _] => 64,
             // These files have a stale read or a write skew; see `prepare`.
             ["check", file, ..] => i32::from(*file == "history.edn" || file.ends_with(".jsonl")),
             ["explore", rest @ ..] => i32::from(rest.iter().any(is_broken)),
