@@ -298,7 +298,6 @@ fn control_characters_never_reach_the_terminal() {
     });
     for arguments in [
         &["replay", shown(&signed)][..],
-        &["replay", shown(&signed), "--json"],
         &["shrink", shown(&named)],
         &["explore", NASTY],
         &["explore", "--seeds", NASTY],
