@@ -155,8 +155,11 @@ pub(super) fn any_unknown<Op, Ret>(
     history: &History<Of<Op>, Ret>,
     lacks_value: impl Fn(&Op) -> bool,
 ) -> Option<String> {
-    let lacks = |event: &&Event<Of<Op>, Ret>| matches!(&event.what, What::Invoke(of) if lacks_value(&of.op));
-    // Listing the operations is too expensive for the usual history, which has no such one.
+    let lacks = |event: &&Event<Of<Op>, Ret>| match &event.what {
+        What::Invoke(of) => lacks_value(&of.op),
+        _ => false,
+    };
+    // Listing the operations is too expensive for the usual history, which has none.
     history.events.iter().find(lacks)?;
     let mut operations = history.operations().into_iter();
     let found = operations.find(|it| matches!(it.outcome, Outcome::Info) && lacks_value(&it.op.op));
