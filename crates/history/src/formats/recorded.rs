@@ -263,7 +263,7 @@ pub(crate) fn start_of(text: &str) -> String {
 pub enum Format {
     /// Tribunal's JSON lines with a header; see [`jsonl`].
     Jsonl,
-    /// Jepsen's operation maps, one after the other or in one vector, see [`edn`].
+    /// Jepsen's operation maps, one after the other or in one vector; see [`crate::edn`].
     Edn,
     /// The same maps in JSON, as elle-cli reads them.
     Json,
