@@ -200,8 +200,14 @@ impl Workers<'_> {
                 true => round_trip(self.runner.scenario(), &case),
                 false => Ok(String::new()),
             };
-            if text.is_ok() && (is_new || index.is_multiple_of(RERUN_EVERY)) {
-                text = self.check_determinism(&case, &mut outcome).and(text);
+            let is_sampled = is_new || index.is_multiple_of(RERUN_EVERY);
+            // The first cases all run twice, or a short campaign would check only one or two.
+            if text.is_ok() && (is_sampled || index < RERUN_EVERY) {
+                match self.check_determinism(&case, &outcome) {
+                    Ok(Some(again)) if is_sampled => outcome.samples = again.samples,
+                    Ok(_) => {}
+                    Err(broken) => text = Err(broken),
+                }
             }
             stats.add(index, &case, outcome, known, text);
             if is_new && !known && stats.broken.is_none() {
@@ -221,10 +227,15 @@ impl Workers<'_> {
         stats
     }
 
-    /// Runs a case a second time to check determinism. The second run also samples pending work.
-    fn check_determinism(&self, case: &AnyCase, outcome: &mut Outcome) -> Result<(), Broken> {
+    /// Runs a case again to check determinism, if it is repeatable. Returns the second run, which
+    /// also samples pending work.
+    fn check_determinism(
+        &self,
+        case: &AnyCase,
+        outcome: &Outcome,
+    ) -> Result<Option<Outcome>, Broken> {
         if !repeat::is_repeatable(self.runner, outcome) {
-            return Ok(());
+            return Ok(None);
         }
         let lossy = |reason| Broken::File { seed: case.seed, reason };
         let again = self.runner.monitor(case).map_err(lossy)?;
@@ -234,8 +245,7 @@ impl Workers<'_> {
             let event = repeat::explain(self.runner, case, outcome, &again);
             return Err(Broken::Nondeterminism { seed: case.seed, event });
         }
-        outcome.samples = again.samples;
-        Ok(())
+        Ok(Some(again))
     }
 }
 

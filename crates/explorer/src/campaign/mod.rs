@@ -2,8 +2,8 @@
 //!
 //! Threads take whole blocks of cases, and the results are merged in seed order, so the report
 //! does not depend on the number of threads. A time limit or an interrupt stops each thread where
-//! it is: the cases then have gaps, but no failure is dropped. Every 20th case and every new
-//! failure runs twice, to detect nondeterminism.
+//! it is: the cases then have gaps, but no failure is dropped. The first 20 cases, every 20th after
+//! them and every new failure run twice, to detect nondeterminism.
 
 mod budget;
 mod execute;
