@@ -49,7 +49,7 @@ pub(super) fn page(checked: &Checked, opinion: &Opinion) -> String {
         text.push_str(&format!("  ignored  {flag}, which does not apply to {against}\n"));
     }
     text.push_str(&format!("  method   {method}\n"));
-    if matches!(verdict, Verdict::Unknown(reason) if reason.contains("ended at its bound")) {
+    if matches!(verdict, Verdict::Unknown(reason) if reason.contains(" reached its ")) {
         text.push_str("  try      fewer concurrent clients, unique values or more keys;\n");
         text.push_str("           or a longer search: --steps N, --memory MIB\n");
     }

@@ -134,7 +134,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         known.failed = true;
         match known.delivered {
             0 => Ok(()),
-            _ => phantom(&message, "is delivered, and its sender was told that it never is"),
+            _ => phantom(&message, "is delivered, although its send failed"),
         }
     }
 
@@ -152,7 +152,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
             return phantom(&message, "is delivered, and nobody sent it");
         }
         if known.failed {
-            return phantom(&message, "is delivered, and its sender was told that it never is");
+            return phantom(&message, "is delivered, although its send failed");
         }
         if known.delivered > 1 {
             let message = format!("{message:?} is delivered twice");
@@ -164,7 +164,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
             && *last > place
         {
             let message = format!(
-                "{message:?} is delivered after {before:?}, which was sent behind it in {lane:?}"
+                "{message:?} is delivered after {before:?}, which was sent later in {lane:?}"
             );
             return Err(anomaly("reordered", message));
         }
@@ -184,7 +184,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
     /// `wrong reply` if these differ, `phantom reply` if the request has not been delivered.
     pub fn replied(&mut self, request: M, made_for: M) -> Judged {
         if request != made_for {
-            let message = format!("the caller of {request:?} took the reply to {made_for:?}");
+            let message = format!("the caller of {request:?} received the reply to {made_for:?}");
             return Err(anomaly("wrong reply", message));
         }
         if self.message(&request).delivered == 0 {

@@ -34,7 +34,7 @@ pub use validate::validate;
 use crate::{Model, Verdict};
 use explain::Words;
 use history::{History, What};
-use judge::Outcome;
+use judge::Conclusion;
 use numbered::Numbered;
 use part::{Part, Span};
 use std::fmt::Debug;
@@ -138,18 +138,18 @@ fn parts<'a, M: Model>(
 /// violated part reaches this function, so only one is explained.
 fn told<M: Model>(
     part: &Part<'_, M>,
-    outcome: Outcome,
+    outcome: Conclusion,
     steps: u64,
     options: &Options,
     words: Words<'_>,
 ) -> (Verdict, Option<Explanation>) {
     match outcome {
-        Outcome::Holds => (Verdict::Holds, None),
-        Outcome::Violated(wrong) => {
+        Conclusion::Holds => (Verdict::Holds, None),
+        Conclusion::Violated(wrong) => {
             let (anomaly, explanation) = explain::told(part, wrong, steps, options, words);
             (Verdict::Violated(anomaly), explanation)
         }
-        Outcome::Unknown(end) => {
+        Conclusion::Unknown(end) => {
             let (operations, why) = (part.len(), end.why(steps));
             let reason = format!("linearizable: {operations} operations on one object, and {why}");
             (Verdict::Unknown(reason), None)

@@ -28,7 +28,7 @@ use std::time::Duration;
 /// waits.done("lock never free", "k7", second(8)).unwrap();
 /// assert_eq!(
 ///     waits.end(second(20)).unwrap_err().message,
-///     "\"t1 at p2\" had to be over by 5s, and is not at 20s",
+///     "\"t1 at p2\" was due by 5s, and is not at 20s",
 /// );
 /// ```
 #[derive(Clone, Debug)]
@@ -65,7 +65,7 @@ impl<W: Ord + Clone + Debug> Progress<W> {
         let Some(by) = self.open.remove(&name) else { return Ok(()) };
         self.done += 1;
         if at > by {
-            let message = format!("{:?} had to be over by {by:?}, and was at {at:?}", name.1);
+            let message = format!("{:?} was due by {by:?}, but ended at {at:?}", name.1);
             return Err(anomaly(class, message));
         }
         Ok(())
@@ -80,7 +80,7 @@ impl<W: Ord + Clone + Debug> Progress<W> {
         let overdue = self.open.iter().filter(|(_, by)| **by < now);
         match overdue.min_by_key(|(_, by)| **by) {
             Some(((class, what), by)) => {
-                let message = format!("{what:?} had to be over by {by:?}, and is not at {now:?}");
+                let message = format!("{what:?} was due by {by:?}, but is pending at {now:?}");
                 Err(anomaly(class, message))
             }
             None => Ok(()),

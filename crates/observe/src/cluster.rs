@@ -143,7 +143,7 @@ impl<'a, S: Service> Cluster<'a, S> {
             let words = |process: &mut Process| process.has_ended().then(|| process.last_words());
             let ended = server.process.borrow_mut().as_mut().and_then(words);
             let Some(ended) = ended else { continue };
-            let told = format!("server {number} has ended by itself: {ended}");
+            let told = format!("server {number} exited unexpectedly: {ended}");
             if self.recorder.tally.borrow().ended.len() >= PATIENCE {
                 return Err(Error::Ended(told));
             }

@@ -114,9 +114,9 @@ impl Bank {
         }
         match (reads, constrained) {
             (0, _) => Verdict::Unknown("conservation: no read completed".into()),
-            (_, 0) => Verdict::Unknown(
-                "conservation: one read, and nobody said what the sum should be".into(),
-            ),
+            (_, 0) => {
+                Verdict::Unknown("conservation: one read, and no expected sum was given".into())
+            }
             _ => Verdict::Holds,
         }
     }

@@ -96,7 +96,7 @@ fn jepsens_bank() {
         (
             unknown,
             vec![of(3, 7)],
-            "UNKNOWN   conservation: one read, and nobody said what the sum should be",
+            "UNKNOWN   conservation: one read, and no expected sum was given",
         ),
         (
             unknown,

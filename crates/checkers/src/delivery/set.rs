@@ -219,7 +219,7 @@ fn sound<V: Ord + Debug>(
                 continue;
             }
             Some(added) if added.begun == usize::MAX => "and every addition of it failed",
-            Some(_) => "before anybody began to add it",
+            Some(_) => "before it was added",
             None => "and nobody added it",
         };
         let message = format!("{element:?} is in the read by {}, {how}", cite(actor, call));

@@ -60,21 +60,21 @@ fn queues() {
         ),
         (
             &[Sent(1), Sent(2), Delivered(2), Delivered(1)],
-            "VIOLATED   reordered: 1 is delivered after 2, which was sent behind it in 0",
+            "VIOLATED   reordered: 1 is delivered after 2, which was sent later in 0",
         ),
         (&[Delivered(1)], "VIOLATED   phantom: 1 is delivered, and nobody sent it"),
         (
             &[Sent(1), Failed(1), Delivered(1)],
-            "VIOLATED   phantom: 1 is delivered, and its sender was told that it never is",
+            "VIOLATED   phantom: 1 is delivered, although its send failed",
         ),
         (
             &[Sent(1), Delivered(1), Failed(1)],
-            "VIOLATED   phantom: 1 is delivered, and its sender was told that it never is",
+            "VIOLATED   phantom: 1 is delivered, although its send failed",
         ),
         // F8: replies matched by their order.
         (
             &[Sent(1), Sent(2), Delivered(1), Delivered(2), Replied(1, 2)],
-            "VIOLATED   wrong reply: the caller of 1 took the reply to 2",
+            "VIOLATED   wrong reply: the caller of 1 received the reply to 2",
         ),
         (
             &[Sent(1), Replied(1, 1)],
@@ -198,8 +198,7 @@ fn sets() {
         ),
         (
             vec![read(0), saw(0, &[7]), add(1, 7), done(1)],
-            "VIOLATED   phantom: 7 is in the read by client 0 (call 0), before anybody began to \
-             add it",
+            "VIOLATED   phantom: 7 is in the read by client 0 (call 0), before it was added",
         ),
     ];
     for (lines, expected) in cases {

@@ -357,7 +357,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         if ambiguous > 0 {
             return Some(format!(
                 "{ambiguous} reads returned a value that was written more than once to the same \
-                 key, so that nobody can say whose it was"
+                 key, so its writer is unknown"
             ));
         }
         if misfits > 0 && level.isolation == Isolation::ReadUncommitted {

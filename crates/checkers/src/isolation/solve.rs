@@ -133,7 +133,7 @@ impl Solver<'_> {
             }
             if self.steps == 0 {
                 return self.bound(
-                    "the search for an order of the rest ended at its bound",
+                    "the search for an order of the rest reached its limit",
                     Some(&closure),
                 );
             }
@@ -296,7 +296,7 @@ impl Solver<'_> {
                 return Saturated::Done(closure);
             }
             if self.steps == 0 {
-                return Saturated::Bound("the search for an order of the rest ended at its bound");
+                return Saturated::Bound("the search for an order of the rest reached its limit");
             }
         }
     }

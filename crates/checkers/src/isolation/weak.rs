@@ -75,7 +75,7 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         let ambiguous = facts.ambiguous;
         return Verdict::Unknown(format!(
             "{guarantee}: {ambiguous} reads returned a value that was written more than once to \
-             the same key, so that nobody can say whose it was"
+             the same key, so its writer is unknown"
         ));
     }
     Verdict::Holds
@@ -119,7 +119,7 @@ fn told<K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
         Some(txn) => cite(txn.actor, txn.call),
         None => "the beginning".to_owned(),
     };
-    let mut text = String::from("One order would have to hold all of this:");
+    let mut text = String::from("No order satisfies all of these:");
     for (nth, (txn, why)) in cycle.iter().enumerate() {
         let (a, b) = (name(*txn), name(cycle[(nth + 1) % cycle.len()].0));
         let why = match *why {

@@ -74,7 +74,7 @@ impl fmt::Display for Told {
 
 impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} has no place.", self.culprit)?;
+        writeln!(f, "{} cannot be linearized.", self.culprit)?;
         if let Some(reason) = &self.reason {
             writeln!(f, "  {reason}")?;
         }
@@ -86,7 +86,7 @@ impl fmt::Display for Explanation {
         } else if !self.states.is_empty() {
             writeln!(f, "  There never was a state in which it is possible.")?;
         }
-        writeln!(f, "  Up to line {} the history is right.", self.prefix)?;
+        writeln!(f, "  Up to line {} the history is linearizable.", self.prefix)?;
         if self.core_from > 0 {
             let states = or(&self.states_before);
             writeln!(f, "  At line {} the state could only be {states}; then:", self.core_from)?;

@@ -25,7 +25,7 @@ use std::mem::size_of;
 
 /// The result of checking one object.
 pub(super) struct Judged {
-    pub outcome: Outcome,
+    pub outcome: Conclusion,
     pub methods: Methods,
     pub steps: u64,
     pub peak: usize,
@@ -50,7 +50,7 @@ impl Methods {
     }
 }
 
-pub(super) enum Outcome {
+pub(super) enum Conclusion {
     Holds,
     Violated(Wrong),
     Unknown(GaveUp),
@@ -77,8 +77,8 @@ impl GaveUp {
     /// Describes the reason. `steps` is the budget that was available.
     pub fn why(self, steps: u64) -> String {
         match self {
-            Self::Steps => format!("the search ended at its bound of {steps} steps"),
-            Self::Memory => "the search ended at its bound of memory".to_owned(),
+            Self::Steps => format!("the search reached its limit of {steps} steps"),
+            Self::Memory => "the search reached its memory limit".to_owned(),
             Self::Method(method) => format!("{method:?} cannot judge them"),
         }
     }
@@ -144,16 +144,16 @@ pub(super) fn judge<M: Model>(part: &Part<'_, M>, steps: u64, options: &Options)
     let found = work.find();
     let Work { left, methods, peak, .. } = work;
     let mut judged =
-        Judged { outcome: Outcome::Holds, methods, steps: steps - left, peak, order: None };
+        Judged { outcome: Conclusion::Holds, methods, steps: steps - left, peak, order: None };
     judged.outcome = match found {
         Found::Order(order) => {
             if options.orders {
                 judged.order = Some(order.into_iter().map(|nth| part.id(nth)).collect());
             }
-            Outcome::Holds
+            Conclusion::Holds
         }
-        Found::GaveUp(why) => Outcome::Unknown(why),
-        Found::Wrong(wrong) => Outcome::Violated(wrong),
+        Found::GaveUp(why) => Conclusion::Unknown(why),
+        Found::Wrong(wrong) => Conclusion::Violated(wrong),
     };
     judged
 }

@@ -312,8 +312,8 @@ where
                 ));
             }
             Stop::Impossible => "too many orders are possible to try them all",
-            Stop::OutOfSteps => "the search ended at its bound of steps",
-            Stop::OutOfMemory => "the search ended at its bound of memory",
+            Stop::OutOfSteps => "the search reached its step limit",
+            Stop::OutOfMemory => "the search reached its memory limit",
             Stop::Crowded => "more than 128 operations on one object were open",
         };
         Verdict::Unknown(format!("linearizable: {why}"))

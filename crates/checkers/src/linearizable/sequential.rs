@@ -149,8 +149,8 @@ impl<M: Model> Search<'_, M> {
 
     fn violated(&self) -> Verdict {
         let message = format!(
-            "no order keeps that of each process and gives these answers: at best {} of the \
-             completed operations have no place",
+            "no order of operations respects process order and these results: at best {} of the \
+             completed operations do not fit",
             self.least
         );
         Verdict::Violated(Anomaly::new("sequential", "not sequentially consistent", message))

@@ -1,7 +1,7 @@
 //! Schedules the checks of many objects. Each gets a short try, then the hard ones take turns with
 //! growing budgets. So a hard object cannot hide an easy violation in another.
 
-use super::judge::{GaveUp, Judged, Outcome, judge};
+use super::judge::{Conclusion, GaveUp, Judged, judge};
 use super::options::Options;
 use super::part::Part;
 use crate::Model;
@@ -103,11 +103,13 @@ fn take<'a, M: Model>(
                     judged.peak = judged.peak.max(last.peak);
                 }
                 match judged.outcome {
-                    Outcome::Unknown(GaveUp::Steps | GaveUp::Memory) => {
+                    Conclusion::Unknown(GaveUp::Steps | GaveUp::Memory) => {
                         waiting.push((nth, Some(judged)));
                     }
-                    Outcome::Violated(..) => return found(nth, judged),
-                    Outcome::Holds | Outcome::Unknown(GaveUp::Method(_)) => found(nth, judged),
+                    Conclusion::Violated(..) => return found(nth, judged),
+                    Conclusion::Holds | Conclusion::Unknown(GaveUp::Method(_)) => {
+                        found(nth, judged)
+                    }
                 }
             }
         }

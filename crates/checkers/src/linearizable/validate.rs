@@ -53,5 +53,5 @@ pub fn validate<M: Model>(
     let mut completed = operations.iter().zip(placed);
     let left = completed
         .find(|(operation, placed)| matches!(operation.outcome, Outcome::Ok(_)) && !placed);
-    left.map_or(Ok(()), |(operation, _)| Err(format!("operation {} has no place", operation.id)))
+    left.map_or(Ok(()), |(operation, _)| Err(format!("operation {} is missing", operation.id)))
 }

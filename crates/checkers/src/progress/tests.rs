@@ -39,14 +39,11 @@ fn waits() {
         (&[], "UNKNOWN   progress: nothing was waited for"),
         (&[Due(1, 200)], "UNKNOWN   progress: the run ended at 100s, and 1 has until 200s"),
         // K1, D9, G3: retried for ever, granted to nobody, hanging.
-        (
-            &[Due(1, 9), Due(2, 5)],
-            "VIOLATED   in doubt: 2 had to be over by 5s, and is not at 100s",
-        ),
+        (&[Due(1, 9), Due(2, 5)], "VIOLATED   in doubt: 2 was due by 5s, but is pending at 100s"),
         // The first deadline stands.
         (
             &[Due(1, 5), Due(1, 9), Done(1, 7)],
-            "VIOLATED   in doubt: 1 had to be over by 5s, and was at 7s",
+            "VIOLATED   in doubt: 1 was due by 5s, but ended at 7s",
         ),
     ];
     for (facts, expected) in cases {

@@ -436,7 +436,7 @@ fn golden() -> Vec<(&'static str, Vec<Step>, &'static str)> {
             vetoed,
             "AC2 validity: 2 committed at coordinator, not prepared at p2",
         ),
-        ("delivery", wrong_reply, "wrong reply: the caller of 2 took the reply to 1"),
+        ("delivery", wrong_reply, "wrong reply: the caller of 2 received the reply to 1"),
         (
             // A retry under a new request id: each of the two transactions is atomic.
             "idempotency",
@@ -450,7 +450,7 @@ fn golden() -> Vec<(&'static str, Vec<Step>, &'static str)> {
             "stale at rest: at rest the cache has version 0 of \"value\", and the store 1",
         ),
         ("convergence", behind, "diverged: 1 has 2 for \"value\", and 2 1"),
-        ("progress", vec![Wait(2)], "lock never free: 2 had to be over by 1s, and is not at 9s"),
+        ("progress", vec![Wait(2)], "lock never free: 2 was due by 1s, and is not at 9s"),
     ]
 }
 

@@ -439,7 +439,7 @@ fn dead_ends_are_remembered() {
 #[test]
 fn a_search_without_end_is_unknown() {
     let verdict = linearizable_within(10_000, &Counter::default(), &additions(40));
-    let reason = "linearizable: 40 operations on one object, and the search ended at its bound of \
+    let reason = "linearizable: 40 operations on one object, and the search reached its limit of \
                   10000 steps";
     assert_eq!(verdict, Verdict::Unknown(reason.to_owned()));
 }

@@ -51,7 +51,7 @@ fn a_cycle_is_told() {
     assert_eq!(anomaly.signature(), "isolation / causal");
     let expected = "\
 not causal.
-One order would have to hold all of this:
+No order satisfies all of these:
   client 0 (call 0) is before the beginning, for client 1 (call 3) had to see the write of 'x' by \
                     the first, and read that of the second
   the beginning is before client 0 (call 0), as everything is";

@@ -222,7 +222,7 @@ fn reads_of_lists_that_fit_no_order() {
     let analysis = list_append(&history);
     let verdict = analysis.check(Level::READ_COMMITTED);
     assert_eq!(verdict.anomaly().map(|anomaly| &*anomaly.class), Some("incompatible order"));
-    // What was written in which order, nobody can say.
+    // The order of the writes is unknown.
     assert!(matches!(analysis.check(Level::READ_UNCOMMITTED), Verdict::Unknown(_)));
     let text = "0 0-9: wx1 wx2 \n 1 0-9: wx3 \n 2 10-11: rx2.1.3";
     list(text, "incompatible order", "strong-read-uncommitted", "read-committed");

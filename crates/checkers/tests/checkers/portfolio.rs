@@ -122,7 +122,7 @@ fn a_budget_of_memory_ends_in_unknown() {
     let budget = Budget { steps: Some(u64::MAX / 2), memory: 30_000 };
     let report = check(&Register(0), &history, &Options { budget, ..Options::default() });
     let Verdict::Unknown(reason) = report.verdict else { panic!("{}", report.verdict) };
-    assert!(reason.ends_with("and the search ended at its bound of memory"), "{reason}");
+    assert!(reason.ends_with("and the search reached its memory limit"), "{reason}");
     let verdict = linearizable_within(300, &Register(0), &history);
     assert!(matches!(verdict, Verdict::Unknown(_)), "{verdict}");
 }
@@ -134,7 +134,7 @@ fn wrong_orders_are_refused() {
     let right: Vec<u32> = (0..30).collect();
     let replay = |history: &_, order: &[u32]| validate(&Register(0), history, &[order.to_vec()]);
     assert_eq!(replay(&history, &right), Ok(()));
-    assert!(replay(&history, &right[..29]).is_err_and(|why| why.contains("29 has no place")));
+    assert!(replay(&history, &right[..29]).is_err_and(|why| why.contains("29 is missing")));
     let mut wrong = right.clone();
     wrong.swap(3, 4);
     assert!(replay(&history, &wrong).is_err_and(|why| why.contains("completed before")));
@@ -296,10 +296,10 @@ fn a_stale_read_is_told_with_what_overwrote_it() {
     let report = check(&Register(0), &history, &Options { explain: true, ..Options::default() });
     let explanation = report.explanation.expect("an explanation");
     let expected = "\
-Read by client 6 (call 0) -> Value(4) [11..12] has no place.
+Read by client 6 (call 0) -> Value(4) [11..12] cannot be linearized.
   While it ran the state could only be 7 or 3.
   It was possible until this completed: Write(7) by client 3 (call 0) -> Done [6..7]
-  Up to line 12 the history is right.
+  Up to line 12 the history is linearizable.
   Each of these is needed, whatever the others did:
     Write(4) by client 1 (call 0) -> Done [2..3]
     Write(7) by client 3 (call 0) -> Done [6..7]
