@@ -79,7 +79,7 @@ fn status(origin: &mut Machine<ConditionalRequests>, request: Request) -> (u16, 
 fn conditions_hold_as_the_standard_says() {
     use Method::{Get, Put};
     let cases = [
-        // 9.1: weak comparison
+        // `If-None-Match` on GET uses weak comparison.
         (Get, "", "", "\"1\"", Ok(())),
         (Get, "", "\"1\"", "\"1\"", Err(304)),
         (Get, "", "W/\"1\"", "\"1\"", Err(304)),
@@ -87,7 +87,7 @@ fn conditions_hold_as_the_standard_says() {
         (Get, "", "\"2\"", "\"1\"", Ok(())),
         (Get, "", "*", "\"1\"", Err(304)),
         (Get, "", "\"1\"", "", Ok(())),
-        // 9.2: strong comparison
+        // `If-Match` uses strong comparison, and `*` matches any existing record.
         (Put, "\"1\"", "", "\"1\"", Ok(())),
         (Put, "\"0\", \"1\"", "", "\"1\"", Ok(())),
         (Put, "\"2\"", "", "\"1\"", Err(412)),
@@ -98,10 +98,10 @@ fn conditions_hold_as_the_standard_says() {
         (Put, "*", "", "", Err(412)),
         (Put, "", "*", "", Ok(())),
         (Put, "", "*", "\"1\"", Err(412)),
-        // 9.4
+        // A write without a precondition gets 428.
         (Put, "", "", "\"1\"", Err(428)),
         (Put, "", "", "", Err(428)),
-        // 9.5
+        // `If-Match` is evaluated first, and both preconditions must hold.
         (Get, "\"2\"", "\"1\"", "\"1\"", Err(412)),
         (Put, "\"1\"", "*", "\"1\"", Err(412)),
         // A malformed tag matches nothing, and invalid header text is rejected.
@@ -115,7 +115,7 @@ fn conditions_hold_as_the_standard_says() {
     }
 }
 
-/// 9.3: check and write are one step; 9.7: each version has a tag of its own.
+/// The precondition check and the write are atomic, and each version has a distinct entity tag.
 #[test]
 fn a_write_goes_through_at_the_tag_that_was_read_and_at_no_other() {
     let mut origin = machine(Role::Origin);
@@ -137,7 +137,7 @@ fn a_write_goes_through_at_the_tag_that_was_read_and_at_no_other() {
     assert_eq!(origin.log.len(), 2);
 }
 
-/// 9.6: a retried PUT whose change is already applied may get 2xx.
+/// A retried PUT whose change is already applied may get 2xx.
 #[test]
 fn a_copy_of_a_write_that_is_there_is_acknowledged() {
     let mut origin = machine(Role::Origin);
@@ -147,7 +147,7 @@ fn a_copy_of_a_write_that_is_there_is_acknowledged() {
     assert_eq!(origin.log.len(), 1);
 }
 
-/// An agent that has read this, and has sent its write.
+/// Creates an agent that has read `entries` with entity tag `tag`, and has sent its PUT.
 fn writing(tag: &str, entries: Vec<Entry>) -> Machine<ConditionalRequests> {
     let mut agent = machine(Role::Agent);
     agent.request(id(1), ADD);
@@ -156,7 +156,7 @@ fn writing(tag: &str, entries: Vec<Entry>) -> Machine<ConditionalRequests> {
     agent
 }
 
-/// 9.2: a write is conditional on the tag that was read, or on the record's absence.
+/// A write is conditional on the tag that was read, or on the record's absence.
 #[test]
 fn an_agent_says_what_it_has_read() {
     let put = |status, entries: Option<Vec<Entry>>, tag: &str| {
@@ -188,7 +188,7 @@ fn after_412_the_record_says_whether_it_was_done() {
     assert_eq!(effects, [Effect::CancelTimer(Timer::Next(id(1))), done]);
 }
 
-/// An agent fails after too many conflicts and a read without its entry.
+/// After too many conflicts, the agent fails the request if a last read does not show its entry.
 #[test]
 fn an_agent_gives_up_after_conflicts() {
     let mut agent = writing("\"4\"", vec![]);
@@ -203,7 +203,7 @@ fn an_agent_gives_up_after_conflicts() {
     assert_eq!(effects, [Effect::CancelTimer(Timer::Next(id(1))), failed]);
 }
 
-/// 9.1: 304 means that the copy of that tag is good, and no other one.
+/// A 304 validates the cached copy only if the entity tags match.
 #[test]
 fn a_copy_is_taken_for_the_tag_that_it_has() {
     let mut agent = machine(Role::Agent);
@@ -223,7 +223,6 @@ fn a_copy_is_taken_for_the_tag_that_it_has() {
     assert_eq!(effects, [Effect::CancelTimer(Timer::Next(id(1))), seen]);
 }
 
-/// 9.4: a write without a condition is rejected.
 #[test]
 fn an_unconditional_write_is_refused() {
     let mut agent = machine(Role::Agent);

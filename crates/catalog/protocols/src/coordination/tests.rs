@@ -25,7 +25,7 @@ fn config(role: Role) -> Config {
     Config { role, store, session, resend, work, ephemeral: true, sync: true, ensemble }
 }
 
-/// One server, which leads, the store and two workers.
+/// Creates a cluster of one server, which is the leader, the store and two workers.
 fn cluster() -> Cluster<ZooKeeper> {
     let roles = [Role::Server, Role::Store, Role::Worker, Role::Worker];
     let mut cluster = Cluster::new(roles.map(config));
@@ -46,7 +46,7 @@ fn told(cluster: &Cluster<ZooKeeper>, worker: NodeId) -> Vec<Ret> {
     answers(&cluster[worker].done).into_iter().map(ret).collect()
 }
 
-/// A worker that has its session, and its lock node 5.
+/// Creates a worker that has opened its session and created lock znode 5.
 fn in_line() -> Machine<ZooKeeper> {
     let mut worker = Machine::new(WORKERS[0], config(Role::Worker));
     worker.request(request(1), swap(1));
@@ -57,7 +57,7 @@ fn in_line() -> Machine<ZooKeeper> {
     worker
 }
 
-/// Answers what the worker has asked last.
+/// Answers the worker's latest request, and returns the messages that it sends next.
 fn answer_to(worker: &mut Machine<ZooKeeper>, answer: impl Fn(u32) -> Msg) -> Vec<Msg> {
     let nth = sent(&worker.done).into_iter().rev().find_map(|(_, msg)| match msg {
         Msg::Command { nth, .. } | Msg::Look { nth, .. } => Some(nth),
@@ -116,7 +116,7 @@ fn nothing_outlives_a_session() {
     assert_eq!(tree.apply(&lock).result, Result::SessionExpired);
 }
 
-/// 5.11: the lowest node is the holder's, and everybody else watches the one before its own.
+/// The lowest znode holds the lock, and every other worker watches only its predecessor.
 #[test]
 fn a_release_wakes_one_worker() {
     let access =
@@ -171,7 +171,7 @@ fn a_watch_is_told_until_it_is_heard() {
     assert_eq!(sent(&server.deliver(bob, ping)), [(bob, Msg::Pong { nth: 4 })]);
 }
 
-/// 5.8, 5.9: also after a restart, and also where the later holder has only read.
+/// Stale fencing tokens are rejected after a restart too, even if the newer holder has only read.
 #[test]
 fn the_store_refuses_old_fences() {
     let mut store = Machine::<ZooKeeper>::new(STORE, config(Role::Store));

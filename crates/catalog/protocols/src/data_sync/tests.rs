@@ -89,7 +89,7 @@ fn sync(here: &mut Machine<AntiEntropy>, there: &mut Machine<AntiEntropy>) -> Ve
     said
 }
 
-/// A write is forced before it is acknowledged, after the bound on its timestamp.
+/// A write is forced before it is acknowledged. The first one also forces a timestamp reservation.
 #[test]
 fn a_write_is_on_disk_before_it_is_acknowledged() {
     let mut ann = replica(ANN);
@@ -133,8 +133,8 @@ fn an_edit_replaces_what_its_editor_has_read() {
     assert_eq!(values(&mut ann), [5]);
 }
 
-/// Upon `Digest`: `Delta` if the other one lacks something, `Digest` back if something is missing
-/// here. Upon `Delta`: take it, and `Delta` back if the other one lacks something.
+/// A replica answers a `Digest` with a `Delta` if the peer is missing versions, or with its own
+/// `Digest` if only it is behind. It merges a `Delta`, and sends one back if the peer is behind.
 #[test]
 fn replicas_tell_each_other_what_they_have_missed() {
     let (mut ann, mut bob) = (replica(ANN), replica(BOB));
@@ -155,7 +155,7 @@ fn replicas_tell_each_other_what_they_have_missed() {
     assert_eq!((values(&mut ann), values(&mut bob)), (vec![5], vec![5]));
 }
 
-/// What was replaced does not come back, and what comes twice is not taken again.
+/// A duplicate delta neither restores a superseded version nor writes to the log.
 #[test]
 fn an_old_delta_brings_nothing_back() {
     let (mut ann, mut bob) = (replica(ANN), replica(BOB));
@@ -170,7 +170,7 @@ fn an_old_delta_brings_nothing_back() {
     assert_eq!(bob.log.len(), forced);
 }
 
-/// Upon `Delta`: force it before anything else leaves.
+/// A received `Delta` is forced before the replica replies.
 #[test]
 fn what_has_come_is_on_disk_before_it_is_told_of() {
     let (mut ann, mut bob) = (replica(ANN), replica(BOB));
@@ -200,7 +200,7 @@ fn rounds_go_round() {
     assert!(told == [ANN, CAROL, ANN, CAROL] || told == [CAROL, ANN, CAROL, ANN], "{told:?}");
 }
 
-/// A message whose stamp is more than 500 units ahead of the wall clock here is refused.
+/// A message is rejected if its timestamp is more than 500 units ahead of the local wall clock.
 #[test]
 fn who_is_too_far_ahead_is_refused() {
     let (mut ann, mut bob) = (replica(ANN), replica(BOB));
@@ -213,7 +213,7 @@ fn who_is_too_far_ahead_is_refused() {
     assert_eq!(values(&mut ann), [1]);
 }
 
-/// The bound on an incarnation's timestamps is forced before any is sent.
+/// An upper bound on an incarnation's timestamps is forced before any of them is sent.
 #[test]
 fn a_later_life_stamps_later() {
     let mut ann = replica(ANN);

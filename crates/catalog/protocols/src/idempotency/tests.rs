@@ -49,7 +49,7 @@ fn answer(call: u32, ret: Ret) -> Vec<Msg> {
     vec![Msg::Answer { request: request(call), ret }]
 }
 
-/// 8.4: the effect, the key and the reply go into one record, forced before the answer.
+/// The effect, the idempotency key and the response are forced as one record before the reply.
 #[test]
 fn a_local_payment_is_one_record() {
     let mut store = machine(Role::Store);
@@ -70,7 +70,8 @@ fn a_local_payment_is_one_record() {
     assert_eq!(store.durable().credits[&op.key], [5]);
 }
 
-/// 8.3, 8.5: a row that runs; its recovery points; a copy of its own `Begin`.
+/// The key is recorded as in progress first. A duplicate `Begin` gets `Started` again, and another
+/// request with the same key gets `InProgress`.
 #[test]
 fn a_payment_by_card_starts_before_it_is_done() {
     let mut store = machine(Role::Store);
@@ -90,7 +91,8 @@ fn a_payment_by_card_starts_before_it_is_done() {
     assert_eq!(again, [Effect::Send(A, Msg::Finished { op, ret })], "and nothing is done");
 }
 
-/// 8.5: another worker takes over under a greater fence; the older one changes nothing.
+/// When the lease expires, the payment restarts with a higher fencing token, and the old token is
+/// rejected.
 #[test]
 fn a_late_worker_is_fenced_off() {
     let mut store = machine(Role::Store);
@@ -114,7 +116,7 @@ fn a_late_worker_is_fenced_off() {
     );
 }
 
-/// 8.7: a finished key expires after its TTL and is never run again. A running one stays.
+/// A completed key expires after its TTL and is never run again. A payment in progress is kept.
 #[test]
 fn an_expired_key_does_nothing() {
     let mut store = machine(Role::Store);
@@ -145,7 +147,7 @@ fn an_expired_key_does_nothing() {
     assert_eq!(store.durable().credits.len(), 2, "statements stay");
 }
 
-/// 8.6: only what is final is told to the store.
+/// The worker retries transient errors, and reports only a final outcome to the store.
 #[test]
 fn a_worker_asks_again_until_the_outcome_is_final() {
     let mut worker = machine(Role::Worker);
@@ -169,7 +171,6 @@ fn a_worker_asks_again_until_the_outcome_is_final() {
     assert!(worker.view().running.is_empty());
 }
 
-/// A charge with a known key is the same charge.
 #[test]
 fn the_provider_charges_once_for_each_key() {
     let mut provider = machine(Role::Provider);

@@ -160,7 +160,7 @@ fn a_snapshot_keeps_leases_fences_and_request_ids() {
     assert_eq!(sent(&server.deliver(B, acquire(2))), [(B, granted(2, 23))]);
 }
 
-/// ttl · (1 − 0.1)/(1 + 0.1)
+/// How long a holder trusts its lease, given 10 % clock drift: ttl · (1 − 0.1)/(1 + 0.1).
 const VALID: Duration = Duration::from_nanos(818_181_818);
 
 #[test]
@@ -294,14 +294,14 @@ fn a_snapshot_of_the_store_keeps_tokens_values_and_requests() {
     assert_eq!(sent(&copy), [(A, Msg::Done { token: 20, nth: 1, value: 20 })]);
 }
 
-/// A calm cluster of a lock server, a store and two holders: messages arrive at once and in order,
-/// and time stands still but for the work.
+/// Creates a fault-free cluster of a lock server, a store and two holders. Messages arrive
+/// instantly and in order.
 fn calm() -> Cluster<LeaseLock> {
     let roles = [Role::LockServer, Role::Store, Role::Holder, Role::Holder];
     Cluster::new(roles.map(config))
 }
 
-/// Lets these requests run to their end, and returns what all clients have been told since.
+/// Runs `requests` to completion at `holder`, and returns its responses to them.
 fn run(
     calm: &mut Cluster<LeaseLock>,
     holder: NodeId,
@@ -322,7 +322,7 @@ fn incremented(id: RequestId, value: u64) -> (RequestId, Answer<Ret>) {
     (id, Answer::Ok(Ret::Incremented(value)))
 }
 
-/// How many messages and forces all that took.
+/// Returns the total number of messages and forces so far.
 fn costs(calm: &Cluster<LeaseLock>) -> (usize, usize) {
     let done = || calm.machines.iter().map(|machine| &machine.done[..]);
     (done().map(|done| sent(done).len()).sum(), done().map(|done| forced(done).len()).sum())
@@ -332,7 +332,7 @@ fn costs(calm: &Cluster<LeaseLock>) -> (usize, usize) {
 fn costs_of_a_calm_increment() {
     let mut calm = calm();
     assert_eq!(run(&mut calm, A, &[request(9, 0)]), [incremented(request(9, 0), 1)]);
-    // Acquire 2 and 1, read 2 and 1, write 2 and 1, release 1 and 0.
+    // Messages and forces: acquire 2 and 1, read 2 and 1, write 2 and 1, release 1 and 0.
     assert_eq!(costs(&calm), (7, 3));
     assert!(LeaseLock::durable(&calm[SERVER].log).leases.is_empty());
 }

@@ -15,7 +15,7 @@ fn machine(role: Role) -> Machine<Sessions> {
     Machine::new(A, Config { role, ..Config::default() })
 }
 
-/// A device with session 1.
+/// Creates a device that is logged in with epoch 1.
 fn with_session() -> Machine<Sessions> {
     let mut device = machine(Role::Device);
     device.request(request(1), Op::Login(U));
@@ -126,7 +126,7 @@ fn l5_a_session_that_has_ended_never_begins() {
     assert_eq!(sessions(&device), [], "a copy of the login, behind the logout");
 }
 
-/// A crash forgets that a session ended, so grants from before it are ignored.
+/// A restarted device no longer knows which sessions ended, so it ignores earlier grants.
 #[test]
 fn l5_a_later_life_hears_no_granted_to_an_earlier_one() {
     let mut device = with_session();

@@ -52,7 +52,7 @@ fn wait(after: Duration, call: u32) -> Effect<Optimistic> {
     Effect::SetTimer { after, timer: next(call), background: false }
 }
 
-/// A worker that has sent its write.
+/// Creates a worker that has read version 4 and sent its update.
 fn writing() -> Machine<Optimistic> {
     let mut worker = machine(Role::Worker);
     worker.request(request(1), SELL);
@@ -63,7 +63,7 @@ fn writing() -> Machine<Optimistic> {
     worker
 }
 
-/// 6.1: UPDATE … WHERE id = ? AND version = ?, and require rows = 1.
+/// Models `UPDATE … WHERE id = ? AND version = ?`, which must affect exactly one row.
 #[test]
 fn a_write_goes_through_at_the_version_that_was_read_and_at_no_other() {
     let mut store = machine(Role::Store);
@@ -76,7 +76,7 @@ fn a_write_goes_through_at_the_version_that_was_read_and_at_no_other() {
     assert_eq!(effects, [told(Msg::Conflict { attempt: attempt(2, 1) })]);
 }
 
-/// 6.5: compare the version, not the value.
+/// The store compares versions, not values, which avoids the ABA problem.
 #[test]
 fn a_value_that_is_the_same_again_is_a_conflict() {
     let mut store = machine(Role::Store);
@@ -89,7 +89,7 @@ fn a_value_that_is_the_same_again_is_a_conflict() {
     assert_eq!(effects, [told(Msg::Conflict { attempt: attempt(3, 1) })]);
 }
 
-/// 6.2: a conflict restarts from a fresh read, a limited number of times.
+/// After a conflict the worker retries from a fresh read, a limited number of times.
 #[test]
 fn a_conflict_begins_from_the_read_and_not_for_ever() {
     let mut worker = writing();
@@ -106,7 +106,7 @@ fn a_conflict_begins_from_the_read_and_not_for_ever() {
     assert_eq!(effects, [Effect::CancelTimer(next(1)), failed]);
 }
 
-/// 6.3: on an unknown result read again, by operation id, before anything is written.
+/// After a timeout the worker looks up its operation id before it writes again.
 #[test]
 fn an_unknown_write_is_looked_for_before_it_is_tried_again() {
     let mut worker = writing();
@@ -119,7 +119,7 @@ fn an_unknown_write_is_looked_for_before_it_is_tried_again() {
     assert_eq!(effects, [Effect::CancelTimer(next(1)), reply]);
 }
 
-/// 6.3: the operation's id is written with the row.
+/// The operation id is stored in the same record as the row.
 #[test]
 fn a_restarted_store_still_knows_what_was_done() {
     let mut store = machine(Role::Store);
@@ -132,7 +132,7 @@ fn a_restarted_store_still_knows_what_was_done() {
     assert_eq!(effects, [told(Msg::Done { attempt: attempt(1, 2), ret })]);
 }
 
-/// Attempts are named: a late answer to an earlier one does not count.
+/// Attempts have unique ids, so a late response to an earlier attempt is ignored.
 #[test]
 fn a_late_conflict_ends_no_later_attempt() {
     let mut worker = writing();

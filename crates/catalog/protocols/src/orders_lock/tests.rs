@@ -27,7 +27,8 @@ fn machine(role: Role) -> Machine<OrdersLock> {
     machine
 }
 
-/// A worker whose order's state is read under this fence.
+/// Creates a worker that holds the lock with token `fence` and has read the order's `state`. Also
+/// returns its effects on that read.
 fn worker(fence: u64, state: Option<(Order, Stage)>) -> (Machine<OrdersLock>, Effects) {
     let mut worker = machine(Role::Worker);
     worker.request(request(0), Op::Place { order: ORDER });
@@ -37,7 +38,7 @@ fn worker(fence: u64, state: Option<(Order, Stage)>) -> (Machine<OrdersLock>, Ef
     (worker, effects)
 }
 
-/// What a lock server says to the worker's attempt of this number.
+/// Returns the lock server's grant, with token `fence`, for the worker's `nth` attempt.
 fn granted(nth: u32, fence: u64) -> Msg {
     let mut server = machine(Role::LockServer);
     for earlier in 1..fence {
@@ -77,7 +78,7 @@ fn state(stage: Stage, fence: u64) -> Msg {
     Msg::State { number: NUMBER, fence, state: Some((ORDER, stage)) }
 }
 
-/// Each call is answered before the next one is made; at the end everybody is told.
+/// The steps run sequentially, and every waiting client gets the result.
 #[test]
 fn an_order_goes_through_its_steps() {
     let (mut worker, effects) = worker(1, None);
@@ -98,7 +99,8 @@ fn an_order_goes_through_its_steps() {
     );
 }
 
-/// A charge that may be on its way under a smaller fence is undone before the reservation.
+/// An earlier holder's charge may still be in flight, so the charge is undone first, then the
+/// reservation.
 #[test]
 fn an_order_that_is_called_off_is_undone_from_the_charge_on() {
     let (mut worker, _) = worker(2, Some((ORDER, Stage::Started)));
@@ -119,7 +121,8 @@ fn a_paid_order_goes_on() {
     assert_eq!(worker.deliver(WORKERS[0], did(Step::Sell, 2, true)), [write(Stage::Completed, 2)]);
 }
 
-/// 5.7: at the bound it stops, and asks anew; answers to the old attempt do not count.
+/// When its lease expires, the worker stops and acquires the lock again. Responses to the old
+/// attempt are ignored.
 #[test]
 fn a_worker_stops_at_its_bound() {
     let (mut worker, _) = worker(1, Some((ORDER, Stage::Started)));
@@ -134,7 +137,8 @@ fn a_worker_stops_at_its_bound() {
     assert_eq!(worker.deliver(WORKERS[0], granted(2, 2)), [release, again], "it comes too late");
 }
 
-/// The effect, its row and its fence are one record; a row that is there is answered again.
+/// The effect, its deduplication row and its fencing token are one record. A duplicate gets the
+/// stored response.
 #[test]
 fn a_step_is_done_once() {
     let (step, order) = (Step::Reserve, ORDER);
@@ -153,7 +157,7 @@ fn a_step_is_done_once() {
     assert_eq!(stock.view().taken.into_values().collect::<Vec<_>>(), [2]);
 }
 
-/// 5.8, 5.9: an undo that finds nothing registers its fence, also for the next incarnation.
+/// An undo with nothing to undo still records its fencing token durably.
 #[test]
 fn a_step_that_comes_late_is_refused() {
     let (step, order) = (Step::Charge, ORDER);
@@ -182,7 +186,7 @@ fn an_undone_step_stays_undone() {
     assert_eq!(stock.durable().moves, moves);
 }
 
-/// An order's stage only advances, and an idle order goes to each worker in turn.
+/// An order's stage only advances, and a stalled order is offered to each worker in turn.
 #[test]
 fn the_state_of_an_order_only_goes_on() {
     let mut shipping = machine(Role::Shipping);

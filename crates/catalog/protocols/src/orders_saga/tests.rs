@@ -20,7 +20,7 @@ fn machine(role: Role) -> Machine<Saga> {
     Machine::new(me, config(role))
 }
 
-/// The order is placed, and the steps before this one are done.
+/// Creates an orchestrator that has started the order and completed every step before `to`.
 fn forward(to: Step) -> Machine<Saga> {
     let mut orchestrator = machine(Role::Orchestrator);
     orchestrator.request(request(0), Op::Place { order: ORDER });
@@ -68,7 +68,7 @@ fn compensate(step: Step) -> (NodeId, Msg) {
     (step.at(&config(Role::Orchestrator)), Msg::Compensate { step, order: ORDER })
 }
 
-/// 11.1: forced before the call, and after it.
+/// The orchestrator forces a record before each call, and after the last response.
 #[test]
 fn the_log_is_ahead_of_every_call() {
     let mut orchestrator = machine(Role::Orchestrator);
@@ -87,7 +87,7 @@ fn the_log_is_ahead_of_every_call() {
     assert_eq!(did(&mut orchestrator, Step::Ship, true), [], "a copy");
 }
 
-/// An order is one order, however often it is placed; everybody is told how it ended.
+/// Placing an order is idempotent, and every request for it gets the outcome.
 #[test]
 fn an_order_is_placed_once() {
     let mut orchestrator = forward(Step::Ship);
@@ -102,7 +102,7 @@ fn an_order_is_placed_once() {
     assert_eq!(effects, [Effect::Reply(request(3), Answer::Ok(Ret::Unknown))]);
 }
 
-/// 11.2: the refused step is not done, those before it are; the last one first.
+/// The refused step had no effect, so only the steps before it are compensated.
 #[test]
 fn a_refused_pivot_compensates_what_is_before_it() {
     let mut orchestrator = forward(Step::Charge);
@@ -116,7 +116,7 @@ fn a_refused_pivot_compensates_what_is_before_it() {
     assert!(effects.contains(&Effect::Persist(Record::Ended { number: NUMBER })));
 }
 
-/// Nothing has been done, and so nothing is compensated.
+/// No step has taken effect, so there is nothing to compensate.
 #[test]
 fn a_first_step_that_is_refused_ends_the_order() {
     let mut orchestrator = forward(Step::Reserve);
@@ -128,7 +128,7 @@ fn a_first_step_that_is_refused_ends_the_order() {
     assert!(orchestrator.restart().is_empty(), "it has ended");
 }
 
-/// 11.2: the step that may be done is compensated too, and before the others.
+/// A step with an unknown outcome is compensated too, before the earlier steps.
 #[test]
 fn what_may_be_done_is_compensated() {
     for cause in [Cause::Late, Cause::Cancelled] {
@@ -150,7 +150,7 @@ fn what_may_be_done_is_compensated() {
     }
 }
 
-/// 11.4: after the pivot, the order can only complete.
+/// After the pivot, timeouts and cancellations are ignored, and the order can only complete.
 #[test]
 fn after_the_pivot_there_is_no_way_back() {
     let mut orchestrator = forward(Step::Sell);
@@ -161,7 +161,7 @@ fn after_the_pivot_there_is_no_way_back() {
     assert_eq!(answers(&effects), [told(0, Ret::Completed), told(1, Ret::Completed)]);
 }
 
-/// 11.3: a call is sent until it is answered, in either direction, and by the next incarnation too.
+/// Both steps and compensations are resent on a timeout and after a restart.
 #[test]
 fn calls_are_sent_until_they_are_answered() {
     let mut orchestrator = forward(Step::Sell);
@@ -174,7 +174,7 @@ fn calls_are_sent_until_they_are_answered() {
     assert_eq!(sent(&orchestrator.restart()), [compensate(Step::Charge)], "from where it aborted");
 }
 
-/// 11.3: the effect and its row are one record, and what is there is answered again.
+/// The effect and its deduplication row are one record. A duplicate gets the stored response.
 #[test]
 fn a_step_is_done_once() {
     let mut stock = machine(Role::Stock);
@@ -188,7 +188,7 @@ fn a_step_is_done_once() {
     assert_eq!(taken(&stock), [2]);
 }
 
-/// 11.3: what was refused stays refused, also when there is enough.
+/// A retry of a refused step is refused again, even if stock has become available.
 #[test]
 fn a_refusal_is_for_good() {
     let mut stock = machine(Role::Stock);
@@ -203,7 +203,7 @@ fn a_refusal_is_for_good() {
     assert_eq!(called(&mut stock, Msg::Do { step, order }), (vec![], answer));
 }
 
-/// 11.3: undone once, with its row in the same record.
+/// The compensation and its deduplication row are one record.
 #[test]
 fn a_compensation_is_done_once() {
     let mut payment = machine(Role::Payment);
@@ -221,7 +221,7 @@ fn a_compensation_is_done_once() {
     assert_eq!(taken(&payment), [0]);
 }
 
-/// 11.10: a tombstone stays for the step that comes late.
+/// The tombstone makes the service refuse the step when it arrives late.
 #[test]
 fn a_compensation_before_its_step_leaves_a_tombstone() {
     let mut payment = machine(Role::Payment);

@@ -30,7 +30,7 @@ fn taken(node: &Machine<TryConfirmCancel>) -> i64 {
     node.view().taken.values().sum()
 }
 
-/// What clients were told, each by the number of its request.
+/// Returns the responses sent to clients, each with its call number.
 fn answered(cluster: &Cluster<TryConfirmCancel>) -> Vec<(u32, Ret)> {
     let ret = |(request, answer): (RequestId, Answer<Ret>)| match answer {
         Answer::Ok(ret) => (request.call, ret),
@@ -39,7 +39,7 @@ fn answered(cluster: &Cluster<TryConfirmCancel>) -> Vec<(u32, Ret)> {
     answers(&cluster[COORDINATOR].done).into_iter().map(ret).collect()
 }
 
-/// Every branch is asked at once; when all have tried, all confirm.
+/// The tries are sent in parallel. Once all have succeeded, every branch is confirmed.
 #[test]
 fn an_order_is_taken_everywhere() {
     let mut cluster = cluster();
@@ -54,7 +54,7 @@ fn an_order_is_taken_everywhere() {
     assert!(cluster[COORDINATOR].view().open.is_empty());
 }
 
-/// When one has refused, every branch cancels, also those that have not answered.
+/// If one try is refused, every branch is cancelled, including those that have not answered.
 #[test]
 fn a_refusal_gives_everything_back() {
     let mut cluster = cluster();
@@ -70,7 +70,7 @@ fn a_refusal_gives_everything_back() {
     assert!(cluster[COORDINATOR].view().open.is_empty());
 }
 
-/// 11.6: a try, a confirm and a cancel are done once, with the row in the same record (11.9).
+/// Try, confirm and cancel are idempotent, because each forces its state with its effect.
 #[test]
 fn what_comes_twice_is_done_once() {
     for last in [Call::Confirm, Call::Cancel] {
@@ -84,7 +84,7 @@ fn what_comes_twice_is_done_once() {
     }
 }
 
-/// 11.7: cancel before try: record it, and succeed. 11.8: try after cancel: refuse, by the row.
+/// A cancel that arrives before its try is recorded and succeeds, so the late try is refused.
 #[test]
 fn a_try_that_its_cancel_has_overtaken_is_refused() {
     let mut stock = stock();
@@ -94,7 +94,7 @@ fn a_try_that_its_cancel_has_overtaken_is_refused() {
     assert_eq!(taken(&stock), 0);
 }
 
-/// A refusal needs no row: a copy that succeeds later is cancelled like any other.
+/// A refusal is not recorded: a duplicate try that succeeds later is cancelled like any other.
 #[test]
 fn a_refused_try_may_succeed_later() {
     let mut stock = stock();
@@ -142,7 +142,7 @@ fn an_order_without_answers_is_given_up() {
     }
 }
 
-/// A restarted coordinator goes on where its log ends.
+/// A restarted coordinator resumes the open orders in its log.
 #[test]
 fn a_restart_forgets_no_order() {
     let mut cluster = cluster();

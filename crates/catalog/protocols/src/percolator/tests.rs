@@ -97,7 +97,7 @@ fn check(tablet: &mut Machine<Percolator>, lock: Tx) -> Fate {
     }
 }
 
-/// They are reserved in blocks, and a restarted oracle begins above the last block.
+/// Timestamps are reserved in blocks, and a restarted oracle starts above the last block.
 #[test]
 fn no_timestamp_is_given_out_twice() {
     let mut oracle = Machine::<Percolator>::new(ORACLE, config(Role::Oracle));
@@ -116,7 +116,7 @@ fn no_timestamp_is_given_out_twice() {
     assert_eq!(forced(&oracle.done), [3, 6, 9].map(|ts| Record::Reserved { ts }));
 }
 
-/// 12.1: a conflict if another one has the lock, or has committed since `start_ts`.
+/// A prewrite conflicts if another transaction holds the lock, or has committed since `start_ts`.
 #[test]
 fn of_two_at_once_one_writes() {
     let mut tablet = tablet();
@@ -145,7 +145,7 @@ fn a_read_sees_the_moment_at_which_it_began() {
     assert_eq!(get(&mut tablet, 9), value(9, Some(list(&[5]))));
 }
 
-/// 12.3, 12.5: a primary is rolled back once its worker has not been heard of for `lock_ttl`.
+/// A primary lock is rolled back once its worker has not renewed it for `lock_ttl`.
 #[test]
 fn a_lock_lives_for_as_long_as_it_is_renewed() {
     let mut tablet = tablet();
@@ -164,7 +164,7 @@ fn a_lock_lives_for_as_long_as_it_is_renewed() {
     assert_eq!(gone, Some(Msg::Gone { tx: lock }));
 }
 
-/// 12.4: a late copy must not lock again what was rolled back.
+/// A late prewrite must not lock a row for a transaction that was rolled back.
 #[test]
 fn a_roll_back_is_for_good() {
     let mut tablet = tablet();
@@ -174,7 +174,7 @@ fn a_roll_back_is_for_good() {
     assert!(!prewrite(&mut tablet, tx(1), primary(tx(1))));
 }
 
-/// 12.2: the commit of the primary is forced, and is the decision, however often it comes.
+/// The primary's commit record is the commit point. It is forced once, even if `Commit` is resent.
 #[test]
 fn a_commit_of_the_primary_is_for_good() {
     let mut tablet = tablet();
@@ -189,7 +189,7 @@ fn a_commit_of_the_primary_is_for_good() {
     assert_eq!(forced(&tablet.done).len(), 2, "locked and written, once each");
 }
 
-/// All of a transaction is there for whoever begins after it.
+/// All writes of a committed transaction are visible to transactions that start later.
 #[test]
 fn what_is_written_is_read() {
     let mut cluster = cluster(Isolation::Snapshot);
@@ -203,7 +203,7 @@ fn what_is_written_is_read() {
     assert_eq!(answered(&cluster, OTHER_WORKER, 2), [told(&[&[10], &[12]])]);
 }
 
-/// A request that comes again finds the answer, and is answered the same.
+/// A retried request finds its stored result, even at another worker.
 #[test]
 fn an_operation_is_done_once_whoever_is_asked() {
     let mut cluster = cluster(Isolation::Snapshot);
@@ -232,7 +232,7 @@ fn dies_before(kind: &str, to: NodeId) -> Cluster<Percolator> {
     cluster
 }
 
-/// 12.3: a reader that meets a lock looks at its primary, and rolls forward.
+/// A reader that finds a lock checks its primary, and rolls forward if that has committed.
 #[test]
 fn what_a_dead_worker_has_committed_is_committed_everywhere() {
     let mut cluster = dies_before("Commit", OTHER_TABLET);
@@ -243,7 +243,7 @@ fn what_a_dead_worker_has_committed_is_committed_everywhere() {
     assert!(cluster[OTHER_TABLET].view().locks.is_empty());
 }
 
-/// 12.3: or back, when nobody has heard of the worker for long enough.
+/// A reader rolls back an uncommitted transaction once its primary lock has expired.
 #[test]
 fn what_a_dead_worker_has_not_committed_is_rolled_back() {
     let mut cluster = dies_before("Commit", TABLET);
@@ -288,7 +288,7 @@ fn a_commit_is_stamped_after_its_locks() {
     assert_eq!(cluster[WORKER].deliver(ORACLE, late.2), []);
 }
 
-/// What is not answered is asked again, after twice the time each time.
+/// An unanswered request is retried with exponential backoff.
 #[test]
 fn a_slow_oracle_is_asked_more_rarely() {
     let mut worker = Machine::<Percolator>::new(WORKER, config(Role::Worker));
@@ -301,7 +301,7 @@ fn a_slow_oracle_is_asked_more_rarely() {
     assert_eq!(later, [2, 4, 8].map(|times| first * times));
 }
 
-/// A transaction that writes also writes back, as it was, what it has only read.
+/// Under serializable isolation, a writing transaction also rewrites the keys that it only read.
 #[test]
 fn promotion_makes_two_that_read_what_the_other_writes_conflict() {
     for (isolation, rows) in [(Isolation::Snapshot, 2), (Isolation::Serializable, 3)] {
@@ -337,8 +337,7 @@ fn conflicts_end() {
     assert_eq!(kinds.count(), 1);
 }
 
-/// What POSIX says of names. `a` and `b` in the root are directories, `a/a` is one in the first of
-/// them, and `a/b` a file.
+/// In the initial tree, `/a`, `/b` and `/a/a` are directories, and `/a/b` is a file.
 #[test]
 fn names_are_given_and_taken_as_posix_says() {
     let (root, first) = (|name| entry(0, name), |name| entry(1, name));
@@ -400,7 +399,8 @@ fn the_last_doctor_stays_on_call() {
     assert_eq!(answers, [[told(&[])], [told(&[])], [refused]]);
 }
 
-/// What scanners say comes twice and out of order; a parcel that has left is in no warehouse.
+/// Scan events may be duplicated or reordered. A parcel that has been shipped cannot be
+/// transferred.
 #[test]
 fn a_parcel_never_goes_back() {
     let (parcel, transfer) = (Key(0), Action::Transfer(Key(PARCELS + 1)));

@@ -26,7 +26,7 @@ fn config(role: Role) -> Config {
     }
 }
 
-/// Creates a cluster with one broker and the worker Ann, optionally with a standby.
+/// Creates a cluster with one broker and the worker Ann, and optionally a standby.
 fn cluster(workers: usize) -> Cluster<PartitionedLog> {
     let workers = vec![Role::Worker { partition: 0 }; workers];
     Cluster::new([vec![Role::Coordinator, Role::Broker], workers].concat().into_iter().map(config))
@@ -52,12 +52,12 @@ fn marker(epoch: u32, commit: bool) -> Msg {
     Msg::WriteMarker { partition: ODD, id: 0, epoch, commit }
 }
 
-/// Whether a transaction is open, says the coordinator.
+/// Returns whether the coordinator has an open transaction.
 fn is_open(coordinator: &Machine<PartitionedLog>) -> bool {
     !coordinator.view().open.is_empty()
 }
 
-/// What a client reads in the partition of outputs of odd inputs.
+/// Returns the committed records in the output partition for odd inputs.
 fn read(broker: &mut Machine<PartitionedLog>) -> Vec<u32> {
     match &answers(&broker.request(request(99), Op::Read { partition: 1 }))[..] {
         [(_, Answer::Ok(Ret::Outputs(outputs)))] => outputs.clone(),
@@ -69,7 +69,7 @@ fn coordinator() -> Machine<PartitionedLog> {
     Machine::new(COORDINATOR, config(Role::Coordinator))
 }
 
-/// Runs the workers until no inputs are left.
+/// Runs three rounds of `worker`, which is enough to consume the inputs of these tests.
 fn work(cluster: &mut Cluster<PartitionedLog>, worker: NodeId) {
     for _ in 0..3 {
         assert!(cluster.expire(worker, "Next"));
@@ -94,7 +94,7 @@ fn each_input_has_its_output_once_and_in_order() {
     assert_eq!(read(&mut cluster[BROKER]), [2, 6, 10], "it goes on from the committed offset");
 }
 
-/// 7.7: `InitProducerId` raises the epoch and aborts the old transaction. The zombie is fenced.
+/// `InitProducerId` bumps the epoch and aborts the open transaction, which fences the zombie.
 #[test]
 fn who_starts_aborts_the_transaction_of_the_one_before() {
     let mut cluster = cluster(1);
@@ -131,7 +131,7 @@ fn a_stand_in_takes_over() {
     assert_eq!(read(&mut cluster[BROKER]), [2]);
 }
 
-/// A duplicate of its own record arrives after its own marker, which is not a takeover.
+/// A duplicate record is fenced by the worker's own commit marker. That is not a takeover.
 #[test]
 fn a_worker_is_not_fenced_by_its_own_record() {
     let mut cluster = cluster(1);
@@ -149,8 +149,8 @@ fn a_worker_is_not_fenced_by_its_own_record() {
     assert_eq!(read(&mut cluster[BROKER]), [2, 6], "she goes on, and does not stand by");
 }
 
-/// 7.9: the decision is forced before a marker is written, and the next transaction begins when
-/// each partition has its own. 7.11: an `EndTxn` that comes late does not hit it.
+/// The decision is forced before any marker is sent, and the next transaction begins only once
+/// every partition has its marker. A late `EndTxn` does not end the next transaction.
 #[test]
 fn a_transaction_ends_in_all_of_its_partitions_before_the_next_one_begins() {
     let mut coordinator = coordinator();
@@ -172,7 +172,7 @@ fn a_transaction_ends_in_all_of_its_partitions_before_the_next_one_begins() {
     assert!(is_open(&coordinator));
 }
 
-/// A transaction that is open for too long is aborted, also after a restart, and its epoch is over.
+/// The transaction timeout survives a restart. It aborts the transaction and fences its epoch.
 #[test]
 fn a_transaction_may_not_take_too_long() {
     let mut coordinator = coordinator();
@@ -186,8 +186,7 @@ fn a_transaction_may_not_take_too_long() {
     assert_eq!(sent(&late), [(ANN, Msg::Fenced { epoch: 2 })]);
 }
 
-/// 7.1: the broker forces before it acknowledges, refuses old epochs and gaps, and appends nothing
-/// twice; also after a restart.
+/// The broker ignores duplicates and sequence gaps and rejects old epochs, also after a restart.
 #[test]
 fn a_broker_appends_each_record_once_and_in_order() {
     let mut broker = broker();
@@ -208,8 +207,8 @@ fn a_broker_appends_each_record_once_and_in_order() {
     assert_eq!(read(&mut broker), [2, 6]);
 }
 
-/// 7.10: the last stable offset bounds what is read, and aborted records are left out. 7.12: a
-/// marker that comes again is acknowledged again, and does not end the next transaction.
+/// Reads stop at the last stable offset and skip aborted records. A duplicate marker is
+/// acknowledged again, but does not end the next transaction.
 #[test]
 fn only_what_is_committed_is_read() {
     let mut broker = broker();

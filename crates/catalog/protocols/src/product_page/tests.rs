@@ -52,7 +52,7 @@ fn get(cache: &mut Machine<VersionedCache>, page: Page, minimum: Version) -> Msg
     answer.clone()
 }
 
-/// A cache is asked for a page that it does not have, and gives a lease.
+/// Requests a page that is not cached, and returns the lease from the miss.
 fn miss(cache: &mut Machine<VersionedCache>, page: Page) -> Lease {
     match get(cache, page, 0) {
         Msg::Miss { lease, .. } => lease,
@@ -70,7 +70,7 @@ fn invalidate(cache: &mut Machine<VersionedCache>, version: Version) {
     assert_eq!(effects, [told(Msg::Heard { page: PAGE, version })]);
 }
 
-/// The version that a cache has of the page.
+/// Returns the cached version of the page.
 fn cached(cache: &Machine<VersionedCache>) -> Option<Version> {
     cache.view().cached.get(&PAGE).map(|content| content.version)
 }
@@ -88,7 +88,7 @@ fn replied(call: u32, ret: Ret) -> [Effect<VersionedCache>; 2] {
     [Effect::CancelTimer(Timer::Next(request(call))), reply]
 }
 
-/// 10.1: a miss gives a lease, and with it the page is filled.
+/// A miss grants a lease, which allows one fill.
 #[test]
 fn a_page_is_filled_under_a_lease() {
     let mut cache = machine(Role::Cache);
@@ -99,7 +99,7 @@ fn a_page_is_filled_under_a_lease() {
     assert_eq!(cached(&cache), Some(3), "a lease is good for once");
 }
 
-/// 10.1: an invalidation rejects fills that read the previous version.
+/// After an invalidation, fills with an older version are rejected.
 #[test]
 fn who_has_read_an_older_version_is_refused() {
     let mut cache = machine(Role::Cache);
@@ -113,7 +113,7 @@ fn who_has_read_an_older_version_is_refused() {
     assert_eq!(cached(&cache), Some(5), "who has read the new version need not go again");
 }
 
-/// 10.2: one filler at a time; when its time is over, another one.
+/// Only one reader at a time may fill a page. When its lease expires, the next reader gets one.
 #[test]
 fn others_wait_while_a_lease_lasts() {
     let mut cache = machine(Role::Cache);
@@ -128,7 +128,7 @@ fn others_wait_while_a_lease_lasts() {
     assert_eq!(cached(&cache), Some(1));
 }
 
-/// 10.3: an invalidation that comes late or twice harms nothing newer.
+/// A late or duplicate invalidation does not evict an entry of the same or a newer version.
 #[test]
 fn an_old_invalidation_leaves_a_newer_entry() {
     let mut cache = machine(Role::Cache);
@@ -141,7 +141,7 @@ fn an_old_invalidation_leaves_a_newer_entry() {
     assert_eq!(cached(&cache), None);
 }
 
-/// With a tombstone its lease is forgotten, and with the cache's memory every lease.
+/// A lease becomes invalid when its tombstone is evicted, or when the cache restarts.
 #[test]
 fn a_lease_is_gone_with_the_tombstone() {
     let mut cache = machine(Role::Cache);
@@ -159,7 +159,7 @@ fn a_lease_is_gone_with_the_tombstone() {
     assert_eq!(cached(&cache), None, "of another life");
 }
 
-/// 10.5: a cache entry below what the client has seen is a miss.
+/// An entry older than the version that the client has already seen counts as a miss.
 #[test]
 fn an_entry_below_the_minimum_is_a_miss() {
     let mut cache = machine(Role::Cache);
@@ -171,7 +171,7 @@ fn an_entry_below_the_minimum_is_a_miss() {
     assert_eq!(cached(&cache), None, "nor is it taken again");
 }
 
-/// 10.4: what is to be invalidated is what the log says.
+/// Pending invalidations are derived from the log, so they are resent after a restart too.
 #[test]
 fn the_log_says_what_is_to_be_invalidated() {
     let mut database = machine(Role::Database);
@@ -199,7 +199,7 @@ fn the_log_says_what_is_to_be_invalidated() {
     assert_eq!(database.start(), []);
 }
 
-/// 10.4: a cache that has heard of an older version has not heard of this one.
+/// An acknowledgement of an older version leaves the newer invalidation pending.
 #[test]
 fn an_older_answer_does_not_count() {
     let mut database = machine(Role::Database);
@@ -214,7 +214,7 @@ fn an_older_answer_does_not_count() {
     assert_eq!(database.fire(Timer::Invalidate(PAGE))[0], invalidate);
 }
 
-/// A read goes to the cache, from there to the database, and back with the lease.
+/// On a miss, the reader reads the database and fills the cache under its lease.
 #[test]
 fn a_reader_that_misses_fills_the_cache() {
     let mut front = machine(Role::Front);
@@ -250,7 +250,7 @@ fn a_reader_waits_for_the_cache_but_not_for_ever() {
     assert_eq!(front.deliver(ASKER, row), replied(1, Ret::Page(content(3))));
 }
 
-/// 10.5: the client carries the highest version that it has seen.
+/// Each read carries the highest version that the client has seen as its minimum.
 #[test]
 fn a_client_asks_for_what_it_has_seen_or_newer() {
     let mut front = machine(Role::Front);
@@ -264,7 +264,7 @@ fn a_client_asks_for_what_it_has_seen_or_newer() {
     assert_eq!(front.request(request(3), READ)[0], Effect::Send(CACHE, get));
 }
 
-/// 10.5: after a restart, the front end gets the minimum version from the database.
+/// After a restart, the front end gets the minimum version from the database.
 #[test]
 fn a_later_life_does_not_know_what_its_clients_have_seen() {
     let mut front = machine(Role::Front);
@@ -274,7 +274,7 @@ fn a_later_life_does_not_know_what_its_clients_have_seen() {
     assert_eq!(front.request(request(2), READ)[0], Effect::Send(DATABASE, read));
     let late = Msg::Row { task: task(2, 1), content: content(3), lease: None };
     assert_eq!(front.deliver(ASKER, late), [], "read for an earlier life");
-    // A write may be one of long ago, which is only answered again.
+    // The write may be a retry of an old one, so its version is not a safe minimum.
     front.request(request(3), WRITE);
     front.deliver(ASKER, Msg::Written { request: request(3), version: 2 });
     let read = Msg::Read { task: task(4, 2), page: PAGE, lease: None };
@@ -284,7 +284,7 @@ fn a_later_life_does_not_know_what_its_clients_have_seen() {
     assert_eq!(front.request(request(5), READ)[0], Effect::Send(CACHE, get));
 }
 
-/// 10.5: a row that was read before the client's own write does not hide it.
+/// A late row that predates the client's own write does not lower its minimum version.
 #[test]
 fn a_later_life_knows_what_its_clients_wrote_since() {
     let mut front = machine(Role::Front);

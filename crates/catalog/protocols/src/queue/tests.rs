@@ -40,7 +40,7 @@ fn stamp(epoch: Incarnation, seq: u32) -> Stamp {
     Stamp { producer: FRONT, epoch, seq }
 }
 
-/// The job of a call, whose client waits.
+/// Returns the job message for a call whose client waits for the reply.
 fn job(call: u32, account: u16) -> Letter {
     Letter::Job { id: request(call), job: credit(account), wait: true }
 }
@@ -81,7 +81,7 @@ fn open(machine: &Machine<DurableQueue>) -> usize {
     machine.view().open.len()
 }
 
-/// 7.1: the broker forces before it acknowledges; a stamp that it has changes nothing.
+/// The broker forces a message before it acknowledges it, and deduplicates by stamp.
 #[test]
 fn a_message_is_durable_before_its_producer_knows() {
     let mut broker = machine(Role::Broker);
@@ -96,7 +96,7 @@ fn a_message_is_durable_before_its_producer_knows() {
     assert_eq!(open(&broker), 1);
 }
 
-/// 7.1: what comes after a gap is not taken; an older incarnation is not heard.
+/// The broker ignores a message that follows a sequence gap or comes from an older epoch.
 #[test]
 fn a_gap_is_not_taken_and_an_older_life_not_heard() {
     let mut broker = machine(Role::Broker);
@@ -108,7 +108,7 @@ fn a_gap_is_not_taken_and_an_older_life_not_heard() {
     assert_eq!(open(&broker), 3);
 }
 
-/// 7.2: a lease ends, the next one has another receipt, and the old one changes nothing.
+/// When a lease expires, the message is redelivered with a new receipt, and the old one is ignored.
 #[test]
 fn an_old_receipt_changes_nothing() {
     let mut broker = machine(Role::Broker);
@@ -128,7 +128,7 @@ fn an_old_receipt_changes_nothing() {
     assert_eq!(open(&broker), 0);
 }
 
-/// A receipt names the broker's life: places are counted anew in the next one.
+/// A receipt includes the broker's incarnation, because a restart may renumber queue positions.
 #[test]
 fn a_receipt_from_before_the_restart_fits_nothing() {
     let mut broker = machine(Role::Broker);
@@ -143,7 +143,7 @@ fn a_receipt_from_before_the_restart_fits_nothing() {
     assert_eq!(open(&broker), 1);
 }
 
-/// 7.2: each try has twice the time of the one before. 7.3: a Nack ends it at once.
+/// A `Nack` ends the lease immediately. Each redelivery doubles the lease.
 #[test]
 fn a_message_that_is_given_back_goes_again_at_once() {
     let mut broker = machine(Role::Broker);
@@ -157,7 +157,7 @@ fn a_message_that_is_given_back_goes_again_at_once() {
     assert!(effects.contains(&Effect::SetTimer { after: LEASE * 2, timer, background: false }));
 }
 
-/// 7.2: of one account, the next job goes when the one before is seen to; others do not wait.
+/// An account's next job is delivered once the previous one is acked. Other accounts do not wait.
 #[test]
 fn jobs_of_one_account_go_one_after_the_other() {
     let mut broker = machine(Role::Broker);
@@ -175,7 +175,7 @@ fn jobs_of_one_account_go_one_after_the_other() {
     assert_eq!(sent(&effects), deliver(B, 1, job(2, 0)));
 }
 
-/// A compacted log says the same: what is there, and the last stamp of each producer.
+/// A compacted log keeps the queued messages and each producer's last stamp.
 #[test]
 fn compaction_forgets_no_producer() {
     let mut broker = machine(Role::Broker);
@@ -194,8 +194,8 @@ fn compaction_forgets_no_producer() {
     assert_eq!(open(&broker), 1);
 }
 
-/// 7.2: effect, inbox row and outbox row are one record. A copy changes nothing; what is published
-/// again is replied to again.
+/// The effect, the inbox row and the outbox row are one record. A redelivery changes nothing, and a
+/// republished job gets its reply again.
 #[test]
 fn a_transaction_is_one_record() {
     let mut store = machine(Role::Store);
@@ -220,8 +220,7 @@ fn a_transaction_is_one_record() {
     assert_eq!(store.durable().done[&0], [(id, 5)]);
 }
 
-/// 7.5: the relay publishes, then marks; what is not marked is published again by the next
-/// incarnation.
+/// The relay publishes an outbox row before it marks it, so a restart republishes unmarked rows.
 #[test]
 fn the_relay_marks_what_is_published() {
     let mut store = machine(Role::Store);
@@ -235,7 +234,7 @@ fn the_relay_marks_what_is_published() {
     assert_eq!((sent(&store.start()), open(&store)), (vec![], 0));
 }
 
-/// 7.3: a job is done or dead, whichever comes first, and stays so.
+/// A job is either completed or dead-lettered, whichever commits first.
 #[test]
 fn what_is_dead_is_never_done() {
     let mut store = machine(Role::Store);
@@ -267,7 +266,7 @@ fn the_inbox_forgets_and_the_statement_does_not() {
     )));
 }
 
-/// 7.2: the effect is durable before the message may go; the transaction is asked for until it is.
+/// The worker resends `Commit` until the store confirms it, and only then acks the message.
 #[test]
 fn a_worker_acknowledges_what_is_committed() {
     let mut worker = machine(Role::Worker);
@@ -285,7 +284,7 @@ fn a_worker_acknowledges_what_is_committed() {
     assert_eq!(sent(&worker.fire(Timer::Poll)), [take]);
 }
 
-/// 7.3: a failing job is rejected, and dead-lettered after too many attempts.
+/// A failing job is nacked, and dead-lettered after too many attempts.
 #[test]
 fn poison_becomes_a_dead_letter() {
     let mut worker = machine(Role::Worker);
@@ -303,7 +302,8 @@ fn poison_becomes_a_dead_letter() {
     assert_eq!(sent(&effects), [(STORE, commit)]);
 }
 
-/// 7.1: a front end resends until confirmed, then answers a client that does not wait.
+/// A front end resends until the broker confirms, then sends `Accepted` if the client does not
+/// wait.
 #[test]
 fn a_front_publishes_until_it_is_answered() {
     let mut front = machine(Role::Front);
@@ -317,7 +317,7 @@ fn a_front_publishes_until_it_is_answered() {
     assert_eq!(front.fire(Timer::Publish(stamp(1, 1))), [], "an old timer");
 }
 
-/// 7.4: a reply goes to the request that it names; one for nobody is acknowledged all the same.
+/// A reply is matched by its request id. It is acked even if no client is waiting for it.
 #[test]
 fn a_reply_finds_its_request() {
     let mut front = machine(Role::Front);

@@ -74,7 +74,7 @@ fn stand(server: &mut Machine<Server>) -> Effects {
     server.deliver(B, Msg::PreVote { term: 2, granted: true })
 }
 
-/// The leader of the next term, by B's vote.
+/// Creates the leader of term 2, elected with B's vote.
 fn leader(entries: &[Entry<Command>]) -> Machine<Server> {
     let mut leader = with(entries);
     stand(&mut leader);
@@ -87,7 +87,7 @@ fn ask(server: &mut Machine<Server>, call: u32, op: Op<Command>) -> Effects {
     server.request(request(9, call), op)
 }
 
-/// Builds an `Append` from the leader of term 2.
+/// Delivers an `Append` from B, the leader of term 2, and returns the outcome.
 fn append(
     server: &mut Machine<Server>,
     prev: Position,
@@ -312,7 +312,7 @@ fn an_earlier_leader_is_told_the_term() {
     let mut a = server(config(), &[Record::Term { term: 5, voted_for: None }]);
     let msg = Msg::Append { term: 4, round: 1, prev: at(0, 0), entries: vec![], commit: 0 };
     let outcome = Outcome::Lacks(0);
-    // 4.7 No round: if it leads term 5 too, its first round is another one.
+    // The reply does not echo the round: if B also leads term 5, it could count it for a read.
     assert_eq!(a.deliver(B, msg), [Effect::Send(B, Msg::Appended { term: 5, round: 0, outcome })]);
 }
 

@@ -8,7 +8,7 @@ use node::testing::{Machine, sent};
 const X: Object = Object(0);
 const A: NodeId = NodeId(4);
 const TTL: Duration = Duration::from_secs(1);
-/// 1 s − 14 %.
+/// The TTL minus the 14 % drift allowance.
 const VALIDITY: Duration = Duration::from_millis(860);
 
 fn config(role: Role) -> Config {
@@ -26,7 +26,7 @@ fn machine(role: Role) -> Machine<Redlock> {
     machine
 }
 
-/// What a lock server answers, if anything.
+/// Delivers a message to a lock server, and returns whether it succeeded, or `None` if unanswered.
 fn answer(server: &mut Machine<Redlock>, msg: Msg) -> Option<bool> {
     match sent(&server.deliver(NodeId(9), msg)).as_slice() {
         [] => None,
@@ -166,7 +166,7 @@ fn r6_waits_longer_after_each_that_came_to_nothing() {
     assert!(waits.iter().all(|wait| *wait < patience * 4) && waits[38] == waits[39], "{waits:?}");
 }
 
-/// A holder whose hold began at 0, and who asks for more at 430 ms.
+/// Creates a holder that acquired the lock at time 0 and has requested an extension at 430 ms.
 fn extending() -> Machine<Redlock> {
     let mut holder = asking();
     hear(&mut holder, 0, 0, true);

@@ -152,7 +152,7 @@ fn rule_17_3_a_higher_ts_is_forced_before_the_ack_and_a_lower_or_equal_one_ackno
     assert_eq!(store(ts(2, B), 5), vec![ack.clone()]);
     assert_eq!(store(ts(1, C), 4), vec![ack.clone()]);
 
-    // 17.1: the writer breaks ties.
+    // The writer id breaks ties between equal counters.
     let raced = Effect::Mark("two writers raced");
     assert_eq!(store(ts(2, A), 3), [raced.clone(), ack.clone()]);
     let forced = Effect::Force(Record::Stored { key: 7, ts: ts(2, C), value: 6 });
@@ -256,7 +256,7 @@ fn what_counts_survives_compaction() {
     assert_eq!(chosen[1], Effect::Snapshot(log.to_vec()));
     assert_eq!(QuorumRegister::durable(&log), a.node.durable);
 
-    // 17.2: the highest ts it ever recorded is kept through snapshots.
+    // The highest timestamp that the replica has recorded survives the snapshot.
     let mut a = Replica::with_log(A, config, log.to_vec());
     a.request(request(8, 1), write(6));
     answer(&mut a, B, 1, Ts::ZERO, INITIAL);

@@ -50,7 +50,7 @@ fn machine(role: Role) -> Machine<RowLock> {
     machine
 }
 
-/// A store with so many connections open, each for an operation of its number.
+/// Creates a store with open connections numbered from 1. Connection n serves operation n.
 fn store(connections: u32) -> Machine<RowLock> {
     let mut store = machine(Role::Store);
     (1..=connections).for_each(|number| open(&mut store, number));
@@ -63,7 +63,7 @@ fn open(store: &mut Machine<RowLock>, number: u32) {
     assert_eq!(effects, [told(Msg::Opened { attempt, conn })]);
 }
 
-/// Statement `nth` over the connection of this number.
+/// Runs `statement` as the `nth` statement of connection `number`.
 fn run(store: &mut Machine<RowLock>, number: u32, nth: u32, statement: Statement) -> Effects {
     let (attempt, conn) = (attempt(number, 1), Conn { life: store.incarnation, number });
     store.deliver(ASKER, Msg::Run { conn, nth, attempt, statement })
@@ -99,7 +99,7 @@ fn a_row_is_read_when_it_is_locked() {
     assert_eq!(effects, [force, ran(1, Answer::Committed), locked(2, row)]);
 }
 
-/// A lock dies with its connection, and what is done under it too.
+/// A connection can end by an idle timeout or by `Close`.
 #[test]
 fn a_connection_that_ends_rolls_back_and_releases() {
     let silence = |store: &mut Machine<RowLock>| store.fire(Timer::Idle(conn(1)));
@@ -127,7 +127,7 @@ fn a_closed_connection_leaves_the_line() {
     assert_eq!(store.deliver(ASKER, Msg::Close { conn: conn(1) }), [locked(3, Row::OPENING)]);
 }
 
-/// A statement that comes twice is not run again, and one that is missing closes the connection.
+/// A duplicate statement is ignored, and a gap in the sequence closes the connection.
 #[test]
 fn a_connection_runs_each_statement_once_and_in_order() {
     let mut store = store(2);
@@ -138,7 +138,7 @@ fn a_connection_runs_each_statement_once_and_in_order() {
     assert_eq!(run(&mut store, 1, 2, Statement::Commit), [locked(2, Row::OPENING), closed]);
 }
 
-/// 6.3: the operation's id is stored with the data, and looked up under the lock.
+/// The operation id is stored with the data, and looked up under the row lock.
 #[test]
 fn an_operation_that_is_done_is_found() {
     let mut store = store(1);
@@ -159,7 +159,7 @@ fn an_operation_that_is_done_is_found() {
     assert_eq!(effects, [close, Effect::Reply(request(1), Told::Ok(SOLD))]);
 }
 
-/// Everything of one attempt goes over one connection: the next attempt begins anew.
+/// Each attempt uses one connection, so the retry starts a new transaction.
 #[test]
 fn a_commit_without_an_answer_is_looked_for_on_a_new_connection() {
     let mut worker = machine(Role::Worker);

@@ -17,7 +17,7 @@ fn config(role: Role) -> Config {
     Config { role, authority: AUTHORITY, owners: vec![ANN], resend: Duration::from_millis(10) }
 }
 
-/// Ann has the range, Bob has none.
+/// Creates a cluster in which Ann owns the only range.
 fn cluster() -> Cluster<Shards> {
     Cluster::new([Role::Authority, Role::Server, Role::Server, Role::Router].map(config))
 }
@@ -57,7 +57,7 @@ fn answered(cluster: &Cluster<Shards>) -> Vec<(u32, Ret)> {
     answers(&cluster[ROUTER].done).into_iter().map(ret).collect()
 }
 
-/// What a server answers a router: nothing if it does not.
+/// Returns the result that a server sent to the router, if any.
 fn told(effects: &[Effect<Shards>]) -> Option<Ret> {
     sent(effects).into_iter().find_map(|(_, msg)| match msg {
         Msg::Answer { ret, .. } => ret,
@@ -65,7 +65,7 @@ fn told(effects: &[Effect<Shards>]) -> Option<Ret> {
     })
 }
 
-/// 13.2: the old owner hands its data over, and the new one serves it. Every old map leads there.
+/// The old owner hands its data to the new one. A router with a stale map is redirected.
 #[test]
 fn a_range_moves_with_all_that_it_holds() {
     let mut cluster = cluster();
@@ -82,7 +82,7 @@ fn a_range_moves_with_all_that_it_holds() {
     assert_eq!(answered(&cluster).last(), Some(&(7, Ret::Value(6))));
 }
 
-/// 13.1: a server refuses keys that it does not own in the newest epoch it knows.
+/// A server redirects requests for a range that it has given away to the new owner.
 #[test]
 fn who_gave_a_range_away_says_who_has_it() {
     let mut ann = server(ANN);
@@ -94,7 +94,7 @@ fn who_gave_a_range_away_says_who_has_it() {
     }
 }
 
-/// 13.1: a request that arrives before its range is ignored, and the router retries.
+/// A request that arrives before its range is ignored, and the router retries.
 #[test]
 fn who_comes_before_the_range_is_not_sent_back() {
     let mut bob = server(BOB);
@@ -104,7 +104,7 @@ fn who_comes_before_the_range_is_not_sent_back() {
     assert_eq!(told(&bob.deliver(ROUTER, early)), Some(Ret::Value(5)));
 }
 
-/// 13.2: `Released` is forced before the range leaves, and the range again until it is taken.
+/// `Released` is forced before the range is sent, and `Take` is resent until it is acknowledged.
 #[test]
 fn a_range_leaves_after_its_release_and_is_sent_until_it_is_taken() {
     let mut ann = server(ANN);
@@ -127,7 +127,7 @@ fn a_range_leaves_after_its_release_and_is_sent_until_it_is_taken() {
     assert_eq!(ann.view().moving, []);
 }
 
-/// 13.2: upon `Take`, force the range if the epoch is new here; say `Taken` in any case.
+/// On `Take`, a server forces the range only if the epoch is new, but always replies `Taken`.
 #[test]
 fn a_late_copy_of_a_range_is_not_taken() {
     let mut bob = server(BOB);
@@ -141,8 +141,8 @@ fn a_late_copy_of_a_range_is_not_taken() {
     assert_eq!(forced(&bob.deliver(ANN, take(2, 5))), [], "somebody else has it now");
 }
 
-/// Each client's last write moves with the range: a copy at the next owner is not done again, and
-/// of an older one nobody is told.
+/// Each client's last write moves with the range, so the new owner deduplicates a retry. Older
+/// requests get no response.
 #[test]
 fn a_write_is_done_once_wherever_its_copies_come() {
     let mut bob = server(BOB);
@@ -156,8 +156,8 @@ fn a_write_is_done_once_wherever_its_copies_come() {
     assert_eq!(told(&bob.deliver(ROUTER, ask(3, READ))), Some(Ret::Value(6)));
 }
 
-/// 13.1: the next move of a range waits until the owner before has heard of the last one; a
-/// restarted authority tells it again.
+/// A move waits until the previous move's source has acknowledged `Give`, which a restarted
+/// authority resends.
 #[test]
 fn moves_of_a_range_come_one_after_the_other() {
     let mut cluster = cluster();
@@ -176,7 +176,7 @@ fn moves_of_a_range_come_one_after_the_other() {
     assert_eq!(cluster[AUTHORITY].view().moving, []);
 }
 
-/// 13.2: a server that does not have the range yet ignores `Give`, which is resent.
+/// A server that does not have the range yet ignores `Give`, which is resent.
 #[test]
 fn a_range_goes_on_when_it_has_come() {
     let mut bob = server(BOB);

@@ -57,7 +57,7 @@ fn machine(role: Role) -> Machine<Watch> {
     machine
 }
 
-/// A store with so many connections open.
+/// Creates a store with open connections numbered from 1.
 fn store(connections: u32) -> Machine<Watch> {
     let mut store = machine(Role::Store);
     for number in 1..=connections {
@@ -68,7 +68,7 @@ fn store(connections: u32) -> Machine<Watch> {
     store
 }
 
-/// Pipeline `nth` of connection and operation `number`.
+/// Sends `commands` as the `nth` pipeline of connection `number`, which serves operation `number`.
 fn pipe(store: &mut Machine<Watch>, number: u32, nth: u32, commands: Vec<Command>) -> Effects {
     let (conn, attempt) = (conn(number), attempt(number, 1));
     store.deliver(ASKER, Msg::Pipeline { conn, nth, attempt, commands })
@@ -88,7 +88,7 @@ fn replies(number: u32, replies: impl Into<Vec<Reply>>) -> Effect<Watch> {
 
 const NOTHING: [Reply; 3] = [Reply::Ok, Reply::Value(None), Reply::Value(None)];
 
-/// 6.4: WATCH → read → MULTI → EXEC; nil means conflict.
+/// In WATCH → read → MULTI → EXEC, the EXEC returns nil if a watched key was written in between.
 #[test]
 fn an_exec_whose_watch_is_spoiled_does_nothing() {
     let mut store = store(2);
@@ -101,7 +101,7 @@ fn an_exec_whose_watch_is_spoiled_does_nothing() {
     assert_eq!(pipe(&mut store, 2, 1, write(2)), [replies(2, nil)]);
 }
 
-/// 6.5: the version counts, not the value: a write of the same value spoils too.
+/// WATCH compares versions, not values.
 #[test]
 fn a_write_of_the_same_value_spoils_a_watch() {
     let mut store = store(3);
@@ -115,7 +115,7 @@ fn a_write_of_the_same_value_spoils_a_watch() {
     assert_eq!(pipe(&mut store, 2, 1, write(2)), [replies(2, nil)]);
 }
 
-/// A pipeline that comes twice is not run again, and one that is missing closes the connection.
+/// A duplicate pipeline is ignored, and a gap in the sequence closes the connection.
 #[test]
 fn a_connection_runs_each_pipeline_once_and_in_order() {
     let mut store = store(2);
@@ -128,7 +128,7 @@ fn a_connection_runs_each_pipeline_once_and_in_order() {
     assert_eq!(pipe(&mut store, 2, 0, read(2)), [closed(2)]);
 }
 
-/// 6.4: each attempt uses a fresh connection of its own.
+/// A retry opens a new connection, and ignores replies on the old one.
 #[test]
 fn a_worker_uses_one_connection_for_one_attempt() {
     let mut worker = machine(Role::Worker);
@@ -152,7 +152,7 @@ fn a_worker_uses_one_connection_for_one_attempt() {
     );
 }
 
-/// 6.3: an unknown result is looked for before anything is written.
+/// The worker looks up the operation's stored result before it writes anything.
 #[test]
 fn an_operation_that_is_done_is_answered_from_the_store() {
     let mut worker = machine(Role::Worker);
@@ -167,7 +167,7 @@ fn an_operation_that_is_done_is_answered_from_the_store() {
     assert_eq!(effects, [close, cancel, reply]);
 }
 
-/// 6.2, 6.3: it reads once more before failing, since its own EXEC may have caused the conflict.
+/// The worker reads once more before it fails, since its own EXEC may have caused the conflict.
 #[test]
 fn conflicts_end_an_operation_after_one_more_look() {
     for found in [None, Some(Value::Answer(SOLD))] {

@@ -141,7 +141,7 @@ fn three_phases_c_commit_and_call_it_a_failure() {
     fire(&mut net, COORDINATOR, 0);
     assert!(matches!(answers(&net)[..], [(_, Answer::Fail(_))]));
     assert_eq!(net[A].durable().applied, [(call(0), 1)]);
-    // A later `commit()` after a No commits everybody.
+    // After a No vote, a later `commit()` commits every participant.
     let mut net = one_no::<ThreePhaseCommitC>();
     assert_eq!(net[A].view().in_doubt.len(), 1);
     ask(&mut net, 0, &transfer());

@@ -4,7 +4,7 @@ use node::testing::{self, Cluster};
 use node::{Answer, Dice, Effect, Node, NodeId, Observe, RequestId, variant};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Ret, Role, View};
 
-/// What these tests need of a protocol.
+/// The bounds that these tests require of a commit protocol.
 pub trait Commit:
     Node<Op = Op, Ret = Ret, Config = Config> + Observe<Durable = Durable, View = View>
 {
@@ -26,7 +26,7 @@ pub fn call(number: u32) -> RequestId {
     RequestId { client: NodeId(9), call: number }
 }
 
-/// Node 0 coordinates; each participant has the accounts k0 to k3 with 10 each.
+/// Creates a cluster with node 0 as coordinator. Each participant has accounts k0 to k3 of 10 each.
 pub fn bank<N: Commit>(participants: u16) -> Cluster<N> {
     with(1, participants, &Config::default())
 }
@@ -56,12 +56,12 @@ pub fn agreed<N: Commit>(
     let mut net = Cluster::new(roles.into_iter().map(|role| Config { role, ..timing.clone() }));
     for machine in &mut net.machines {
         machine.dice = Dice::new(7);
-        machine.done.clear(); // what is counted begins here
+        machine.done.clear(); // do not count startup effects
     }
     net
 }
 
-/// Asks the coordinator.
+/// Sends `op` to the coordinator as call `number`.
 pub fn ask<N: Commit>(net: &mut Cluster<N>, number: u32, op: &Op) {
     net.request(COORDINATOR, call(number), op.clone());
 }
@@ -80,7 +80,7 @@ pub fn heal<N: Commit>(net: &mut Cluster<N>) -> bool {
             net.start(id);
         }
     }
-    // Work that waits can become, one after the other, work that is given up.
+    // Repeat, because queued transactions may time out one after another.
     for _ in 0..12 {
         net.settle();
         for &id in &ids {
@@ -107,24 +107,24 @@ pub fn marks<N: Commit>(net: &Cluster<N>) -> Vec<&'static str> {
     net.machines.iter().flat_map(|machine| machine.done.iter().filter_map(mark)).collect()
 }
 
-/// Forces so far at each node.
+/// Returns the number of forces so far at each node.
 pub fn forces<N: Commit>(net: &Cluster<N>) -> Vec<usize> {
     let is_force = |effect: &&Effect<N>| matches!(effect, Effect::Force(_) | Effect::Snapshot(_));
     net.machines.iter().map(|machine| machine.done.iter().filter(is_force).count()).collect()
 }
 
-/// The kinds of all messages that were sent.
+/// Returns the variant names of all messages sent.
 pub fn sent<N: Commit>(net: &Cluster<N>) -> Vec<String> {
     let sent = net.machines.iter().flat_map(|machine| testing::sent(&machine.done));
     sent.map(|(_, msg)| variant(&msg)).collect()
 }
 
-/// How many messages of these kinds were sent.
+/// Counts the sent messages of these kinds.
 pub fn count<N: Commit>(net: &Cluster<N>, kinds: &[&str]) -> usize {
     sent(net).iter().filter(|kind| kinds.contains(&kind.as_str())).count()
 }
 
-/// Adds 1 to k0 of every participant; the one named vetoes.
+/// Builds an operation that adds 1 to k0 at every participant. Participant `no`, if any, vetoes.
 pub fn free_votes(participants: u16, no: Option<u16>) -> Op {
     let item = |at, key, action| Item { at, key, action };
     let mut items: Vec<_> = (0..participants).map(|at| item(at, key(0), Action::Add(1))).collect();

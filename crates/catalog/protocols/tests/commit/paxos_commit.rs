@@ -13,7 +13,7 @@ type Agreed = Cluster<PaxosCommit>;
 
 const P1: NodeId = NodeId(1);
 const P2: NodeId = NodeId(2);
-/// The acceptors of [`three`] behind two participants.
+/// The first acceptor of [`three`]. Acceptors are numbered after the two participants.
 const A1: NodeId = NodeId(3);
 const A2: NodeId = NodeId(4);
 const A3: NodeId = NodeId(5);
@@ -36,7 +36,7 @@ fn voted() -> Agreed {
     net
 }
 
-/// The 2a of this participant reaches these acceptors, and no other.
+/// Delivers the 2a of participant `from` to `acceptors`, and drops its other messages.
 fn accepted_by(net: &mut Agreed, from: NodeId, acceptors: &[NodeId]) {
     for acceptor in acceptors {
         let wanted = |(sender, to, msg): &(NodeId, NodeId, Msg)| {
@@ -116,7 +116,7 @@ fn what_was_read_comes_with_the_votes() {
     assert_eq!(answers(&net), [(call(0), Answer::Ok(Ret::Committed { values }))]);
 }
 
-/// 3.3 "2b messages of one transaction are bundled", and forced before.
+/// An acceptor bundles a transaction's votes into one force and one 2b.
 #[test]
 fn an_acceptor_waits_for_the_last_vote() {
     let mut net = voted();
@@ -126,7 +126,7 @@ fn an_acceptor_waits_for_the_last_vote() {
     assert_eq!((count(&net, &["Phase2b"]), forces(&net)[A1.index()]), (1, 1));
 }
 
-/// 3.2 "An acceptor takes one value per ballot", and copies are not answered again.
+/// An acceptor accepts one value per ballot, and ignores duplicates.
 #[test]
 fn a_copy_of_2a_is_not_answered() {
     let mut net = voted();
@@ -138,7 +138,7 @@ fn a_copy_of_2a_is_not_answered() {
     assert_eq!((sent(&net).len(), answers(&net).len()), before);
 }
 
-/// 3.5 "Commit iff every instance has a majority of 2b Prepared".
+/// A transaction commits only if every instance has a majority of 2b Prepared.
 #[test]
 fn a_majority_of_acceptors_is_enough_and_a_minority_is_not() {
     let mut net = voted();
@@ -170,7 +170,7 @@ fn those_who_live_commit_what_a_majority_has_accepted() {
     }
 }
 
-/// 3.6 "Instance free → propose Aborted."
+/// If the quorum has accepted no value for an instance, the new leader proposes Aborted.
 #[test]
 fn a_vote_that_no_acceptor_of_the_quorum_knows_is_aborted() {
     let mut net = voted();
@@ -180,17 +180,17 @@ fn a_vote_that_no_acceptor_of_the_quorum_knows_is_aborted() {
     assert_eq!(outcomes(&net), ABORTED);
 }
 
-/// 3.6 "Otherwise → re-propose the value of the highest accepted ballot."
+/// A new leader proposes the value that was accepted in the highest ballot.
 #[test]
 fn of_two_votes_that_of_the_higher_ballot_counts() {
     let mut net = voted();
-    // P2's vote is known to A1 alone; A2 leads without A1, and aborts for A3 and itself.
+    // Only A1 has accepted P2's vote. With A1 down, A2 leads, and A2 and A3 accept Aborted.
     accepted_by(&mut net, P1, &[A1, A2, A3]);
     accepted_by(&mut net, P2, &[A1]);
     lose(&mut net, &[COORDINATOR, A1]);
     inquire(&mut net);
     assert_eq!(outcomes(&net), ABORTED);
-    // Everybody but P1 forgets that; A1 comes back with its Prepared, and A3 is gone.
+    // A2 restarts and forgets the outcome, A1 returns with its old Prepared, and A3 fails.
     net.restart(A2);
     net.start(A1);
     lose(&mut net, &[A3]);
@@ -198,7 +198,7 @@ fn of_two_votes_that_of_the_higher_ballot_counts() {
     assert_eq!(net[A1].view().decisions, [(TX, Outcome::Abort)]);
 }
 
-/// 3.4 "Acceptor promises are forced before 1b."
+/// An acceptor forces its promise before it sends 1b.
 #[test]
 fn a_promise_outlives_a_power_loss() {
     let mut net = voted();
@@ -215,14 +215,14 @@ fn a_promise_outlives_a_power_loss() {
     assert_eq!(count(&net, &["Phase2b"]), 0, "ballot 0 is below the promise");
 }
 
-/// 3.2 "Abort, crash and a duplicate Prepare would else put two values into ballot 0."
+/// Otherwise a crash and a duplicate `Prepare` could put two values into ballot 0.
 #[test]
 fn a_participant_never_votes_twice() {
     for no in [None, Some(0)] {
         let mut net = three();
         ask(&mut net, 0, &free_votes(2, no));
         let copies = net.wire.clone();
-        // It forces its vote, and is gone before it has told anybody.
+        // P1 forces its vote, and crashes before sending it.
         net[P1].crash_after = Some(1);
         assert!(net.pass("Prepare", P1));
         net.start(P1);
@@ -235,7 +235,7 @@ fn a_participant_never_votes_twice() {
     }
 }
 
-/// 3.7 "Leader state is volatile and can be rebuilt from the acceptors."
+/// A leader's state is volatile, and is rebuilt from the acceptors.
 #[test]
 fn a_coordinator_that_has_forgotten_everything_leads_what_it_is_asked_about() {
     let mut net = voted();
@@ -253,7 +253,6 @@ fn a_coordinator_that_has_forgotten_everything_leads_what_it_is_asked_about() {
     assert_eq!(net[P1].durable().applied, [(call(0), 1)], "1.20");
 }
 
-/// 3.6 A leader that is outbid goes above what it has heard of.
 #[test]
 fn an_outbid_leader_takes_a_higher_round() {
     let mut net = voted();
@@ -271,7 +270,7 @@ fn an_outbid_leader_takes_a_higher_round() {
     assert_eq!(outcomes(&net), ABORTED);
 }
 
-/// 3.5 Votes of two ballots are not added up.
+/// A majority must consist of distinct acceptors in the same ballot.
 #[test]
 fn two_b_of_another_ballot_do_not_count() {
     let mut net = voted();

@@ -15,7 +15,7 @@ const P2: NodeId = NodeId(2);
 const P3: NodeId = NodeId(3);
 const TX: TxId = TxId { coordinator: COORDINATOR, incarnation: 1, seq: 0 };
 
-/// Three participants in `w`, and a coordinator that is gone before it heard of it.
+/// Creates three participants in the wait state `w`, with their votes still in flight.
 fn waiting() -> Tpc {
     let mut net: Tpc = bank(3);
     ask(&mut net, 0, &free_votes(3, None));
@@ -56,7 +56,7 @@ fn outcomes(net: &Tpc) -> Vec<Option<Outcome>> {
 const COMMITTED: [Option<Outcome>; 3] = [Some(Outcome::Commit); 3];
 const ABORTED: [Option<Outcome>; 3] = [Some(Outcome::Abort); 3];
 
-/// This survivor asks, hears all answers, and decides as far as it can at once.
+/// Runs the termination protocol at survivor `id`: it collects the states, then acts on them.
 fn terminates(net: &mut Tpc, id: NodeId) {
     fire(net, id, 0);
     net.settle();
@@ -135,8 +135,7 @@ fn rule_2_2_a_conflict_or_no_vote_in_time_aborts() {
 
 #[test]
 fn rule_2_3_w_pc_and_the_decision_are_forced_before_the_reply_that_reveals_them() {
-    // Each handler's first effect is its force: a crash right after it leaves nothing unsaid that
-    // the log does not hold, and a crash before it has revealed nothing.
+    // Each handler forces first, so a crash after its first effect leaves a record and no message.
     for (before, kind, at) in [
         (bank(3), "CanCommit", P1),
         (pre_committed(&[]), "PreCommit", P1),
@@ -186,12 +185,12 @@ fn rule_2_4_any_aborted_means_abort() {
 
 #[test]
 fn rule_2_4_any_pc_means_precommit_to_the_rest_and_then_commit() {
-    // Whether it is the one that asks or another one that has pre-committed.
+    // The pre-committed node is either the survivor that runs termination, or another one.
     for pc in [P1, P2] {
         let mut net = orphaned(pre_committed(&[pc]));
         terminates(&mut net, P1);
         assert_eq!(outcomes(&net), [None; 3], "not before the rest knows");
-        // It goes down right after: who is left can still tell.
+        // If P1 crashes right after sending `PreCommit`, the other survivors still commit.
         let mut alone = orphaned(pre_committed(&[pc]));
         terminates(&mut alone, P1);
         alone.settle();
@@ -246,7 +245,7 @@ fn the_first_survivor_in_the_list_is_elected() {
     assert!(net.pass("AskState", P2));
     assert_eq!(count(&net, &["TellState"]), 1);
     assert_eq!(marks(&net), ["survivor gave way to one before it"]);
-    // What the one that gave way is told now is not for it: it follows.
+    // P2 has yielded to P1, so it ignores the answers to its own query.
     net.settle();
     fire(&mut net, P1, 0);
     net.settle();
@@ -275,7 +274,7 @@ fn rule_2_5_a_recovering_node_may_not_decide_alone() {
     }
     assert_eq!(net[P1].view().in_doubt, [TX]);
     assert_eq!(net[P1].view().locks, [(key(0), TX)], "its locks are taken again");
-    // The others do not see its `pc`, and abort; it asks them, and agrees.
+    // The others do not see P1's pre-commit, and abort. P1 then asks them, and aborts too.
     terminates(&mut net, P2);
     net.wire.retain(|(_, to, _)| *to != P1);
     net.settle();
@@ -320,11 +319,11 @@ fn rule_2_6_without_every_ack_in_time_the_coordinator_commits() {
     assert_eq!(outcomes(&net), [COMMITTED[0], COMMITTED[1], None]);
 }
 
-/// Nobody crashes, but two live nodes are suspected.
+/// No node crashes, but a partition makes each side suspect the other.
 #[test]
 fn it_cannot_be_safe_without_synchrony() {
     let mut net = pre_committed(&[P1]);
-    // A partition: P1 here, P2 and P3 there, and the coordinator reaches nobody.
+    // Partition P1 from P2 and P3, and cut off the coordinator.
     let across = |from: NodeId, to: NodeId| (from == P1) != (to == P1) || to == COORDINATOR;
     net.wire.clear();
     for asks in [P1, P2] {

@@ -107,7 +107,7 @@ fn rule_1_2_decision_goes_out_again_and_again_until_each_one_has_acked() {
         assert!(net.expire(COORDINATOR, "Resend"));
     }
     assert!(net.pass("Decision", P1) && net.pass("Ack", COORDINATOR));
-    // G4: END only after all acks.
+    // END is written only after all acks.
     assert_eq!(net[COORDINATOR].view().unacked, [tx(1, 0)]);
     net.settle();
     assert!(heal(&mut net));
@@ -192,7 +192,7 @@ fn rule_1_8_already_committed_acks_and_applies_nothing() {
 
 #[test]
 fn g5_an_abort_does_not_undo_a_commit() {
-    // A10: the Inquiry is overtaken by Decision(C), Ack and END.
+    // The `Inquiry` is overtaken by the commit decision, the acks and END.
     let mut net: Tpc = bank(2);
     decided(&mut net, 0);
     assert!(net.expire(P1, "Inquire"));
@@ -230,7 +230,7 @@ fn rule_1_10_a_committed_peer_ends_the_doubt_while_the_coordinator_is_down() {
     assert!(net.expire(P1, "Inquire"));
     net.settle();
     assert_eq!(net[P1].durable().committed, [tx(1, 0)]);
-    // 1.11 Its coordinator still tells them again, and learns by their acks that it can end.
+    // The restarted coordinator resends the decision, and writes END once both have acked.
     net.start(COORDINATOR);
     assert_eq!(net[COORDINATOR].view().unacked, [tx(1, 0)]);
     assert!(heal(&mut net));
@@ -268,7 +268,7 @@ fn rule_1_12_in_doubt_after_a_restart_the_locks_are_taken_before_anything_is_ser
 
 #[test]
 fn rule_1_18_a_prepare_that_names_another_incarnation_is_answered_no() {
-    // R2: a late copy of Work takes the lock again after a restart.
+    // A late duplicate of `Work` takes the lock again after the restart.
     let mut net: Tpc = bank(2);
     ask(&mut net, 0, &transfer());
     let copy = net.wire[0].clone();
@@ -346,7 +346,7 @@ fn rule_1_20_the_operation_id_outlives_the_outcome() {
         assert!(durable.forgot(tx(1, 1)) && !durable.forgot(tx(1, 2)));
         net.restart(id);
     }
-    // G7: a Decision for a forgotten transaction is acked. G8, G9: the rest is met with silence.
+    // A commit decision for a forgotten transaction is acked. Other messages about it are ignored.
     let outcome = Outcome::Commit;
     net.wire.push((COORDINATOR, P1, Msg::Decision { tx: tx(1, 0), outcome }));
     net.deliver(0);

@@ -1,5 +1,6 @@
 //! Random walks over deliveries, copies, losses, timers, crashes and power losses, judged at every
-//! step: AC1, AC2, AC3, operations applied once; and at the end AC5, and sums that never change.
+//! step for agreement, validity, stability and at-most-once application. At the end, they are
+//! checked for termination and for constant sums.
 
 use crate::net::{Commit, answers, call, fire, heal, key, marks, with};
 use node::testing::Cluster;
@@ -100,7 +101,7 @@ fn walk<N: Commit>(
     let mut net: Cluster<N> = with(coordinators, PARTICIPANTS, &timing);
     let mut ops: Vec<Op> = Vec::new();
     let mut seen = Seen::default();
-    // Faults are rare or frequent, or of one kind only.
+    // Pick one of four fault mixes. The rates are per mille.
     let (losses, copies, crashes, timers) = match dice.below(4) {
         0 => (0, 30, 10, 20),
         1 => (30, 30, 30, 30),

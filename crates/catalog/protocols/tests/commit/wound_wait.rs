@@ -9,7 +9,7 @@ use protocols::two_phase_commit::TwoPhaseCommit;
 
 type Tpc = Cluster<TwoPhaseCommit>;
 
-/// Two coordinators, so that work of one can overtake the other's.
+/// The first of two coordinators, whose messages can overtake each other.
 const C1: NodeId = NodeId(0);
 const C2: NodeId = NodeId(1);
 const P1: NodeId = NodeId(2);
@@ -19,7 +19,7 @@ fn net() -> Tpc {
     with(2, 2, &Config { locking: Locking::WoundWait, ..Config::default() })
 }
 
-/// Call 0, the older, at C1 and call 1 at C2, both over the same two accounts.
+/// The older transaction, call 0 at C1. [`back`] uses the same two accounts in reverse.
 fn there() -> Op {
     Op::transfer((0, key(0)), (1, key(0)), 3)
 }
@@ -28,7 +28,7 @@ fn back() -> Op {
     Op::transfer((1, key(0)), (0, key(0)), 3)
 }
 
-/// Asks for both, and lets each get its first lock: the older at P1, the younger at P2.
+/// Starts both transactions, and lets each take its first lock: the older at P1, the younger at P2.
 fn crossed<N: Commit>(net: &mut Cluster<N>, kind: &str) {
     net.request(C1, call(0), there());
     assert!(net.pass(kind, P1));
@@ -50,8 +50,7 @@ fn both_commit(net: &Tpc) {
     }
 }
 
-/// 5.21: an older requester wounds a younger holder, whose coordinator aborts it; a younger
-/// requester waits. Nothing but messages is needed: no timer runs out.
+/// The wounded transaction's coordinator aborts and restarts it. No timeout is needed.
 #[test]
 fn the_older_wounds_the_younger_waits_and_both_commit() {
     let mut net = net();
@@ -65,7 +64,7 @@ fn the_older_wounds_the_younger_waits_and_both_commit() {
     }
 }
 
-/// The same schedule where locks are waited for in any order.
+/// Without wound-wait, the same schedule deadlocks.
 #[test]
 fn without_an_age_they_wait_for_each_other_for_ever() {
     let mut net: Cluster<TwoPhaseLocking> = with(2, 2, &Config::default());
@@ -75,7 +74,7 @@ fn without_an_age_they_wait_for_each_other_for_ever() {
     assert_eq!((net[P1].view().locks.len(), net[P2].view().locks.len()), (1, 1));
 }
 
-/// 5.21: a younger requester waits: it wounds nobody, and is not refused.
+/// A younger requester neither wounds the holder nor is refused.
 #[test]
 fn a_younger_requester_only_waits() {
     let mut net = net();
@@ -89,7 +88,7 @@ fn a_younger_requester_only_waits() {
     assert_eq!(count(&net, &["Wound", "Refused"]), 0);
 }
 
-/// 5.22: a prepared participant cannot be wounded; the older one waits.
+/// The older transaction waits for the prepared one instead.
 #[test]
 fn a_prepared_one_is_not_wounded() {
     let mut net = net();
@@ -106,7 +105,7 @@ fn a_prepared_one_is_not_wounded() {
     both_commit(&net);
 }
 
-/// 5.20: all locks are held until the outcome is durable.
+/// All locks are held until the outcome is durable.
 #[test]
 fn who_waits_gets_the_lock_after_the_commit_is_on_record() {
     let mut net = net();
@@ -127,7 +126,7 @@ fn who_waits_gets_the_lock_after_the_commit_is_on_record() {
     assert_eq!(net[P1].view().locks[0].1.coordinator, C2);
 }
 
-/// 5.21: a wound for a transaction that has been aborted is answered, for its news was lost.
+/// If the abort decision was lost, a wound makes the coordinator send it again.
 #[test]
 fn a_wound_finds_an_abort_whose_news_was_lost() {
     let mut net = net();
@@ -141,7 +140,7 @@ fn a_wound_finds_an_abort_whose_news_was_lost() {
     assert!(matches!(answers[..], [(request, Answer::Ok(_)), _] if request == call(0)));
 }
 
-/// 5.21: a late wound for a committed and forgotten transaction aborts nothing.
+/// A late wound for a committed and forgotten transaction aborts nothing.
 #[test]
 fn a_wound_that_finds_nothing_is_not_answered() {
     let mut net = net();
