@@ -21,7 +21,7 @@ fn scenario(name: &str) -> Box<dyn AnyScenario> {
 }
 
 proptest! {
-    // Each case is one for every scenario.
+    // Few inputs, because each one is decoded for every scenario.
     #![proptest_config(ProptestConfig {
         cases: 64,
         failure_persistence: None,

@@ -149,7 +149,7 @@ fn the_bank_holds_where_locks_are_waited_for() {
     holds(&wound_wait());
 }
 
-/// No fault is needed: each waits for what another one holds.
+/// No fault is needed: each transaction waits for a lock that another one holds.
 #[test]
 fn locks_in_any_order_end_in_deadlock() {
     let calm = Narrow { faults: Some(Faults::NONE), ..Narrow::default() };
@@ -205,7 +205,7 @@ fn the_bank_shows_money_made_and_lost() {
     }
 }
 
-/// A transfer between two participants under a mutant and these faults.
+/// Builds a case with one transfer between two participants, under `mutant` and `faults`.
 fn transfer(mutant: &str, faults: Vec<Kind>, places: Vec<Place>) -> Case<Op, Config> {
     let mut case = calm(2, vec![votes(&[Action::Add(-1), Action::Add(1)])]);
     case.mutant = mutant.parse().ok();
@@ -226,7 +226,8 @@ fn verdict(case: &Case<Op, Config>) -> String {
     judge(&two_phase_commit(), case).verdict.to_string()
 }
 
-/// Bug A1 needs one fault: a coordinator crash, or an inquiry before the force.
+/// Sending the decision before its force breaks agreement after one coordinator crash, but never
+/// without a fault.
 #[test]
 fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     let crash = Kind::Restart { node: COORDINATOR };
@@ -239,12 +240,12 @@ fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     assert!(!found.contains(&"commit / AC1 agreement".to_owned()), "{found:?}");
 }
 
-/// Bug A2 needs two faults: a participant crash and a timeout. A delay does not count.
+/// Sending Yes before its force breaks agreement only with both a participant crash and a timeout.
 #[test]
 fn a2_yes_sent_before_it_is_forced_needs_a_crash_and_a_timeout() {
     let mutant = "send_before_force(Prepared)";
     let crash = (Kind::Restart { node: NodeId(1) }, after(1, "Send(Vote)"));
-    // The second message of p2 to its coordinator is its vote: p2 asks p1 before it arrives.
+    // Delay p2's vote, its second message to the coordinator, so that p2 times out and asks p1.
     let (from, to) = (NodeId(2), COORDINATOR);
     let address = Address { from, to, origin: Origin::Call(0), nth: 2 };
     let delay = (Kind::Delay { by: Duration::from_millis(100) }, Place::Message(address));
@@ -258,14 +259,14 @@ fn a2_yes_sent_before_it_is_forced_needs_a_crash_and_a_timeout() {
     );
     assert_eq!(verdict(&case("", &[&crash, &delay])), "HOLDS");
     assert_eq!(verdict(&case(mutant, &[&delay])), "HOLDS");
-    // Without the timeout the promise is gone as well, but nobody has aborted.
+    // Without the timeout, p1 still loses its prepared state, but no node aborts.
     assert_eq!(
         verdict(&case(mutant, &[&crash])),
         "VIOLATED   AC2 validity: t0.1.0 committed at coordinator, not prepared at p1"
     );
 }
 
-/// A protocol that keeps every promise but one: it never commits anything.
+/// A protocol that is trivially safe, because it fails every request.
 struct Timid;
 
 impl Node for Timid {

@@ -11,7 +11,7 @@ const AGENT: NodeId = NodeId(1);
 const LOOK: Op = Op::Look { patient: Patient(0) };
 const ADD: Op = Op::Add { patient: Patient(0), dose: 5 };
 
-/// An origin and an agent; a message takes 1 ms, and the calls come 100 ms apart.
+/// Builds a case with an origin and an agent. Messages take 1 ms, and calls are 100 ms apart.
 fn calm(ops: &[Op]) -> Case<Op, Config> {
     let nodes = [Role::Origin, Role::Agent].map(|role| Config {
         role,

@@ -1,9 +1,8 @@
 //! Negative controls: planted bugs that do no harm, and must stay green.
 //!
-//! A message that is handled twice is the `duplicate` fault whose copy arrives at once, which every
-//! schedule may contain. A protocol that survives duplicates survives it: votes, acknowledgements
-//! and answers are kept by sender or by round, a store takes each numbered write once, a grant is
-//! found again by its request.
+//! Handling a message twice is equivalent to a `duplicate` fault whose copy arrives immediately.
+//! The protocols tolerate that: votes, acks and responses are keyed by sender or round, stores
+//! apply each numbered write once, and grants are looked up by request id.
 
 use explorer::{AnyScenario, Budget, Narrow, Progress};
 use node::MutationKind;

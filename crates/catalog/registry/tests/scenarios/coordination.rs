@@ -9,8 +9,8 @@ use protocols::replicated;
 use scenarios::coordination::{coordination, plain_nodes, without_sync};
 use world::case::Case;
 
-/// Three servers, a store and a worker, a message takes 1 ms; the calls come 300 ms apart, the
-/// first one when there is a leader.
+/// Builds a case with three servers, a store and a worker. Messages take 1 ms. Calls are 300 ms
+/// apart, starting after a leader is elected.
 fn case(ops: &[Op]) -> Case<Op, Config> {
     let ensemble = replicated::Config {
         members: (0..3).map(NodeId).collect(),
@@ -75,7 +75,7 @@ fn a_decision_that_is_read_without_a_sync_is_missed() {
     assert_eq!(found, ["linearizable / not linearizable"]);
 }
 
-/// A worker dies with the lock, and all others wait behind its node.
+/// A worker dies while holding the lock, and its non-ephemeral znode blocks all others.
 #[test]
 fn a_plain_node_is_held_for_ever() {
     let found = signatures(&campaign(&plain_nodes(), 100, Narrow::default()));

@@ -13,8 +13,8 @@ const READ: Op = Op::Read { key: KEY };
 const WRITE: Op = Op::Write { key: KEY, value: 7 };
 const EDIT: Op = Op::Edit { key: KEY, value: 8 };
 
-/// Two replicas that turn to each other every 100 ms, and end after as many rounds; a message takes
-/// 1 ms, and the calls go to the first replica at these times.
+/// Builds a case with two replicas that sync every 100 ms, for `rounds` rounds. Messages take 1 ms,
+/// and the calls go to the first replica at the given times.
 fn calm(ops: &[(Duration, Op)], rounds: u32) -> Case<Op, Config> {
     let calls = (0..).zip(ops).map(|(id, (at, op))| Call {
         id,

@@ -41,7 +41,7 @@ fn in_a_share_of_cases_only_a_core_heals() {
     assert!((50..250).contains(&share), "{share} of 1000 cases");
 }
 
-/// A server that is cut off with some of the clients may be asked for what it no longer knows.
+/// A server that is partitioned together with some clients can be asked to serve stale data.
 #[test]
 fn a_cut_divides_the_clients_in_half_of_the_cases() {
     let (mut with, mut cuts) = (0, 0);

@@ -14,8 +14,8 @@ const LOCK: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
 const HOLDERS: [NodeId; 2] = [NodeId(2), NodeId(3)];
 
-/// A lock server, a store and two holders; a lease lasts 100 ms, every message takes 1 ms, and
-/// client i asks holder i at the given time.
+/// Builds a case with a lock server, a store and two holders. Leases last 100 ms, messages take 1
+/// ms, and client i calls holder i at `at[i]`.
 fn case(at: &[Duration], faults: Vec<Fault>) -> Case<Op, Config> {
     let calls = (0..).zip(at).map(|(client, at)| Call {
         id: client.into(),
@@ -37,7 +37,7 @@ fn case(at: &[Duration], faults: Vec<Fault>) -> Case<Op, Config> {
     }
 }
 
-/// Stops holder 1 for so long, when it is about to send its write.
+/// Returns a fault that pauses the first holder just before it sends its write.
 fn pause_before_the_write(lasts: Duration) -> Fault {
     let effect = EffectPattern { kind: Some(EffectKind::Send), variant: Some("Write".into()) };
     let [node, _] = HOLDERS;
@@ -49,7 +49,7 @@ fn marked(outcome: &Outcome, mark: &str) -> bool {
     outcome.marks.iter().any(|(known, _)| *known == mark)
 }
 
-/// Acquire is 2 messages and 1 force; release is 1 message, and lazy.
+/// Acquiring takes 2 messages and 1 force. Releasing takes 1 message and an unforced write.
 #[test]
 fn what_a_calm_increment_costs() {
     let (outcome, record) = run(&lease_lock(), &case(&[ms(0)], Vec::new()));
@@ -71,7 +71,7 @@ fn what_a_calm_increment_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// 5.7: the hold of a paused holder ends at its bound, not when it next runs.
+/// A paused holder's hold ends when its lease expires, not when it resumes.
 #[test]
 fn a_pause_longer_than_the_lease_is_no_violation() {
     let case = case(&[ms(0), ms(50)], vec![pause_before_the_write(ms(400))]);
@@ -106,8 +106,8 @@ fn a_small_campaign_holds() {
     holds(&lease_lock());
 }
 
-/// The Redis lock's own bug: the release of one that had finished in time is late, ends the hold of
-/// the next one, and lets a third in. The same late release is harmless where owners are compared.
+/// The Redis lock does not check the owner on release. A delayed release therefore deletes the next
+/// holder's key, and lets a third holder in. With an owner check, the same delay is harmless.
 #[test]
 fn a_late_release_deletes_the_next_holders_key() {
     let [first, _] = HOLDERS;

@@ -10,8 +10,8 @@ use world::{Address, Call, Case, Clients, Fault, Kind, Origin, Place};
 const DEVICES: [NodeId; 2] = [NodeId(2), NodeId(3)];
 const U: Account = Account(0);
 
-/// A session server, a resource and two devices; every message takes 1 ms, and client i asks device
-/// i at the given time. A session of the exhibit lasts 100 ms.
+/// Builds a case with a session server, a resource and two devices. Messages take 1 ms, and client
+/// i calls device i at the given time. The naive protocol's sessions last 100 ms.
 fn case(calls: &[(u16, Duration, Op)]) -> Case<Op, Config> {
     let call = |(id, &(client, at, op)): (u32, &(u16, Duration, Op))| Call {
         id,
@@ -65,7 +65,8 @@ fn a_logout_costs_2_messages_and_1_force() {
     last_costs(&[(0, Op::Logout(U))], &[]);
 }
 
-/// Device 1 acts in its session, and its act takes so long; device 2 logs in and acts meanwhile.
+/// Builds a case in which the first device's action is delayed by `by`, while the second device
+/// logs in and acts.
 fn late_act(by: Duration) -> Case<Op, Config> {
     let mut case = case(&[
         (0, ms(0), Op::Login(U)),

@@ -15,7 +15,7 @@ macro_rules! small_campaigns {
     };
 }
 
-// One test program: each would link every engine and protocol again.
+// One test binary, so that the engines and protocols are linked only once.
 mod bytes;
 mod commit;
 mod conditional_requests;
@@ -54,7 +54,7 @@ fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// A case in which nothing goes wrong: one client, and every message takes 1 ms.
+/// Builds a fault-free case with one client, in which every message takes 1 ms.
 fn calm_case<Op, Config>(
     scenario: &str,
     nodes: Vec<Config>,
@@ -192,7 +192,7 @@ fn signatures(report: &Report) -> Vec<String> {
 #[track_caller]
 fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize, usize)) {
     let mut report = campaign(exhibit, within / 20, Narrow::default());
-    // Most are among the first cases, and the rest only costs time.
+    // Most bugs show in the first few cases, so run the full campaign only if one is missing.
     if !errors.iter().all(|error| signatures(&report).iter().any(|found| found == error)) {
         report = campaign(exhibit, within, Narrow::default());
     }

@@ -3,7 +3,7 @@
 use crate::campaign;
 use explorer::Narrow;
 
-/// A scenario, and the metrics of what is pending in it.
+/// Each scenario, with the metrics that it must report for pending work.
 const WATCHED: [(&str, &[&str]); 16] = [
     ("two_phase_commit", &["in_doubt"]),
     ("presumed_commit", &["in_doubt"]),

@@ -49,7 +49,7 @@ fn paid<S: Scenario>(
     assert_eq!(effects(&record.events), expected);
 }
 
-/// A call and its answer, with what each writes first.
+/// Returns the effects of one call and its response, after the orchestrator's force of `before`.
 fn call(
     to: NodeId,
     before: &'static str,
@@ -67,8 +67,8 @@ fn call(
 const DO: [&str; 3] = ["Do", "Did", "Did"];
 const COMPENSATE: [&str; 3] = ["Compensate", "Undid", "Compensated"];
 
-/// `Started` before the first call, `Done` before each next one; a step is 2
-/// messages and 1 force at its service. In all 8 messages and 9 forces.
+/// The orchestrator forces `Started`, then `Done` after each of the four steps. Each step also
+/// takes 2 messages and 1 force at its service.
 #[test]
 fn a_completed_order_costs_8_messages_and_9_forces() {
     let end = vec![(ORCHESTRATOR, Happening::Force, "Done")];
@@ -82,7 +82,7 @@ fn a_completed_order_costs_8_messages_and_9_forces() {
     costs(&calm(2, 2), &paid.concat());
 }
 
-/// 6 messages and 6 forces; that it has ended is not forced.
+/// The final `Ended` record is not forced.
 #[test]
 fn a_refused_charge_costs_6_messages_and_6_forces() {
     let end = vec![(ORCHESTRATOR, Happening::Persist, "Ended")];
@@ -95,7 +95,6 @@ fn a_refused_charge_costs_6_messages_and_6_forces() {
     costs(&calm(2, 1), &paid.concat());
 }
 
-/// 2 messages and 3 forces.
 #[test]
 fn an_order_that_is_sold_out_costs_2_messages_and_3_forces() {
     let end = vec![(ORCHESTRATOR, Happening::Force, "Aborted")];
@@ -104,7 +103,7 @@ fn an_order_that_is_sold_out_costs_2_messages_and_3_forces() {
 
 const WORKER: NodeId = NodeId(4);
 
-/// The same with a lock server in the orchestrator's place, and two workers.
+/// Like [`calm`], but with a lock server instead of the orchestrator, and two workers.
 fn calm_under_a_lock(stock: u32, coins: u32) -> Case<Op, Config> {
     let mut case = calm(stock, coins);
     let locks = Locks {
@@ -122,7 +121,7 @@ fn calm_under_a_lock(stock: u32, coins: u32) -> Case<Op, Config> {
     case
 }
 
-/// A worker's call and its answer, with what is forced between them.
+/// Returns the effects of a worker's call: the request, the force at node `at`, and the response.
 fn under_a_lock(at: NodeId, names: [&'static str; 3]) -> Vec<(NodeId, Happening, &'static str)> {
     let [call, record, answer] = names;
     vec![
@@ -138,7 +137,8 @@ fn release() -> Vec<(NodeId, Happening, &'static str)> {
     vec![(WORKER, Happening::Send, "Lock"), (ORCHESTRATOR, Happening::Persist, "Lock")]
 }
 
-/// Acquire, read, three writes and three steps: 17 messages and 8 forces; the release is lazy.
+/// The acquire, the read, three writes and three steps take 2 messages and 1 force each. The
+/// release takes 1 message and is not forced.
 #[test]
 fn an_order_under_a_lock_costs_17_messages_and_8_forces() {
     let expected = [
@@ -155,7 +155,6 @@ fn an_order_under_a_lock_costs_17_messages_and_8_forces() {
     paid(&locked(), &calm_under_a_lock(2, 2), &expected.concat());
 }
 
-/// 15 messages and 7 forces.
 #[test]
 fn a_refused_charge_under_a_lock_costs_15_messages_and_7_forces() {
     let expected = [
@@ -189,8 +188,8 @@ fn done(refuses: Option<NodeId>) -> Vec<(NodeId, Happening, &'static str)> {
     done
 }
 
-/// 12 messages, 2 forces at the coordinator and 2 at each branch; that it has ended is not forced.
-/// A refusal is one force less.
+/// An order takes 12 messages, 2 forces at the coordinator and 2 at each branch. `Ended` is not
+/// forced, and a refusal saves one force.
 #[test]
 fn what_an_order_by_try_confirm_cancel_costs() {
     for (stock, refuses) in [(2, None), (1, Some(STOCK))] {
@@ -221,20 +220,19 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
     }
 }
 
-/// The naive saga's bugs are found and shrunk.
 #[test]
 fn undo_in_memory_is_found_and_made_small() {
     let errors = ["conservation / leaked reservation", "conservation / reserved twice"];
     breaks(&undo_in_memory(), 1_000, &errors, (4, 3));
 }
 
-/// A duplicate call runs twice, and an overtaken one runs too late.
+/// Without deduplication, a duplicate call runs twice, and a delayed one runs too late.
 #[test]
 fn calls_without_rows_are_found_and_made_small() {
     breaks(&without_rows(), 100, &["conservation / more than reserved"], (2, 0));
 }
 
-/// A lease runs out in the middle of an order, and all is done again; or nobody ends it.
+/// If the lease expires in the middle of an order, its steps run again or it is never finished.
 #[test]
 fn a_lock_alone_is_found_and_made_small() {
     let errors = ["conservation / reserved twice", "conservation / leaked reservation"];

@@ -28,13 +28,13 @@ fn calm(ops: &[Op]) -> Case<Op, Config> {
 #[track_caller]
 fn calm_costs(ops: &[Op], expected: &[(&str, usize)]) {
     let (_, record) = run_ok(&orders_2pc(), &calm(ops));
-    // The first boot writes what there is at first.
+    // Skip time 0, when the nodes write their initial state.
     let servers = record.events.iter().filter(|event| event.node < NodeId(4) && event.at > 0);
     assert_eq!(paid(servers), costs(expected));
 }
 
-/// With three participants, and the execution round: 4N messages from Prepare on, 1 force at
-/// the coordinator and 2 at each participant.
+/// Three participants take 6 messages for the execution round and 12 from `Prepare` on. The
+/// coordinator forces once, and each participant twice.
 #[test]
 fn an_order_costs_18_messages_and_7_forces() {
     let expected = [
@@ -52,7 +52,7 @@ fn an_order_costs_18_messages_and_7_forces() {
     calm_costs(&[place(0)], &expected);
 }
 
-/// A cancellation involves only the order participant, and a report writes nothing.
+/// A report is read-only, so it needs no second phase.
 #[test]
 fn a_report_costs_12_messages_and_no_force() {
     let expected = [("send Done", 3), ("send Prepare", 3), ("send Vote", 3), ("send Work", 3)];
@@ -65,7 +65,7 @@ fn a_small_campaign_holds() {
     holds_with_few(&orders_2pc());
 }
 
-/// Placed twice, or called off: an order that has ended refuses both.
+/// A finished order can be neither placed again nor cancelled.
 #[test]
 fn an_order_ends_once() {
     let ops = [place(0), cancel(0), place(0), cancel(1), place(1), report()];
@@ -87,7 +87,7 @@ fn a_part_of_an_order_is_found() {
     assert!(found.iter().any(|found| found == "orders / partial order"), "{found:?}");
 }
 
-/// No fault is needed: an order is sold out, and what the others have set aside stays so.
+/// No fault is needed: when an item is sold out, the other participants keep their reservations.
 #[test]
 fn who_is_not_told_of_a_refusal_waits_for_ever() {
     breaks(&forgetful(), 100, &["progress / in doubt"], (2, 0));

@@ -35,7 +35,7 @@ fn calm(actions: &[Action], acceptors: u16) -> Case<Op, Config> {
     )
 }
 
-/// Messages, and the forces of each node.
+/// Returns the number of messages, and the number of forces at each node.
 fn cost(actions: &[Action], acceptors: u16) -> (usize, Vec<usize>) {
     let case = calm(actions, acceptors);
     let (outcome, record) = run_ok(&paxos_commit(), &case);
@@ -101,7 +101,7 @@ fn the_bank_holds_over_it() {
     holds(&bank::agreed());
 }
 
-/// The coordinator and any other node fail permanently, before any of their first effects. The
+/// The coordinator and one other node fail permanently, before any of their first ten effects. The
 /// survivors still finish, unlike in two-phase commit.
 #[test]
 fn nobody_waits_for_the_coordinator_and_another_one_wherever_they_are_lost() {

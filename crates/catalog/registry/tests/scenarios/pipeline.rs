@@ -6,8 +6,8 @@ use protocols::pipeline::{Config, Offsets, Op, Role};
 use scenarios::pipeline::{offsets_apart, transactional, unfenced};
 use world::Call;
 
-/// Two records, an output and the offset, make a transaction over two partitions. It takes 12
-/// messages and 6 forces; to begin takes the worker 4 messages and 1 force.
+/// The transaction writes an output and the offset, to two partitions, in 12 messages and 6 forces.
+/// Starting the worker takes 4 messages and 1 force.
 #[test]
 fn what_a_calm_transaction_costs() {
     let nodes = [Role::Coordinator, Role::Broker, Role::Worker { partition: 0 }];
@@ -28,7 +28,7 @@ fn what_a_calm_transaction_costs() {
     let (outcome, record) = run_ok(&transactional(), &case);
     assert_eq!(outcome.operations, (1, 1));
     let mut all = paid(record.events.iter());
-    // It looks for inputs as long as it lives.
+    // Ignore fetches, because the worker polls for input throughout the run.
     all.retain(|what, _| !what.starts_with("send Fetch") || what.ends_with("Offset"));
     let expected = [
         ("send InitProducerId", 1),
@@ -51,13 +51,13 @@ fn what_a_calm_transaction_costs() {
 
 small_campaigns!(transactional());
 
-/// Two workers have the same inputs, and both write.
+/// Two workers consume the same inputs, and both write outputs.
 #[test]
 fn a_zombie_that_nobody_fences_writes_again() {
     breaks(&unfenced(), 1_000, &["delivery / duplicate"], (2, 2));
 }
 
-/// The outputs are committed, and the next worker does not know.
+/// The outputs are committed without their offset, so the next worker processes the inputs again.
 #[test]
 fn offsets_behind_the_transaction_double_outputs() {
     breaks(&offsets_apart(), 1_000, &["delivery / duplicate"], (2, 2));

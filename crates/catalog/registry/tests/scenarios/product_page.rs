@@ -13,7 +13,8 @@ const PAGE: Page = Page(0);
 const READ: Op = Op::Read { page: PAGE };
 const WRITE: Op = Op::Write { page: PAGE, price: 7 };
 
-/// A database, a cache and a front; a message takes 1 ms, and the calls come 100 ms apart.
+/// Builds a case with a database, a cache and a front end. Messages take 1 ms, and calls are 100 ms
+/// apart.
 fn calm(ops: &[Op]) -> Case<Op, Config> {
     let nodes = [Role::Database, Role::Cache, Role::Front].map(|role| Config {
         role,

@@ -12,7 +12,7 @@ use world::case::Case;
 
 const FRONT: NodeId = NodeId(2);
 
-/// One client, one front, one worker, and no trouble: the calls come one second after the other.
+/// Builds a fault-free case with one client, front end and worker. Calls are one second apart.
 fn calm(waits: &[bool]) -> Case<Op, Config> {
     let config = Config {
         role: Role::Broker,
@@ -38,15 +38,15 @@ fn calm(waits: &[bool]) -> Case<Op, Config> {
     )
 }
 
-/// What nodes sent and wrote because of a call. The `Take` that comes with an `Ack` is for the next
-/// message, and stands for the one that waited for this message.
+/// Counts the sends and log writes caused by `call`. The `Take` sent with the `Ack` requests the
+/// next message, and is counted in place of the one that requested this message.
 fn paid(waits: &[bool], call: u32) -> Map<String, usize> {
     let (_, record) = run_ok(&queue(), &calm(waits));
     cost_of(record.events.iter().filter(|event| event.origin == Some(Origin::Call(call))))
 }
 
-/// Publish 2 messages and 1 force; consume 3 messages and a transaction, which is
-/// 1 force, and 2 messages because the store is a node of its own.
+/// The cost of publishing: 2 messages and 1 force. Consuming takes 3 messages, and the transaction
+/// 1 force and 2 messages, because the store is a separate node.
 const PUBLISH: [(&str, usize); 3] =
     [("send Publish", 1), ("force Published", 1), ("send Published", 1)];
 const CONSUME: [(&str, usize); 4] =

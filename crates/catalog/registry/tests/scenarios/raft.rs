@@ -14,7 +14,7 @@ use world::{Fault, Happening, Kind, Origin, Place, TraceEvent};
 
 const SERVERS: usize = 3;
 
-/// Three servers and one client that asks the first of them, a second after the other.
+/// Builds a case with three servers and a client that calls the first one once per second.
 fn calm(commands: &[RegisterCommand]) -> Case<Op<RegisterCommand>, Config> {
     let config = Config {
         members: (0..SERVERS as u16).map(NodeId).collect(),
@@ -28,7 +28,8 @@ fn calm(commands: &[RegisterCommand]) -> Case<Op<RegisterCommand>, Config> {
     jittery_case("raft_register", vec![config; SERVERS], calls, Duration::from_secs(6))
 }
 
-/// A command: 2(N − 1) messages, one force at each server. A query: the same messages, no force.
+/// A command takes 2(N − 1) messages and one force per server. A query takes the same messages and
+/// no force.
 #[test]
 fn what_a_calm_command_and_a_calm_query_cost() {
     let commands = [RegisterCommand::Write { key: 0, value: 5 }, RegisterCommand::Read { key: 0 }];
@@ -41,7 +42,7 @@ fn what_a_calm_command_and_a_calm_query_cost() {
     assert_eq!(paid(of(1)), costs(&messages));
 }
 
-/// An election: 6(N − 1) messages with the no-op's, two forces at each server.
+/// An election takes 6(N − 1) messages, including those for the no-op, and two forces per server.
 #[test]
 fn what_a_calm_election_costs() {
     let (_, record) = run_ok(&raft_register(), &calm(&[]));
@@ -61,8 +62,8 @@ fn what_a_calm_election_costs() {
     assert_eq!(paid(record.events.iter().filter(|e| e.at < elected)), costs(&expected));
 }
 
-/// 4.7: a leader that is cut off together with a client serves it no read, while the others have
-/// another leader and write.
+/// The leader is partitioned together with a client, while the majority elects a new leader and
+/// commits a write. The old leader must not serve that client a stale read.
 #[test]
 fn a_leader_of_a_minority_serves_no_read() {
     let read = RegisterCommand::Read { key: 0 };

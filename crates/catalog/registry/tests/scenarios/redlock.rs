@@ -10,8 +10,8 @@ use world::{
     Address, Call, Case, Clients, Edge, EffectPattern, Fault, FaultKind, Kind, Origin, Place,
 };
 
-/// So many lock servers, a store and two holders; a key lasts 200 ms, work takes 50 ms, every
-/// message takes 1 ms, and client i asks holder i at the given time.
+/// Builds a case with `servers` lock servers, a store and two holders. Keys last 200 ms, work takes
+/// 50 ms, messages take 1 ms, and client i calls holder i at `at[i]`.
 fn case(servers: u16, at: &[Duration]) -> Case<Op, Config> {
     let calls = (0..).zip(at).map(|(client, at)| Call {
         id: client.into(),
@@ -46,7 +46,7 @@ fn case(servers: u16, at: &[Duration]) -> Case<Op, Config> {
     }
 }
 
-/// Acquire is 2N messages, and no lock server writes anything.
+/// Acquiring takes 2N messages, and no lock server writes to disk.
 #[test]
 fn what_a_calm_increment_costs() {
     for servers in [3u16, 5] {
@@ -64,7 +64,8 @@ fn what_a_calm_increment_costs() {
     }
 }
 
-/// An extension is 2N messages more; half of what is left of 172 ms passes twice in 150 ms of work.
+/// An extension adds 2N messages. It is due halfway through the 172 ms hold, so 150 ms of work
+/// needs one.
 #[test]
 fn what_an_extension_costs() {
     let mut case = case(3, &[ms(0)]);
@@ -76,7 +77,7 @@ fn what_an_extension_costs() {
     assert!(outcome.marks.iter().any(|(mark, _)| *mark == "an extension moved the bound"));
 }
 
-/// Stops holder 1 for longer than a TTL, when it is about to send its write.
+/// Builds a case that pauses the first holder for longer than the TTL, just before its write.
 fn paused() -> Case<Op, Config> {
     let mut case = case(3, &[ms(0), ms(60)]);
     let effect = EffectPattern { kind: Some(EffectKind::Send), variant: Some("Write".into()) };
@@ -86,7 +87,7 @@ fn paused() -> Case<Op, Config> {
     case
 }
 
-/// The third way: no lock keeps a paused holder from writing late, and no fence stops the write.
+/// No lock can stop a paused holder from writing late, and Redlock has no fencing token.
 #[test]
 fn a_pause_is_no_second_hold_and_costs_an_update() {
     let mut case = paused();
@@ -95,7 +96,7 @@ fn a_pause_is_no_second_hold_and_costs_an_update() {
     assert_eq!(signature(&run(&unfenced(), &case).0).as_deref(), Some("lock / lost update"));
 }
 
-/// Holder 1 has the key on servers 1 and 2, for its message to server 3 is lost.
+/// Builds a case in which the first holder locks only two of three servers, as one `Set` is lost.
 fn on_a_bare_majority() -> Case<Op, Config> {
     let mut case = case(3, &[ms(0), ms(20)]);
     let set = Address { from: NodeId(4), to: NodeId(2), origin: Origin::Call(0), nth: 1 };
@@ -103,7 +104,7 @@ fn on_a_bare_majority() -> Case<Op, Config> {
     case
 }
 
-/// The first way: the wall clock of one server of the majority jumps past its key's end.
+/// The wall clock of one server in the majority jumps past its key's expiry.
 #[test]
 fn a_clock_that_jumps_lets_a_second_holder_in() {
     let mut case = on_a_bare_majority();
@@ -145,7 +146,7 @@ fn an_offset_and_a_drift_are_harmless() {
     assert!(!redlock().valid(&case), "more than holders are told");
 }
 
-/// The second way: a server of the majority forgets its key, and answers at once.
+/// A server in the majority loses its key in a restart, and serves requests again immediately.
 #[test]
 fn a_restart_that_is_not_delayed_lets_a_second_holder_in() {
     let mut case = on_a_bare_majority();

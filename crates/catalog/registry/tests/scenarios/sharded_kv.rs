@@ -7,7 +7,8 @@ use scenarios::sharded_kv::{sharded, without_epochs};
 use world::Origin;
 use world::case::Case;
 
-/// An authority, two servers and a router, a message takes 1 ms; the calls come 100 ms apart.
+/// Builds a case with an authority, two servers and a router. Messages take 1 ms, and calls are 100
+/// ms apart.
 fn case(ops: &[Op]) -> Case<Op, Config> {
     let nodes = [Role::Authority, Role::Server, Role::Server, Role::Router].map(|role| Config {
         role,
@@ -18,8 +19,8 @@ fn case(ops: &[Op]) -> Case<Op, Config> {
     calm_case("sharded_kv", nodes.to_vec(), calls(NodeId(3), ms(0), ms(100), ops))
 }
 
-/// A read takes 2 messages, a write 2 and 1 force, a move 6 and 3; by a map that is one move old it
-/// is 2 messages more.
+/// A read takes 2 messages, a write 2 and 1 force, and a move 6 and 3 forces. Routing with a map
+/// that is one move out of date adds 2 messages.
 #[test]
 fn what_calm_operations_cost() {
     let (read, write) = (Op::Read { key: 0 }, |value| Op::Write { key: 0, value });
@@ -50,7 +51,7 @@ fn what_calm_operations_cost() {
 
 small_campaigns!(sharded());
 
-/// A copy of the data that comes late makes a second owner.
+/// Without epochs, a late duplicate of a handover creates a second owner.
 #[test]
 fn moves_that_nobody_counts_make_two_owners() {
     breaks(&without_epochs(), 1_000, &["ownership / two owners"], (4, 3));

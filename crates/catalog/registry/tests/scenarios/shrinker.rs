@@ -77,7 +77,7 @@ fn a_run_without_an_end_is_made_smaller_by_parts_of_runs() {
     let shrunk = shrink(&Restless, case, LIVELOCK);
     let left: Vec<u8> = shrunk.case.calls.iter().map(|call| call.op).collect();
     assert_eq!((left, shrunk.after), (vec![TOO_MUCH], (1, 0)));
-    // The result alone is run to the limit.
+    // Only the final result runs to the full step limit.
     let parts = STEP_LIMIT / 16 * shrunk.runs;
     assert!(shrunk.runs > 3 && shrunk.steps <= STEP_LIMIT + parts, "{} steps", shrunk.steps);
 }

@@ -11,7 +11,7 @@ use world::{Address, Origin, Place, Scene, World};
 
 type Register = Trial<QuorumRegister, QuorumRegisters>;
 
-/// How every call ended, by its id. What it read may well depend on what was left out.
+/// Returns each call's outcome by id. Values are ignored, as they may depend on the removed call.
 fn outcomes<S: Scenario>(case: &CaseFor<S>) -> Map<u32, &'static str> {
     let mut world = World::<S::Node>::new(case);
     world.run();
@@ -29,7 +29,7 @@ fn outcomes<S: Scenario>(case: &CaseFor<S>) -> Map<u32, &'static str> {
         .collect()
 }
 
-/// The case without one call, and without what struck it.
+/// Returns the case without the call at `index` and the faults placed on it.
 fn without<S: Scenario>(case: &CaseFor<S>, index: usize) -> CaseFor<S> {
     let mut case = case.clone();
     let gone = case.calls.remove(index).id;
@@ -42,7 +42,8 @@ fn without<S: Scenario>(case: &CaseFor<S>, index: usize) -> CaseFor<S> {
     case
 }
 
-/// Per mille of the other operations that end as before when one is left out, over many cases.
+/// Removes one call from each case, and returns the share of other outcomes that stay the same, per
+/// mille.
 fn unchanged<S: Scenario>(scenario: &S, cases: u64, prepare: impl Fn(&mut CaseFor<S>)) -> u64 {
     let (mut same, mut all) = (0, 0);
     for index in 0..cases {

@@ -9,7 +9,7 @@ use world::{Case, Happening};
 const STORE: NodeId = NodeId(0);
 const WORKER: NodeId = NodeId(1);
 
-/// A store and two workers, a message takes 1 ms; the calls come 100 ms apart.
+/// Builds a case with a store and two workers. Messages take 1 ms, and calls are 100 ms apart.
 fn case(scenario: &str, ops: &[Op]) -> Case<Op, Config> {
     let roles = [Role::Store, Role::Worker, Role::Worker];
     let nodes = roles.map(|role| Config {
@@ -23,7 +23,7 @@ fn case(scenario: &str, ops: &[Op]) -> Case<Op, Config> {
     calm_case(scenario, nodes.to_vec(), calls(WORKER, ms(0), ms(100), ops))
 }
 
-/// Without conflict: 4 messages, 1 force.
+/// Without a conflict, a sale takes 4 messages and 1 force.
 #[test]
 fn what_a_calm_sale_costs() {
     let (_, record) = run_ok(&optimistic(), &case("optimistic", &[Op::Sell { item: Item(0) }]));
@@ -37,7 +37,7 @@ fn what_a_calm_sale_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// A look: 2 messages.
+/// A read takes 2 messages.
 #[test]
 fn what_a_calm_look_costs() {
     let (_, record) = run_ok(&optimistic(), &case("optimistic", &[Op::Look { item: Item(0) }]));
@@ -45,7 +45,7 @@ fn what_a_calm_look_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// Open, read and execute with their answers, and close: 7 messages, 1 force.
+/// Open, read and execute are round trips, and close is one message: 7 messages and 1 force.
 #[test]
 fn what_a_calm_sale_under_watch_costs() {
     let (_, record) = run_ok(&watch(), &case("watch", &[Op::Sell { item: Item(0) }]));
@@ -62,7 +62,7 @@ fn what_a_calm_sale_under_watch_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// Open, lock, update and commit with their answers, and close: 9 messages, 1 force.
+/// Open, lock, update and commit are round trips, and close is one message: 9 messages and 1 force.
 #[test]
 fn what_a_calm_sale_under_a_row_lock_costs() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Sell { item: Item(0) }]));
@@ -81,7 +81,7 @@ fn what_a_calm_sale_under_a_row_lock_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// A look takes no lock: 5 messages.
+/// A plain read does not lock the row, and takes 5 messages.
 #[test]
 fn what_a_calm_look_past_a_row_lock_costs() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Look { item: Item(0) }]));

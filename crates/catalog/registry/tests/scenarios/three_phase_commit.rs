@@ -32,7 +32,7 @@ fn calm(actions: &[Action]) -> Case<Op, Config> {
     )
 }
 
-/// Messages, forces of the coordinator, and forces of each participant.
+/// Returns the number of messages, of forces at the coordinator, and of forces at each participant.
 fn cost(actions: &[Action]) -> (usize, usize, Vec<usize>) {
     let case = calm(actions);
     assert!(is_synchronous(&case));
@@ -75,7 +75,7 @@ fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<Stri
         (Place::Effect { edge: Edge::Before, node, effect, origin: None, nth }, kind(node))
     };
     let (mut ends, mut marks) = (Map::new(), Set::new());
-    // The coordinator has about 20 effects, and a participant that asks and decides a few more.
+    // The coordinator has about 20 effects, and a participant that runs termination has a few more.
     let (nodes, most) = (0..4, 24);
     for one in nodes.clone() {
         for other in nodes.clone().filter(|other| *other > one) {
@@ -102,7 +102,7 @@ fn it_holds_whichever_two_nodes_are_lost_wherever() {
     }
 }
 
-/// 2.5: outside the synchronous profile, any two nodes may restart, early or after the end.
+/// Outside the synchronous profile, any two nodes may restart, during or after the transaction.
 #[test]
 fn it_holds_whichever_two_nodes_start_again_wherever() {
     for down in [1, 150, 400, 1_000].map(Duration::from_millis) {

@@ -11,7 +11,8 @@ use scenarios::transactions::{
 use world::Origin;
 use world::case::Case;
 
-/// An oracle, two tablets and a worker, a message takes 1 ms; the calls come 100 ms apart.
+/// Builds a case with an oracle, two tablets and a worker. Messages take 1 ms, and calls are 100 ms
+/// apart.
 fn case(scenario: &str, isolation: Isolation, ops: &[Op]) -> Case<Op, Config> {
     let nodes = [Role::Oracle, Role::Tablet, Role::Tablet, Role::Worker].map(|role| Config {
         role,
@@ -31,8 +32,8 @@ fn op(steps: &[(u8, Action)]) -> Op {
     Op { steps: steps.iter().map(|&(key, action)| Step { key: Key(key), action }).collect() }
 }
 
-/// Of w keys written and r others read: 5w + 2r + 10 messages and w + 2 forces. Of r keys that are
-/// only read: 2r + 2 messages. The oracle forces once for each block.
+/// Writing w keys and reading r others takes 5w + 2r + 10 messages and w + 2 forces. Only reading r
+/// keys takes 2r + 2 messages. The oracle forces once per block of timestamps.
 #[test]
 fn what_calm_transactions_cost() {
     let write = op(&[(0, Action::Append), (1, Action::Append), (2, Action::Read)]);
@@ -61,8 +62,8 @@ fn what_calm_transactions_cost() {
     assert_eq!(paid(of(1)), costs(&read));
 }
 
-/// A directory is moved: both names change, and its own row. The row of each directory on the way
-/// up from its new place is written back as it was.
+/// Moving a directory writes both entries and the directory's own row. The rows of its new
+/// ancestors are rewritten unchanged.
 #[test]
 fn what_a_calm_rename_costs() {
     let rename = op(&[(entry(0, 0).0, Action::Rename(entry(2, 1)))]);
@@ -103,7 +104,7 @@ fn messages_that_come_twice_do_no_harm() {
     copies_do_no_harm(&percolator());
 }
 
-/// Two read what the other one writes, and neither sees it. No fault is needed.
+/// Write skew: two transactions each read a key that the other writes. No fault is needed.
 #[test]
 fn snapshot_isolation_is_not_serializable() {
     breaks(&write_skew(), 100, &["isolation / G2-item"], (2, 0));
@@ -123,7 +124,7 @@ fn snapshot_isolation_leaves_nobody_on_call() {
     breaks(&both_leave(), 100, &["patients / nobody on call"], (3, 0));
 }
 
-/// A late event takes a parcel back, and one that comes twice counts twice.
+/// A late event moves a parcel back to an earlier stage, and a duplicate is counted twice.
 #[test]
 fn the_last_event_is_not_the_newest() {
     breaks(&last_event(), 100, &["parcels / went back", "parcels / handled twice"], (2, 0));
