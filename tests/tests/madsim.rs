@@ -1,7 +1,7 @@
 //! The madsim engine: every scenario runs on it, and it is what it says.
 //!
-//! `madsim::NAME` puts a scenario on trial there. The worker is built by the first test that needs
-//! it, whatever flags and folders the environment names.
+//! `madsim::NAME` runs the scenario `NAME` on it. The first test that needs the worker builds it,
+//! ignoring any build flags and target directory set in the environment.
 
 use engine_madsim::{Madsim, Profile, StartError};
 use explorer::{
@@ -17,10 +17,10 @@ use std::process::{Command, ExitCode};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Cases of a scenario that must hold.
+/// The number of cases for a scenario that must hold.
 const CASES: u64 = 100;
 
-/// Cases in which a planted bug or an exhibit must be found.
+/// The number of cases within which a planted bug or a naive protocol's bug must be found.
 const SEARCH: u64 = 2_000;
 
 fn main() -> ExitCode {
@@ -34,7 +34,7 @@ fn main() -> ExitCode {
         let name = format!("madsim::{}", scenario.name());
         trials.push(Trial::test(name, move || stands(&*scenario, Profile::Network)));
     }
-    // What is handled twice does no harm here, see `registry/tests/scenarios/controls.rs`.
+    // `HandleTwice` is harmless; see `registry/tests/scenarios/controls.rs`.
     for kind in MutationKind::ALL.into_iter().filter(|kind| *kind != MutationKind::HandleTwice) {
         let name = format!("madsim::mutants::{}", kind.name());
         trials.push(Trial::test(name, move || is_found(&kind.into())));
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
-/// Scenarios that ask for no bound on the time that messages take.
+/// Returns the scenarios that assume no bound on message delay.
 fn anywhere() -> impl Iterator<Item = Box<dyn AnyScenario>> {
     registry::all().into_iter().filter(|scenario| !scenario.shape().synchronous)
 }
@@ -85,7 +85,7 @@ fn explore(
     }
 }
 
-/// A scenario that must hold does so, and an exhibit is found broken.
+/// Checks that a correct scenario holds, or that a naive protocol's bug is found.
 fn stands(scenario: &dyn AnyScenario, profile: Profile) -> Result<(), Failed> {
     if scenario.shape().expected == Expected::Violated {
         let report = explore(scenario, Some(profile), SEARCH, None)?;
@@ -102,7 +102,8 @@ fn stands(scenario: &dyn AnyScenario, profile: Profile) -> Result<(), Failed> {
     }
 }
 
-/// A generic planted bug is found in every protocol, on the heap and here.
+/// Checks that a generic planted bug is found in every protocol, on both the heap engine and
+/// madsim.
 fn is_found(mutant: &Mutation) -> Result<(), Failed> {
     let holding = anywhere();
     for scenario in holding.filter(|scenario| scenario.shape().expected == Expected::Holds) {
@@ -118,8 +119,8 @@ fn is_found(mutant: &Mutation) -> Result<(), Failed> {
     Ok(())
 }
 
-/// What is placed at an effect, on a message or on a call means the same on both engines: a planted
-/// bug's repro of the one fails on the other, with its signature.
+/// Faults placed on an effect, a message or a call mean the same on both engines, so a planted
+/// bug's repro from one engine must fail on the other with the same signature.
 fn repros_travel() -> Result<(), Failed> {
     let madsim = tests::madsim(Profile::Network)?;
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("repros");
@@ -133,13 +134,13 @@ fn repros_travel() -> Result<(), Failed> {
             Some("madsim") => None,
             Some(_) => continue,
         };
-        // A scenario's own bugs are on the heap alone.
+        // Protocol-specific planted bugs run only on the heap engine.
         let case = &text.parse::<toml::Table>()?["case"];
         let mutant = case.get("mutant").and_then(toml::Value::as_str);
         if mutant.is_some_and(|id| id.parse::<Mutation>().is_err()) {
             continue;
         }
-        // Where nothing is placed, it may hang on how long messages take: each engine draws that.
+        // Without placed faults, a failure may depend on latencies, which differ between engines.
         if case.get("faults").is_none() {
             continue;
         }
@@ -155,7 +156,7 @@ fn repros_travel() -> Result<(), Failed> {
     }
 }
 
-/// The worker's side is compiled by nothing but its own build.
+/// Runs `cargo <verb>` with the madsim flags, since no ordinary build compiles the worker's code.
 fn passes(verb: &str, arguments: &[&str]) -> Result<(), Failed> {
     let mut cargo = Command::new("cargo");
     cargo.args([
@@ -182,7 +183,7 @@ fn case(index: u64) -> String {
     AnyScenario::case_text(&scenario, seed_of(7, index), &Narrow::default())
 }
 
-/// The same in another process, after other runs, and when recorded.
+/// Checks that a case has the same digest in another process, in another order, and when recorded.
 fn a_case_has_one_digest(profile: Profile) -> Result<(), Failed> {
     let engine = tests::madsim(profile)?;
     let digest = |engine: &dyn Engine, index, recording| {
@@ -203,7 +204,7 @@ fn a_case_has_one_digest(profile: Profile) -> Result<(), Failed> {
     Ok(())
 }
 
-/// A program that says these lines when a worker would say who it is, and then runs this.
+/// Writes a fake worker: a script that prints `says` as its handshake, and then runs `then`.
 fn impostor(name: &str, says: &str, then: &str) -> Result<PathBuf, Failed> {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
     let path = folder.join(format!("impostor-{name}.sh"));
@@ -242,7 +243,7 @@ fn impatient(program: PathBuf) -> Result<Madsim, Failed> {
     Ok(engine)
 }
 
-/// What an engine with such a worker says of a case.
+/// Runs one case with `program` as the worker, and returns the verdict.
 fn verdict_of(program: PathBuf) -> Result<Verdict, Failed> {
     let engine = impatient(program)?;
     Ok(engine.judge("two_phase_commit", &case(1), false).0.verdict)
@@ -261,7 +262,7 @@ fn a_worker_that_dies() -> Result<(), Failed> {
     expect(&verdict_of(mumbles)?, "worker / no answer")
 }
 
-/// The worker is killed, and the next one is asked.
+/// A worker that hangs is killed, and the next case gets a new one.
 fn a_case_without_an_end() -> Result<(), Failed> {
     let hangs = impostor("hangs", &hello(), "read line; exec sleep 60")?;
     let engine: Arc<dyn Engine> = Arc::new(impatient(hangs)?);
@@ -272,7 +273,7 @@ fn a_case_without_an_end() -> Result<(), Failed> {
     Ok(())
 }
 
-/// The worker of an ordinary build, such as this one, says what to do and ends.
+/// A worker built without `--cfg madsim` prints advice and exits with status 70.
 fn a_worker_without_the_flag() -> Result<(), Failed> {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
     let output = Command::new(env!("CARGO"))

@@ -6,7 +6,7 @@ use mutants::{ALL, Bug, Class};
 use std::path::Path;
 use tests::power::{alone, home, measure, narrow};
 
-/// Of the bugs that need more than a few cases, some of each protocol.
+/// A sample of the bugs that take more than a few cases to find, from several protocols.
 const SAMPLE: [&str; 8] = ["A5", "A8", "A10", "R5", "R9", "D8", "N6", "N8"];
 
 fn is_found(registry: &[Box<dyn AnyScenario>], bug: &Bug) {
@@ -31,7 +31,7 @@ fn some_rarer_ones_are_found_within_2000() {
     }
 }
 
-/// For every checker a bug that no other one finds.
+/// For each checker, there is a bug that no other checker finds.
 #[test]
 fn every_checker_is_needed() {
     let registry = registry::all();
@@ -50,7 +50,7 @@ fn every_checker_is_needed() {
         let bug = ALL.iter().find(|bug| bug.id == id).expect("it is planted");
         let scenario = home(&registry, bug);
         let power = measure(scenario, bug, 1);
-        // All of them are hit by one case in twenty, or more.
+        // At least one case in twenty triggers each of these bugs.
         assert_eq!(alone(scenario, bug, &power, 200).as_deref(), Some(checker), "{id}");
     }
 }
@@ -75,7 +75,7 @@ fn every_bug_can_be_named_under_its_scenario() {
     }
 }
 
-/// What no campaign can be asked to find is shown by a saved case, which `repros.rs` runs.
+/// Bugs that are too rare for a campaign need a saved case, which `repros.rs` runs.
 #[test]
 fn the_rarest_bugs_have_a_saved_case() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("repros/mutants");
@@ -85,8 +85,8 @@ fn the_rarest_bugs_have_a_saved_case() {
     }
 }
 
-/// The gate of power: each strategy finds rare bugs that random cases do not. Campaigns
-/// are several times as long as they need to be on average, so that other dice do not fail it.
+/// Guards against regressions in search power. Each budget is several times the average number of
+/// cases needed, so that a change in the random draws does not fail the test.
 #[test]
 fn each_strategy_finds_what_random_cases_do_not() {
     let registry = registry::all();
@@ -112,7 +112,8 @@ fn the_default_search_finds_the_famous_bugs_of_raft() {
     }
 }
 
-/// After how many cases a strategy finds a bug, if it does within so many.
+/// Returns the number of cases that `strategy` needs to find a bug, or `None` if `seeds` are too
+/// few.
 fn found_after(
     registry: &[Box<dyn AnyScenario>],
     strategy: Strategy,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 /// A case that holds, with a fault placed at an effect.
 const HOLDS: &str = include_str!("../../crates/cli/tests/golden.toml");
 
-/// An open case of an exhibit.
+/// Returns a repro with status `open`, from a naive protocol.
 fn open() -> String {
     let registry = registry::all();
     let exhibit = registry.iter().find(|s| s.name().starts_with("naive::register"));
@@ -19,7 +19,7 @@ fn open() -> String {
     exhibit.exhibit(seed, &Narrow::default(), false).expect("it fails again").repro
 }
 
-/// The file with this text, for one test.
+/// Writes `text` to a file for one test, and returns its path.
 fn file(name: &str, text: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("runner");
     fs::create_dir_all(&folder).expect("a folder of ours");
@@ -28,7 +28,7 @@ fn file(name: &str, text: &str) -> PathBuf {
     path
 }
 
-/// A text with one of its lines changed.
+/// Replaces the first occurrence of `from`, which must exist, with `to`.
 #[track_caller]
 fn with(text: &str, from: &str, to: &str) -> String {
     assert!(text.contains(from), "no {from:?} in:\n{text}");

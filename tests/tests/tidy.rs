@@ -1,12 +1,12 @@
 //! The house rules that a machine can hold: layering, module docs, columns, leftovers, file
-//! lengths, printing, lints. Each rule takes text and answers with complaints, so that each is
-//! shown a bad sample too. CONTRIBUTING.md says why they are there.
+//! lengths, printing, lints. Each rule is a function from text to a list of violations, so it can
+//! also be tested on a bad sample. CONTRIBUTING.md gives the reasons for the rules.
 
 use std::fs;
 use std::path::Path;
 use toml::{Table, Value};
 
-/// The crates from the bottom up: a crate uses only rows above its own.
+/// The crate layers, lowest first. A crate may depend only on earlier rows.
 const ROWS: [&[&str]; 10] = [
     &["clocks", "codec", "history", "node", "page", "placement", "probe"],
     &["macros"],
@@ -20,8 +20,8 @@ const ROWS: [&[&str]; 10] = [
     &["tribunal"],
 ];
 
-/// Crates that may use even less: judges never see the world, protocols know nothing of
-/// simulation and their mutants no more, and a search knows no protocol.
+/// Crates with a stricter allowlist: checkers do not depend on the simulator, nor do protocols and
+/// their mutants, and the explorer depends on no protocol.
 const ONLY: [(&str, &[&str]); 5] = [
     ("checkers", &["history"]),
     ("explorer", &["checkers", "codec", "history", "node", "page", "shell", "world"]),
@@ -38,22 +38,21 @@ const CATALOG_USERS: [&str; 3] = ["benches", "fuzz", "tests"];
 /// that their library does not have it. One trial of `observe` runs the 2PC coordinator.
 const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
 
-/// Other people's simulators, and who names them: the benchmark, the shell, which compiles for one
-/// in tokio's place, and the engine that runs it there.
+/// Third-party simulators. Only the crates in [`PEERS_NAMED_BY`] may depend on them.
 const PEERS: [&str; 2] = ["madsim", "turmoil"];
 const PEERS_NAMED_BY: [&str; 3] = ["benches", "explorer", "shell"];
 
-/// The crates that print: the command line, the benchmark whose product is a table, and a user's
-/// test, which tells what its trial has shown.
+/// The crates that may print: the command lines, the benchmarks, and the library that reports
+/// results in a user's test.
 const PRINTERS: [&str; 5] = ["check", "cli", "benches", "observe", "tribunal"];
 
 const COLUMNS: usize = 100;
 const LINES: usize = 600;
 
-/// Files that are longer than [`LINES`], and how long each may be at most: the numbers only fall.
+/// Files that may exceed [`LINES`], each with its own limit. Limits may only decrease.
 const LONG: [(&str, usize); 0] = [];
 
-/// What must not stay behind, in pieces so that this file holds none of it.
+/// Forbidden leftovers, with advice. The patterns are split so that this file does not match them.
 const LEFTOVERS: [(&str, &str); 8] = [
     (concat!("dbg", "!("), "print with the debugger or not at all"),
     (concat!("todo", "!("), "finish it"),
@@ -66,7 +65,7 @@ const LEFTOVERS: [(&str, &str); 8] = [
 ];
 
 struct File {
-    /// From the root, with slashes.
+    /// The path from the workspace root, with forward slashes.
     path: String,
     text: String,
 }
@@ -84,7 +83,7 @@ fn module_doc(file: &File) -> Vec<String> {
     vec![format!("{}: its first line is no `//!` that says what it is", file.path)]
 }
 
-/// A row of a table cannot be broken, and what a test expects should stand there as it is.
+/// Checks line widths. Table rows in comments, and test lines with a string literal, are exempt.
 fn columns(file: &File) -> Vec<String> {
     let test = file.path.contains("/tests/");
     let long = (1..).zip(file.text.lines()).filter(|(_, line)| {
@@ -96,7 +95,7 @@ fn columns(file: &File) -> Vec<String> {
 }
 
 fn leftovers(file: &File) -> Vec<String> {
-    // What test files share is not all used by each of them, and no `expect` fits them all.
+    // Each test binary uses a different subset of the shared helpers, so `expect` cannot be used.
     let shared = |line: &str| file.path.contains("/tests/common/") && line.contains("dead_code");
     let lines = (1..).zip(file.text.lines()).filter(|(_, line)| !shared(line));
     let pairs = lines.flat_map(|line| LEFTOVERS.map(|leftover| (line, leftover)));
@@ -117,7 +116,7 @@ fn printing(file: &File) -> Vec<String> {
     prints.map(|(n, _)| format!("{}:{n}: only the command line prints", file.path)).collect()
 }
 
-/// Takes all files, since an entry of [`LONG`] may have lost its file.
+/// Checks file lengths. Takes all files, so that it can also report stale entries of [`LONG`].
 fn lengths(files: &[File], long: &[(&str, usize)]) -> Vec<String> {
     let mut complaints = Vec::new();
     for file in files {
@@ -145,7 +144,7 @@ fn lints(file: &File) -> Vec<String> {
     vec![format!("{}: no `[lints] workspace = true`", file.path)]
 }
 
-/// The packages that a manifest depends on in any way: for tests, for building, on one target.
+/// Returns all of a manifest's dependencies, including dev, build and target-specific ones.
 fn dependencies(manifest: &Table) -> Vec<String> {
     let mut found = Vec::new();
     for (key, value) in manifest {
@@ -201,7 +200,7 @@ fn layering(file: &File) -> Vec<String> {
     complaints
 }
 
-/// The files of the tree with this ending, but for what is built.
+/// Returns the workspace's files whose names end in `ending`, skipping generated directories.
 fn files(ending: &str) -> Vec<File> {
     fn walk(root: &Path, dir: &Path, ending: &str, found: &mut Vec<File>) {
         let entries = fs::read_dir(dir).expect("the tree can be read");
@@ -248,7 +247,7 @@ fn crates_keep_to_their_layer_and_lints() {
     hold(manifests.iter().filter(ours).flat_map(lints));
 }
 
-/// Every rule of sources finds what is wrong with its sample, once, and nothing with a good one.
+/// Each source rule reports its bad sample exactly once, and accepts a good one.
 #[test]
 fn bad_sources_are_caught() {
     let bad = |rule: fn(&File) -> Vec<String>, path: &str, text: &str| {

@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(crate = "explorer::serde")]
 enum Misfit {
-    /// Nodes share a counter behind the engine's back.
+    /// Nodes share a counter that the engine does not control.
     Shares,
     /// A field of the operation is not serialized.
     Forgets,

@@ -33,7 +33,7 @@ fn explored(name: &str, arguments: &[&str]) -> Ran {
     let left: Vec<PathBuf> =
         fs::read_dir(&dir).expect("a directory").flatten().map(|f| f.path()).collect();
     assert!(left.iter().all(|path| *path == repros), "left behind: {left:?}");
-    // Every process has its configuration below that directory, and would name it.
+    // Every node's command line contains its configuration path, which is under that directory.
     assert_eq!(processes_of(&dir), Vec::<String>::new());
     ran
 }
@@ -167,7 +167,7 @@ impl Cluster {
 
     fn exits(mut self) -> i32 {
         let code = self.command.wait().expect("it ends").code().unwrap_or(-1);
-        // A killed parent's children go when they see that it is gone.
+        // If the parent was killed, its children exit only once they notice.
         for _ in 0..100 {
             if self.alive() == 0 {
                 break;
@@ -195,7 +195,7 @@ fn serve_runs_a_cluster_and_leaves_nothing_behind() {
         let file = data.join("cluster.toml");
         let file = file.to_str().expect("a path");
         let one = ["serve", "bank", "--node", "0", "--config", file];
-        // The same directory, from another process.
+        // A second process cannot use the same data directory.
         ran(&one).exits(74).complains(&["is in use by another process"]);
         cluster.signal(signal);
         assert_eq!(cluster.exits(), 0);

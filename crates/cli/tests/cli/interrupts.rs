@@ -6,7 +6,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Waits for a campaign to be under way, signals it twice as `timeout` does, and takes its output.
+/// Starts a campaign, signals it twice as `timeout` does, and returns its output.
 fn interrupted(command: &mut Command, signal: &str) -> Ran {
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     std::thread::sleep(Duration::from_secs(3));

@@ -311,7 +311,7 @@ fn control_characters_never_reach_the_terminal() {
     }
 }
 
-/// A fixed case whose fault no longer finds its event is placed again, stays fixed, and passes.
+/// Refitting a fixed case whose fault no longer matches an event keeps it fixed, and it passes.
 #[test]
 fn refit_places_a_drifted_fault_again() {
     let text = fs::read_to_string(GOLDEN).expect("the golden case");
@@ -410,7 +410,7 @@ fn a_single_seed_is_saved_in_the_source_tree_only_if_shrunk() {
     }
 }
 
-/// In CI the source tree stays as it is; the case is printed, and put below `target`.
+/// In CI the source tree is not modified: the case is printed, and saved under `target`.
 #[test]
 fn ci_machines_write_below_target() {
     let dir = scratch_dir("ci");

@@ -49,7 +49,7 @@ fn durations_parse_with_and_without_units() {
     let dir = scratch_dir("times");
     for time in ["90", "1h30m"] {
         typed(&format!("explore naive::single_server --no-shrink --budget {time}"), &dir).exits(1);
-        // Without a trial's name it only lists them.
+        // Without a trial name, `observe` only lists the trials.
         typed(&format!("observe --time {time}"), &dir).exits(0);
     }
 }

@@ -42,7 +42,7 @@ fn a_path_with_blanks_is_pasted_whole() {
     run(&mut pasted(after_label(&found, "replay"), &dir)).exits(1);
 }
 
-/// Two scenarios can have saved the same id: then the path is printed.
+/// If two scenarios have a repro with the same id, the command uses the path instead.
 #[test]
 fn an_ambiguous_id_is_printed_as_a_path() {
     let dir = scratch_dir("two");

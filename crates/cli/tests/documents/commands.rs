@@ -39,7 +39,7 @@ fn commands(text: &str, verbs: &[String]) -> Vec<String> {
 
 /// The arguments of a command that this test runs. `None` if it needs a long build.
 fn arguments<'a>(page: &Path, line: &'a str) -> Option<Vec<&'a str>> {
-    // There, `cargo run` starts the reader's own program.
+    // In an example's README, `cargo run` starts the reader's own program.
     let own = page.starts_with(root().join("examples"));
     let words: Vec<&str> = line.split_whitespace().collect();
     let words = match &words[..] {
@@ -53,7 +53,7 @@ fn arguments<'a>(page: &Path, line: &'a str) -> Option<Vec<&'a str>> {
     (!matches!(words[..], [] | ["observe", _, ..])).then_some(words)
 }
 
-/// A value for a placeholder. One that is not listed here stays, and the command refuses it.
+/// Returns the value for a placeholder. An unknown one is left as it is, so the command rejects it.
 fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
     match (verb, before, word.trim_matches(['[', ']', '…', '\''])) {
         (_, "--engine", "NAME" | "ENGINE") => "heap",
@@ -178,7 +178,7 @@ impl Reader {
             ["serve", ..] => return self.serve(words),
             // The store names the workload.
             ["check", "store/latest"] => 0,
-            // Without a model it lists those that fit.
+            // Without a model, `check` lists the models that fit.
             ["check", _] => 64,
             // These files have a stale read or a write skew; see `prepare`.
             ["check", file, ..] => i32::from(*file == "history.edn" || file.ends_with(".jsonl")),

@@ -37,7 +37,7 @@ fn every_link_leads_somewhere() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// How paths begin that are not in the repository.
+/// Prefixes of paths that are not in the repository.
 const ELSEWHERE: &[&str] = &[
     // Commands write these.
     "target/",

@@ -60,7 +60,7 @@ fn tell(case: &CaseOf<Pair>) -> (World<Pair>, Vec<String>) {
     (world, story)
 }
 
-/// The first message that a call causes from one machine to another.
+/// Places a fault on the first message from `from` to `to` that `call` causes.
 fn message(from: u16, to: u16, call: u32) -> Place {
     let origin = Origin::Call(call);
     Place::Message(Address { from: NodeId(from), to: NodeId(to), origin, nth: 1 })
@@ -70,7 +70,7 @@ fn at(millis: u64) -> Place {
     Place::At(ms(millis))
 }
 
-/// At the first effect of that kind.
+/// Places a fault at the node's first effect of this kind.
 fn effect(edge: Edge, node: NodeId, kind: EffectKind) -> Place {
     let effect = EffectPattern { kind: Some(kind), variant: None };
     Place::Effect { edge, node, effect, origin: None, nth: 1 }

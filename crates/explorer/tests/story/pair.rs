@@ -1,5 +1,5 @@
 //! The protocol under these stories: a primary forces each amount, sends it to a backup and answers
-//! when the backup has it. The backup does not force, so a power loss takes what it has.
+//! when the backup has it. The backup does not force, so a power loss can discard its writes.
 
 use node::{Cx, Node, NodeId, RequestId};
 use serde::{Deserialize, Serialize};

@@ -8,7 +8,7 @@ use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::{Just, Strategy};
 use world::{FaultKind, Faults};
 
-/// Begins a job and ends it. A start that finds the job open begins it again.
+/// A node that logs the start and end of a job, and reruns an unfinished job after a restart.
 struct Job;
 
 const BEGUN: bool = true;
@@ -82,7 +82,8 @@ fn sweep(crashes: usize, seeds: u64) -> Report {
     Interrupted(crashes).explore(&budget, &Progress::default())
 }
 
-/// Three calm cases, each with a crash before and after three effects, and two messages to lose.
+/// Three fault-free cases, and for each, a crash before and after three effects and two lost
+/// messages.
 const BEFORE_PAIRS: u64 = 3 + 3 * (2 * 3 + 2);
 
 #[test]

@@ -18,7 +18,7 @@ pub enum Do {
     Persist(u32),
     Force(u32),
     Snapshot(Vec<u32>),
-    /// Sends a node the script that it will run.
+    /// Sends a script for that node to run.
     Send(u16, Vec<Do>),
     /// Sets a timer, in milliseconds of the node's own clock. The name is the timer's value.
     Timer(u64, u8, Vec<Do>),
@@ -27,16 +27,16 @@ pub enum Do {
     Ok(u32),
     Fail,
     Retry(Option<u16>),
-    /// Remembers the number, until the process ends.
+    /// Records the number in the node's volatile notes.
     Note(u32),
-    /// Remembers what the clock shows, in milliseconds.
+    /// Records the monotonic clock's reading, in milliseconds.
     Now,
     Wall,
-    /// Remembers a draw.
+    /// Records a random number.
     Roll,
     /// Invokes one of the node's own steps.
     Invoke,
-    /// Ends the steps that are open.
+    /// Completes all open steps.
     Complete(Ending),
     Mark,
     /// Answers a request that was never made.
@@ -69,7 +69,7 @@ pub struct Script(pub Vec<Do>);
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Puppet {
     start: Vec<Do>,
-    /// What it read from its log when it started.
+    /// The log that the node read at startup.
     pub log: Vec<u32>,
     pub incarnation: u32,
     /// The noted values, each with its local time in milliseconds.
@@ -122,7 +122,7 @@ impl Puppet {
         }
     }
 
-    /// What it noted, without the times.
+    /// Returns the noted values, without their times.
     pub fn noted(&self) -> Vec<u64> {
         self.notes.iter().map(|(_, note)| *note).collect()
     }
@@ -197,7 +197,7 @@ pub fn case(starts: Vec<Vec<Do>>, calls: Vec<(u64, u16, Vec<Do>)>) -> PuppetCase
     }
 }
 
-/// Nodes that do nothing at their start.
+/// Builds a case whose nodes have no startup script.
 pub fn still(nodes: usize, calls: Vec<(u64, u16, Vec<Do>)>) -> PuppetCase {
     case(vec![Vec::new(); nodes], calls)
 }
@@ -218,7 +218,7 @@ pub fn at(n: u64) -> Place {
     Place::At(ms(n))
 }
 
-/// At the `nth` effect of that kind.
+/// Places a fault at the node's `nth` effect of this kind.
 pub fn effect(edge: Edge, node: u16, kind: EffectKind, nth: u32) -> Place {
     let effect = EffectPattern { kind: Some(kind), variant: None };
     Place::Effect { edge, node: NodeId(node), effect, origin: None, nth }
@@ -246,7 +246,7 @@ fn run_anyhow(case: &PuppetCase) -> World<Puppet> {
     world
 }
 
-/// Runs until that moment.
+/// Runs a case until `until` milliseconds.
 pub fn run_to(case: &PuppetCase, until: u64) -> World<Puppet> {
     case.check().unwrap_or_else(|why| panic!("{why}"));
     run_anyhow(&PuppetCase { end_at: ms(until), ..case.clone() })
@@ -289,7 +289,7 @@ pub fn idles(case: &PuppetCase, kind: FaultKind) -> World<Puppet> {
     world
 }
 
-/// The history in short: "0 invoke", "0 ok 7".
+/// Formats the history as short lines, such as "0 invoke" and "0 ok 7".
 pub fn history(world: &World<Puppet>) -> Vec<String> {
     let events = &world.history().events;
     let line = |event: &history::Event<Script, u32>| match &event.what {

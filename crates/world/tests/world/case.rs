@@ -8,7 +8,7 @@ use world::{
     Place, Profile, Seed, SyncFailure,
 };
 
-/// Any number of 64 bits or fewer: small ones, large ones and the ends of ranges.
+/// Draws a number with a random bit length, so that both small and large values are common.
 fn number(dice: &mut Dice) -> u64 {
     let bits = dice.below(65) as u32;
     dice.bits().checked_shr(64 - bits).unwrap_or(0)

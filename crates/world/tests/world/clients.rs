@@ -61,7 +61,7 @@ fn after_info_the_process_changes_and_the_client_does_not() {
     let (first, second) = (processes[0], processes[4]);
     assert_eq!(processes, [first, first, first, first, second, second, second, second]);
     assert_ne!(first, second);
-    // The second call gave up at 420 ms, and only then the third began.
+    // The third call starts only when the second one times out, at 420 ms.
     assert_eq!(events[3].at, 420_000_000);
     assert_eq!(events[4].at, 420_000_000);
 }
@@ -78,7 +78,7 @@ fn one_copy_that_fails_is_failed() {
     assert_eq!(history(&run(&still(1, vec![(10, 0, vec![Do::Fail])]))), ["0 invoke", "0 fail"]);
 }
 
-/// Returns an operation that fails at once on the first node asked, which is node 0 or node 1.
+/// Builds a case with one call, which node 0 fails after 20 ms.
 fn fails() -> PuppetCase {
     still(2, vec![(10, 0, vec![Do::Timer(20, 1, vec![Do::Fail])])])
 }
@@ -90,11 +90,11 @@ fn a_fail_is_info_while_a_retry_is_open() {
         .with(on_call(0), Kind::Retry { after: ms(15) })
         .with(message(2, 0, 2), Kind::Delay { by: ms(50) });
     assert_eq!(history(&acts(&retried, FaultKind::Retry)), ["0 invoke", "0 info"]);
-    // The second attempt was lost: the client cannot know.
+    // The retry is lost, but the client cannot know that.
     let lost =
         fails().with(on_call(0), Kind::Retry { after: ms(15) }).with(message(2, 0, 2), Kind::Loss);
     assert_eq!(history(&run(&lost)), ["0 invoke", "0 info"]);
-    // Both copies were answered before the client got the last answer.
+    // A duplicate of the request is still in flight when the `Fail` arrives.
     let both = still(1, vec![(10, 0, vec![Do::Fail])]).with(message(1, 0, 1), DUPLICATE);
     assert_eq!(history(&run(&both)), ["0 invoke", "0 info"]);
 }
@@ -110,7 +110,7 @@ fn a_fail_is_info_while_a_duplicate_is_open() {
     assert_eq!(times(&world, 0, Happening::Request), [11, 110]);
 }
 
-/// The first attempt took effect and its answer was lost, and then the retry fails.
+/// The answer to the first attempt is lost, so that attempt may have succeeded. The retry fails.
 #[test]
 fn a_fail_is_info_when_an_answer_never_arrived() {
     let case = still(1, vec![(10, 0, vec![Do::Fail])])
@@ -156,7 +156,7 @@ fn retry_answers_record_nothing_and_go_where_the_hint_says() {
         );
         assert_eq!(history(&world), ["0 invoke", "0 info"]);
     }
-    // Each time it waits a little longer, and a Fail after it is final.
+    // The client backs off longer after each `Retry` answer.
     let case = still(2, vec![(10, 0, vec![Do::Retry(Some(1))]), (30, 1, vec![Do::Fail])]);
     let asked = times(&run(&case), 1, Happening::Request);
     assert_eq!(asked[..5], [15, 21, 31, 31, 49]);
@@ -167,7 +167,7 @@ fn a_fail_after_a_retry_answer_is_final() {
     let script = vec![Do::Only(0, vec![Do::Retry(None)]), Do::Only(1, vec![Do::Fail])];
     let case = still(2, vec![(10, 0, script)]);
     assert_eq!(history(&run(&case)), ["0 invoke", "0 fail"]);
-    // That does not hold while a third copy is in flight.
+    // The `Fail` is not final while a third copy of the request is in flight.
     let case = case.with(on_call(0), Kind::Retry { after: ms(6) });
     assert_eq!(history(&run(&case)), ["0 invoke", "0 info"]);
 }
@@ -188,7 +188,7 @@ fn a_crashed_client_comes_back_as_a_new_process() {
 fn any_node_may_answer() {
     let case = still(2, vec![(10, 0, vec![Do::Send(1, vec![Do::Ok(1)])])]);
     assert_eq!(history(&run(&case)), ["0 invoke", "0 ok 1"]);
-    // The one request has its one answer, so a Fail is final.
+    // The only copy of the request has been answered, so the `Fail` is final.
     let case = still(2, vec![(10, 0, vec![Do::Send(1, vec![Do::Fail])])]);
     assert_eq!(history(&run(&case)), ["0 invoke", "0 fail"]);
 }
@@ -198,7 +198,7 @@ fn an_answer_to_what_nobody_has_asked_ends_the_run() {
     for (script, said) in [
         (vec![Do::Lie(2, 77)], "which no client has sent"),
         (vec![Do::Lie(0, 0)], "which no client has sent"),
-        // The second client will ask, and has not yet.
+        // The second client has not sent this request yet.
         (vec![Do::Lie(3, 1)], "which no client has sent"),
         (vec![Do::Send(2, vec![])], "to n2, a node that does not exist"),
     ] {
@@ -254,7 +254,7 @@ fn open_steps_of_a_role_are_info_when_it_crashes() {
     );
     let processes: Vec<u32> = world.history().events.iter().map(|event| event.process).collect();
     assert!(processes[..2].iter().all(|process| !processes[4..].contains(process)));
-    // Between the step and the message that it makes.
+    // Crash between invoking the step and sending its message.
     let start = vec![Do::Invoke, Do::Send(0, vec![]), Do::Complete(Ending::Ok)];
     let crash = Kind::Crash { node: n(0), down: ms(5000) };
     let case = common::case(vec![start], vec![]);

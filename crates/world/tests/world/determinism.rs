@@ -119,7 +119,7 @@ fn fates(world: &World<Puppet>) -> Vec<(Origin, u16, u16, u32, u64, Happening)> 
 fn removing_a_call_leaves_the_fates_of_what_it_did_not_cause() {
     for seed in 1..100 {
         let mut case = lively(seed);
-        // Clients with one call each, and no syncs to wait for: no call waits for another.
+        // Give each call its own client and make syncs instant, so that no call waits for another.
         case.network.profile = Profile::Datagram;
         case.sync = ms(0);
         case.clients.count = 20;

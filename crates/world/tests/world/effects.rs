@@ -11,7 +11,7 @@ fn down() -> Kind {
     Kind::Crash { node: n(0), down: ms(5000) }
 }
 
-/// Five effects, of which a test can see how many happened.
+/// Returns a script of five effects, each of which a test can observe.
 fn batch() -> Vec<Do> {
     let tell = |note| Do::Send(1, vec![Do::Note(note)]);
     vec![Do::Persist(1), tell(1), Do::Force(2), tell(2), Do::Ok(7)]
@@ -83,7 +83,7 @@ fn before_during_and_after_a_slow_force() {
         }
         assert_eq!(lost, edge != Edge::After);
     }
-    // A crash of the process at any moment of the sync leaves what was written.
+    // A process crash at any point during the sync keeps the written records.
     for moment in [12, 30] {
         let world = acts(&case.clone().with(at(moment), down()), CRASH);
         assert_eq!(left(&world), (vec![1, 2], vec![1], false));

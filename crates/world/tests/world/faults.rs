@@ -13,12 +13,12 @@ fn message(from: u16, to: u16) -> Place {
     Place::Message(Address { from: n(from), to: n(to), origin: Origin::Call(0), nth: 1 })
 }
 
-/// Node 0 is asked at 10 ms and tells node 1, which notes 7.
+/// Builds a case in which a call at 10 ms makes node 0 send to node 1, which notes 7.
 fn told() -> PuppetCase {
     still(2, vec![(10, 0, vec![Do::Send(1, vec![Do::Note(7)])])])
 }
 
-/// Two messages from node 0 to node 1, 2 ms apart, of two calls.
+/// Builds a case in which two calls, 2 ms apart, each make node 0 send to node 1.
 fn told_twice() -> PuppetCase {
     still(
         2,
@@ -51,7 +51,7 @@ fn loss() {
     assert!(notes(&acts(&lost, FaultKind::Loss), 1).is_empty());
     let down = lost.with(at(5), Kind::Crash { node: n(1), down: ms(500) });
     idles(&down, FaultKind::Loss);
-    // It would arrive after the end of all faults.
+    // The message is not lost if it arrives after faults have healed.
     let mut late = told().with(message(0, 1), Kind::Loss);
     late = late.with(message(0, 1), Kind::Delay { by: ms(1500) });
     assert_eq!(notes(&idles(&late, FaultKind::Loss), 1), [7]);
@@ -61,7 +61,7 @@ fn loss() {
 fn duplicate() {
     let twice = told().with(message(0, 1), Kind::Duplicate { takes: ms(50) });
     assert_eq!(timed_notes(&acts(&twice, FaultKind::Duplicate), 1), [(12, 7), (61, 7)]);
-    // A copy may overtake its original.
+    // A duplicate may overtake the original.
     let early = told()
         .with(message(0, 1), Kind::Delay { by: ms(99) })
         .with(message(0, 1), Kind::Duplicate { takes: ms(50) });
@@ -118,7 +118,7 @@ fn cut() {
     // The receiver is down.
     let down = cut(Direction::Both, 5, 50).with(at(5), Kind::Crash { node: n(1), down: ms(50) });
     idles(&down, FaultKind::Cut);
-    // Both ends on one side.
+    // Both nodes are on the same side of the partition.
     let kind = Kind::Cut { nodes: vec![n(0), n(1)], direction: Direction::Both, lasts: ms(50) };
     let case = told().with(at(12), kind);
     assert_eq!(notes(&idles(&case, FaultKind::Cut), 1), [7]);
@@ -138,7 +138,7 @@ fn slow_link() {
     idles(&lost, FaultKind::SlowLink);
 }
 
-/// Asked at 10 ms, node 0 writes without a sync, forces, and notes something.
+/// Builds a case in which a call at 10 ms makes node 0 force 1, write 2 without a sync, and note 3.
 fn writes() -> PuppetCase {
     still(1, vec![(10, 0, vec![Do::Force(1), Do::Persist(2), Do::Note(3)])])
 }
@@ -151,12 +151,12 @@ fn crash() {
     assert_eq!((puppet.incarnation, puppet.log.as_slice()), (2, [1, 2].as_slice()));
     assert!(puppet.notes.is_empty());
     assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
-    // Idle at 5 ms, and up again before anybody asks.
+    // The node is idle at 5 ms, and is back up before the request arrives.
     let idle = writes().with(at(5), Kind::Crash { node: n(0), down: ms(1) });
     assert_eq!(times(&idles(&idle, FaultKind::Crash), 0, Happening::Boot), [0, 6]);
-    // Idle, but still down when it is asked.
+    // The node is idle, but is still down when the request arrives.
     acts(&crash(5), FaultKind::Crash);
-    // Crashing a node that is down has no effect, and does not move its start.
+    // Crashing a node that is down has no effect, and does not change when it restarts.
     let down = crash(50).with(at(60), Kind::Restart { node: n(0) });
     let world = idles(&down, FaultKind::Restart);
     assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
@@ -198,10 +198,10 @@ fn pause() {
     let pause = |from, lasts| told().with(at(from), Kind::Pause { node: n(1), lasts: ms(lasts) });
     assert_eq!(timed_notes(&acts(&pause(5, 50), FaultKind::Pause), 1), [(55, 7)]);
     idles(&pause(20, 50), FaultKind::Pause);
-    // The longer of two pauses counts.
+    // Overlapping pauses end when the later one does.
     let two = pause(5, 50).with(at(10), Kind::Pause { node: n(1), lasts: ms(3) });
     assert_eq!(timed_notes(&acts(&two, FaultKind::Pause), 1), [(55, 7)]);
-    // A process that does not run cannot pause.
+    // A node that is down cannot be paused.
     let down = pause(5, 50).with(at(4), Kind::Crash { node: n(1), down: ms(3) });
     assert_eq!(timed_notes(&idles(&down, FaultKind::Pause), 1), [(12, 7)]);
     // A canceled timer is not a delayed event.
@@ -209,7 +209,7 @@ fn pause() {
     let cancelled = still(1, vec![(10, 0, script)]);
     let cancelled = cancelled.with(at(20), Kind::Pause { node: n(0), lasts: ms(100) });
     idles(&cancelled, FaultKind::Pause);
-    // Its clocks go on, and its timers wait for it.
+    // A paused node's clock keeps running, and its timers fire when it resumes.
     let timer = still(1, vec![(10, 0, vec![Do::Timer(30, 1, vec![Do::Now])])]);
     let timer = timer.with(at(20), Kind::Pause { node: n(0), lasts: ms(100) });
     assert_eq!(timed_notes(&acts(&timer, FaultKind::Pause), 0), [(120, 120)]);
@@ -222,7 +222,7 @@ fn retire() {
     assert!(world.is_retired(n(1)) && world.state(n(1)).is_none(), "also after heal");
     let world = acts(&retire(50), FaultKind::Retire);
     assert_eq!(times(&world, 1, Happening::Boot), [0]);
-    // Nobody ever talks to it again.
+    // Retiring an idle node that gets no more messages has no effect.
     idles(&still(1, Vec::new()).with(at(5), Kind::Retire { node: n(0) }), FaultKind::Retire);
     // The node is retired before the power loss or crash.
     let again = retire(50)
@@ -316,7 +316,7 @@ fn bit_rot() {
         let world = idles(&still(1, Vec::new()).with(at(5), kind), FaultKind::BitRot);
         assert!(world.state(n(0)).is_some());
     }
-    // A node that is down finds the damage at its next start, which keeps its time.
+    // A node that is down detects the corruption at its scheduled restart.
     let down = writes()
         .with(at(50), Kind::Crash { node: n(0), down: ms(100) })
         .with(at(60), Kind::BitRot { node: n(0), permanent: false });
@@ -396,7 +396,7 @@ fn slow_sync() {
     assert_eq!(times(&world, 0, Happening::Synced), [46]);
 }
 
-/// Node 0 looks at a clock at 1 ms and at 100 ms; node 1 never does.
+/// Builds a case in which node 0 reads `clock` at 1 ms and 100 ms, and node 1 never does.
 fn looks(clock: Do) -> PuppetCase {
     still(2, vec![(0, 0, vec![clock.clone()]), (99, 0, vec![clock]), (99, 1, vec![])])
 }
@@ -477,7 +477,7 @@ fn retry() {
     let world = acts(&on_call(Kind::Retry { after: ms(5) }), FaultKind::Retry);
     assert_eq!(times(&world, 0, Happening::Request), [11, 16]);
     assert_eq!(history(&world), ["0 invoke", "0 ok 1"]);
-    // The answer is there by then.
+    // The answer arrives before the retry is due.
     let world = idles(&on_call(Kind::Retry { after: ms(50) }), FaultKind::Retry);
     assert_eq!(times(&world, 0, Happening::Request), [11]);
     // The second attempt never arrives.
@@ -505,7 +505,7 @@ fn client_crash() {
     assert_eq!(notes(&world, 0), [1], "the node knows nothing of it");
     let late = on_call(Kind::ClientCrash { after: ms(50) });
     assert_eq!(history(&idles(&late, FaultKind::ClientCrash)), ["0 invoke", "0 ok 1"]);
-    // After the end of all faults no client crashes.
+    // Clients do not crash after faults have healed.
     let mut healed = on_call(Kind::ClientCrash { after: ms(15) });
     healed.heal_at = ms(20);
     assert_eq!(history(&idles(&healed, FaultKind::ClientCrash)), ["0 invoke", "0 ok 1"]);
