@@ -1,4 +1,4 @@
-//! The madsim engine: every scenario runs on it, and it is what it says.
+//! The madsim engine runs every scenario, and applies faults as documented.
 //!
 //! `madsim::NAME` runs the scenario `NAME` on it. The first test that needs the worker builds it,
 //! ignoring any build flags and target directory set in the environment.

@@ -1,5 +1,5 @@
-//! Planted bugs are found by those who must find them, and controls by nobody. What every campaign
-//! of every class comes to stands in `docs/mutants.md`.
+//! The expected checkers and strategies find each planted bug, and harmless changes stay green.
+//! `docs/mutants.md` has the results of full campaigns.
 
 use explorer::{AnyScenario, Budget, Progress, Strategy};
 use mutants::{ALL, Bug, Class};

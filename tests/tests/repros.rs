@@ -1,5 +1,5 @@
-//! One test for each saved case under `tests/repros`. Those of other engines than the heap are left
-//! to `ci/engines.sh`, those of planted bugs to `ci/mutants.sh`.
+//! One test for each saved case under `tests/repros`. Cases for other engines than `heap` run in
+//! `ci/engines.sh`, and those of planted bugs in `ci/mutants.sh`.
 
 use explorer::repro;
 use libtest_mimic::{Arguments, Failed, Trial};

@@ -1,5 +1,4 @@
-//! What runs the saved cases is held to its word itself: each way in which a case can stand or
-//! fall, once.
+//! Tests the runner of saved cases, with one case for each way to pass or fail.
 
 use explorer::{Budget, Narrow, Progress};
 use std::fs;

@@ -1,4 +1,4 @@
-//! The house rules that a machine can hold: layering, module docs, columns, leftovers, file
+//! Checks the house rules automatically: layering, module docs, columns, leftovers, file
 //! lengths, printing, lints. Each rule is a function from text to a list of violations, so it can
 //! also be tested on a bad sample. CONTRIBUTING.md gives the reasons for the rules.
 

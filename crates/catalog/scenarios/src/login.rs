@@ -330,8 +330,7 @@ mod tests {
         RequestId { client: NodeId(9), call }
     }
 
-    /// What the audit says of these acts (epoch, call), the last epoch being 3, and calls 1 to 3
-    /// having been asked.
+    /// Audits these actions (epoch, call). The last epoch is 3, and calls 1 to 3 were requested.
     fn audited(acts: &[(u64, u32)]) -> Option<String> {
         let act = |&(epoch, call)| Acted { account: U, epoch, request: request(call) };
         let acts: Vec<Acted> = acts.iter().map(act).collect();

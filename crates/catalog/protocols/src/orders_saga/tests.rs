@@ -1,4 +1,4 @@
-//! Unit tests. Rule numbers refer to the protocol's module documentation.
+//! Unit tests of the rules in the protocol's module documentation.
 
 use super::*;
 use crate::testing::orders::{NUMBER, ORDER, PAYMENT, SHIPPING, STOCK, config};

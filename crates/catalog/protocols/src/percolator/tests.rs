@@ -1,4 +1,4 @@
-//! Unit tests. Rule numbers refer to the protocol's module documentation.
+//! Unit tests of the rules in the protocol's module documentation.
 //!
 //! The result of an odd-numbered request is stored on the first tablet, like the key `X`.
 

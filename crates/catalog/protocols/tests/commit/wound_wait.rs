@@ -1,4 +1,4 @@
-//! Tests for each rule of wound-wait, numbered as in its module documentation.
+//! Tests for each rule of wound-wait.
 
 use crate::net::{Commit, answers, call, count, heal, key, marks, with};
 use node::testing::Cluster;

@@ -1,5 +1,5 @@
-//! What the generator draws: faults strike where there is something to strike, and in a share of
-//! cases only a core of the nodes heals.
+//! Tests the generator: faults are placed where they can have an effect, and in some cases only a
+//! subset of the nodes heals.
 
 use explorer::{AnyScenario, Budget, Narrow, Progress, campaign_of, seed_of};
 use world::Seed;

@@ -1,4 +1,4 @@
-//! Leaving one operation out leaves the others as they were: what addressed randomness is for.
+//! Removing one operation leaves the others unchanged, because every random choice has an address.
 
 use explorer::{CaseFor, Narrow, Scenario, case_of_seed, seed_of};
 use history::Outcome;
