@@ -5,13 +5,14 @@ use crate::case::repro::{self, ReproError};
 use crate::case::value;
 use crate::generate::{Narrow, case_of_seed};
 use crate::run::scenario::{ConfigOf, Scenario};
-use node::{Mutation, Node, NodeId};
+use node::{Mutation, Node, NodeId, mix};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use shell::Identity;
+use shell::{Clock as _, Identity, SystemClock};
 use std::fmt::Debug;
-use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 use toml::{Table, Value};
 use world::{Faults, Seed};
 
@@ -209,14 +210,8 @@ pub(crate) fn generate<S: Scenario>(
 ) -> Result<Deployment<ConfigOf<S>>, Error> {
     let calm = Narrow { faults: Some(Faults::NONE), ..Narrow::default() };
     let nodes = case_of_seed(scenario, seed, &calm).nodes;
-    let no_port = |source| Error::System { doing: "find a free port on 127.0.0.1", source };
-    // Keep every listener open until all ports are known, so that they are distinct.
-    let held: Vec<TcpListener> = nodes
-        .iter()
-        .map(|_| TcpListener::bind(("127.0.0.1", 0)))
-        .collect::<Result<_, _>>()
-        .map_err(no_port)?;
-    let addresses = held.iter().map(TcpListener::local_addr).collect::<Result<_, _>>();
+    let addresses = free_addresses(nodes.len())
+        .map_err(|source| Error::System { doing: "find a free port on 127.0.0.1", source })?;
     Ok(Deployment {
         scenario: scenario.name(),
         cluster: seed,
@@ -224,9 +219,41 @@ pub(crate) fn generate<S: Scenario>(
         mutant: None,
         start: 0,
         data: PathBuf::from("."),
-        addresses: addresses.map_err(no_port)?,
+        addresses,
         nodes,
     })
+}
+
+/// The ports of new clusters. They are below the ephemeral ranges of Linux and macOS, where an
+/// outgoing connection could take a node's port before it starts or while it is down.
+const PORTS: Range<u16> = 10_000..30_000;
+
+/// Returns distinct loopback addresses on which nothing listens.
+fn free_addresses(count: usize) -> io::Result<Vec<SocketAddr>> {
+    // A random start keeps apart clusters that are not running yet.
+    let entropy = mix(SystemClock.wall().as_nanos() as u64, std::process::id().into());
+    let start = (entropy % PORTS.len() as u64) as usize;
+    let mut free = Vec::new();
+    for port in PORTS.cycle().skip(start).take(PORTS.len()) {
+        match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+            Ok(listener) => free.push(listener.local_addr()?),
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
+            Err(error) => return Err(error),
+        }
+        if free.len() == count {
+            return Ok(free);
+        }
+    }
+    Err(io::ErrorKind::AddrInUse.into())
+}
+
+#[test]
+fn new_clusters_get_distinct_ports_that_no_connection_can_take() {
+    let ephemeral = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+    assert!(!PORTS.contains(&ephemeral.local_addr().expect("an address").port()));
+    let addresses = free_addresses(5).expect("free ports");
+    let ports: std::collections::BTreeSet<_> = addresses.iter().map(SocketAddr::port).collect();
+    assert!(ports.len() == 5 && ports.iter().all(|port| PORTS.contains(port)), "{ports:?}");
 }
 
 #[test]
