@@ -13,7 +13,7 @@ cargo test -p tests --features engines --test madsim --test repros
 cargo test -p cli --features real --test real --test engines --test madsim --test documents
 cargo test -p explorer --features real
 
-# Installs the madsim worker as docs/engines.md says, reusing the build from above.
+# Installs the madsim worker as docs/engines.md says.
 room=$(mktemp -d)
 trap 'rm -rf "$room"' EXIT
 CARGO_TARGET_DIR=$PWD/target/madsim

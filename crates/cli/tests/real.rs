@@ -81,7 +81,8 @@ fn correct_protocols_survive_kills_stops_and_cuts() {
 #[test]
 fn nothing_acknowledged_is_lost_by_crashes() {
     let arguments = ["bank", "--faults", "crash_loop,restart", "--max-faults", "80"];
-    let arguments = [&arguments[..], &["--seeds", "8"]].concat();
+    // A kill counts only if the process has handled an event, which is rare on a busy machine.
+    let arguments = [&arguments[..], &["--seeds", "24"]].concat();
     let reports = holds(explored("real-crashes", &arguments), 1);
     assert!(effective(&reports, "restart") + effective(&reports, "crash_loop") > 0, "no kill");
 }
