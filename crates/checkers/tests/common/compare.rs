@@ -117,7 +117,7 @@ pub fn registers_like_lists(txns: &[Txn]) -> Result<(), String> {
         let violated = |judgement: &Judgement| matches!(judgement, Judgement::Violated(_));
         let fits = |judgement: &Judgement, of_lists: bool| match judgement {
             Judgement::Holds(certificate) => replays(txns, certificate, level, of_lists),
-            Judgement::Unknown(reason) => !reason.contains("bound"),
+            Judgement::Unknown(reason) => !reason.contains("reached its"),
             Judgement::Violated(_) => true,
         };
         if matches!(list, Judgement::Holds(_)) && violated(&register)
