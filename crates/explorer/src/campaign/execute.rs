@@ -4,7 +4,7 @@ use super::budget::{Budget, Progress};
 use super::report::{Broken, Report};
 use super::stats::{Merged, Stats};
 use crate::case::erased::{AnyCase, Erased};
-use crate::case::runner::{RERUN_EVERY, Runner};
+use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};
 use crate::case::{repeat, text};
 use crate::generate::choices::seed_of;
 use crate::generate::from_seed;
@@ -201,8 +201,7 @@ impl Workers<'_> {
                 false => Ok(String::new()),
             };
             let is_sampled = is_new || index.is_multiple_of(RERUN_EVERY);
-            // The first cases all run twice, or a short campaign would check only one or two.
-            if text.is_ok() && (is_sampled || index < RERUN_EVERY) {
+            if text.is_ok() && (is_new || runs_twice(index)) {
                 match self.check_determinism(&case, &outcome) {
                     Ok(Some(again)) if is_sampled => outcome.samples = again.samples,
                     Ok(_) => {}

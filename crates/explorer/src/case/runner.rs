@@ -14,6 +14,12 @@ use world::{Faults, Mutant, Outline, Stage, Went};
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
 pub(crate) const RERUN_EVERY: u64 = 20;
 
+/// Returns whether a campaign runs its case `index` twice. The first cases all run twice, or a
+/// short campaign would check only one or two.
+pub(crate) fn runs_twice(index: u64) -> bool {
+    index < RERUN_EVERY || index.is_multiple_of(RERUN_EVERY)
+}
+
 /// Runs the cases of one scenario on one engine.
 #[derive(Clone, Copy)]
 pub(crate) struct Runner<'a> {

@@ -45,7 +45,7 @@ pub use sweep::Swept;
 pub(crate) use sweep::Sweep;
 
 use crate::case::erased::AnyCase;
-use crate::case::runner::{RERUN_EVERY, Runner};
+use crate::case::runner::{Runner, runs_twice};
 use crate::generate::{Narrow, from_seed};
 use crate::run::outcome::Outcome;
 use aimed::Aimed;
@@ -231,8 +231,9 @@ impl<'a> Search<'a> {
                 Tried::of(runner, from_seed(space.scenario, seed, space.narrow))
             }
         };
-        // Only the verdict of the case on its own counts, without steering.
-        if live && (!outcome.verdict.holds() || index.is_multiple_of(RERUN_EVERY)) {
+        // Only the verdict of the case on its own counts, without steering. The digest of a steered
+        // run may differ too, so it must not be compared with a second run.
+        if live && (!outcome.verdict.holds() || runs_twice(index)) {
             outcome = runner.judge(&run.case);
         }
         let new = self.corpus.add(&features, &run, run.case.calls.len() + run.case.faults.len());
