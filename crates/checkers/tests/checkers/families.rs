@@ -450,7 +450,7 @@ fn golden() -> Vec<(&'static str, Vec<Step>, &'static str)> {
             "stale at rest: at rest the cache has version 0 of \"value\", and the store 1",
         ),
         ("convergence", behind, "diverged: 1 has 2 for \"value\", and 2 1"),
-        ("progress", vec![Wait(2)], "lock never free: 2 was due by 1s, and is not at 9s"),
+        ("progress", vec![Wait(2)], "lock never free: 2 was due by 1s, but is pending at 9s"),
     ]
 }
 
