@@ -28,7 +28,7 @@ use std::time::Duration;
 /// waits.done("lock never free", "k7", second(8)).unwrap();
 /// assert_eq!(
 ///     waits.end(second(20)).unwrap_err().message,
-///     "\"t1 at p2\" was due by 5s, and is not at 20s",
+///     "\"t1 at p2\" was due by 5s, but is pending at 20s",
 /// );
 /// ```
 #[derive(Clone, Debug)]
