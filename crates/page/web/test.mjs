@@ -88,8 +88,12 @@ async function run(page, complain) {
   const rows = () => page.locator("#view .row").allTextContents().then((all) => all.join("\n"));
   const operation = run.events.find((event) => event[3] === "invoke" && event[1] >= run.servers);
   await page.keyboard.press("Home");
-  if (operation && run.kind === "run" && !(await rows()).includes(`${operation[6]}: `)) {
-    complain("its first operation is not shown");
+  if (operation && run.kind === "run") {
+    // Only visible rows are drawn, and the operation may be below the first screen.
+    const isDrawn = async () => (await rows()).includes(`${operation[6]}: `);
+    let above = run.events.indexOf(operation);
+    while (above-- > 0 && !(await isDrawn())) await page.keyboard.press("j");
+    if (!(await isDrawn())) complain("its first operation is not shown");
   }
   await page.keyboard.press("v");
   const wrong = run.events[run.evidence?.culprit?.[1] ?? -1];
