@@ -168,7 +168,7 @@ impl<'a, S: Service> Cluster<'a, S> {
             let why = match timeout(CONNECT, self.service.connect(self.address(server))).await {
                 Ok(Ok(_)) => return Ok(()),
                 Ok(Err(failure)) => failure.why().to_owned(),
-                Err(_) => "no answer".to_owned(),
+                Err(_) => "timed out".to_owned(),
             };
             if begin.elapsed() > START {
                 let process = self.servers[server].process.borrow();

@@ -20,7 +20,7 @@ pub enum Error {
         source: WriteError,
     },
     /// A server did not become ready in time.
-    #[error("server {server} does not answer: {why}; its output: {said}")]
+    #[error("server {server} is not responding: {why}; its output: {said}")]
     Silent {
         /// The index of the server.
         server: usize,

@@ -56,7 +56,7 @@ impl Guarded {
         let Some(greatest) = &self.fence else { return Ok(()) };
         if fence < greatest.get() {
             let greatest = greatest.get();
-            return Err(Failure::Fail(format!("fence {fence}, and {greatest} has been here")));
+            return Err(Failure::Fail(format!("stale fencing token: {fence} < {greatest}")));
         }
         greatest.set(fence);
         Ok(())

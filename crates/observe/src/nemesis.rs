@@ -50,7 +50,7 @@ impl<S: Service> Nemesis<'_, S> {
             stalled.send_replace(false);
         }
         self.cluster.start_all()?;
-        self.recorder.fault("heal: all servers run, and everything passes");
+        self.recorder.fault("heal: all faults are cleared");
         self.cluster.all_answer().await
     }
 
@@ -84,25 +84,25 @@ impl<S: Service> Nemesis<'_, S> {
                 self.start_again(server).await?;
             }
             Fault::Pause => {
-                recorder.fault(&format!("pause: server {server} is stopped"));
+                recorder.fault(&format!("pause: server {server} is paused"));
                 cluster.pause(server, true);
                 sleep(millis(dice, 300..1500)).await;
                 cluster.pause(server, false);
-                recorder.fault(&format!("pause: server {server} goes on"));
+                recorder.fault(&format!("pause: server {server} is resumed"));
             }
             Fault::Cut => {
-                recorder.fault(&format!("cut: nothing passes for {}", named(&clients)));
+                recorder.fault(&format!("cut: traffic is held for {}", named(&clients)));
                 self.cut(&clients, true);
                 sleep(millis(dice, 300..1500)).await;
                 self.cut(&clients, false);
-                recorder.fault(&format!("cut: {} can ask again", named(&clients)));
+                recorder.fault(&format!("cut: traffic is restored for {}", named(&clients)));
             }
             Fault::Stall => {
-                recorder.fault(&format!("stall: nothing is done by {}", named(&clients)));
+                recorder.fault(&format!("stall: {} stalled", named(&clients)));
                 self.stall(&clients, true);
                 sleep(LEASE + millis(dice, 500..1500)).await;
                 self.stall(&clients, false);
-                recorder.fault(&format!("stall: {} can go on", named(&clients)));
+                recorder.fault(&format!("stall: {} resumed", named(&clients)));
             }
             Fault::FailOver => self.fail_over(server, dice).await?,
         }
@@ -113,7 +113,7 @@ impl<S: Service> Nemesis<'_, S> {
     async fn start_again(&self, server: usize) -> Result<(), Error> {
         self.cluster.start_one(server)?;
         self.cluster.answers(server).await?;
-        self.recorder.fault(&format!("server {server} answers again"));
+        self.recorder.fault(&format!("server {server} is ready again"));
         Ok(())
     }
 
@@ -121,10 +121,10 @@ impl<S: Service> Nemesis<'_, S> {
     async fn fail_over(&self, old: usize, dice: &mut Dice) -> Result<(), Error> {
         let Self { cluster, recorder, service, .. } = self;
         let new = (old + 1) % cluster.len();
-        recorder.fault(&format!("fail_over: server {new} no longer hears of server {old}"));
+        recorder.fault(&format!("fail_over: server {new} is cut off from server {old}"));
         cluster.ways[old].cut(true);
         sleep(millis(dice, 200..1000)).await;
-        recorder.fault(&format!("fail_over: server {old} is killed, server {new} is the first"));
+        recorder.fault(&format!("fail_over: server {old} is killed, server {new} is promoted"));
         cluster.kill(old);
         service.promote(cluster.address(new)).await.map_err(Error::Unprepared)?;
         cluster.first.set(new);

@@ -193,7 +193,7 @@ impl<S: Service> Client<'_, S> {
         let op = S::Op::draw(dice, self.fresh.get());
         let open = recorder.invoke(*number, *process, &op);
         let told = timeout(patience, service.call(asked, &op)).await;
-        let told = told.unwrap_or_else(|_| Err(Failure::Info("no answer".into())));
+        let told = told.unwrap_or_else(|_| Err(Failure::Info("timed out".into())));
         if let Err(Failure::Info(_)) = told {
             // The operation may still be running, so continue as a new process.
             *process += u32::from(plan.clients);

@@ -182,8 +182,6 @@ pub trait Service {
     /// Discards the unsynced data in a killed server's directory, and returns a description of what
     /// was lost. See [`Fault::PowerLoss`].
     fn lose_power(&self, _place: &Place) -> impl Future<Output = io::Result<String>> {
-        async {
-            Err(io::Error::other("power_loss: Tribunal cannot tell what this server has synced"))
-        }
+        async { Err(io::Error::other("power_loss: not supported for this server")) }
     }
 }

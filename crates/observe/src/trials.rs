@@ -1,4 +1,4 @@
-//! The built-in trials: each has a server, a workload and a guarantee from the server's manual.
+//! The built-in trials: each has a server, a workload and a claim from the server's manual.
 
 use crate::{Fault, Plan};
 use clap::Args;
@@ -16,9 +16,9 @@ pub struct Trial {
     pub about: &'static str,
     /// The fault kinds to inject by default.
     pub faults: &'static [Fault],
-    /// The behaviour that the server's manual documents.
+    /// The behaviour that the server's manual documents, and where the trial goes beyond it.
     pub manual: &'static str,
-    /// Whether the checked property is expected to hold, given that behaviour.
+    /// Whether the checked property is expected to hold.
     pub holds: bool,
 }
 
@@ -86,7 +86,7 @@ pub const TRIALS: &[Trial] = &[
         server: Server::Redis,
         about: "a register with appendfsync always",
         faults: &[Crash, Pause, Cut],
-        manual: "every write is synced before it is answered",
+        manual: "the log is synced before the reply is sent",
         holds: true,
     },
     Trial {
@@ -94,15 +94,15 @@ pub const TRIALS: &[Trial] = &[
         server: Server::Redis,
         about: "a register with appendfsync everysec",
         faults: &[PowerLoss],
-        manual: "a second of writes can be lost",
+        manual: "about a second of writes can be lost",
         holds: false,
     },
     Trial {
         name: "redis_snapshots",
         server: Server::Redis,
-        about: "a register with a snapshot a second, and no log",
+        about: "a register with a snapshot every second and no append-only file",
         faults: &[Crash],
-        manual: "what was written since the last snapshot is lost",
+        manual: "writes since the last snapshot can be lost",
         holds: false,
     },
     Trial {
@@ -110,61 +110,61 @@ pub const TRIALS: &[Trial] = &[
         server: Server::Redis,
         about: "a register with a replica",
         faults: &[FailOver],
-        manual: "replication is asynchronous: acknowledged writes can be lost",
+        manual: "replication is asynchronous, so a failover can lose acknowledged writes",
         holds: false,
     },
     Trial {
         name: "redis_watch",
         server: Server::Redis,
-        about: "a counter by WATCH, GET, MULTI, SET, EXEC",
+        about: "a counter updated with WATCH, GET, MULTI, SET and EXEC",
         faults: &[Crash, Pause, Cut],
-        manual: "EXEC does nothing if what is watched has changed",
+        manual: "EXEC aborts if a watched key has changed",
         holds: true,
     },
     Trial {
         name: "redis_lock",
         server: Server::Redis,
-        about: "an external counter, locked by SET NX PX with a token",
+        about: "an external counter protected by a SET NX PX lock",
         faults: &[Crash, Pause, Cut, Stall],
-        manual: "the lock runs out, whatever its holder is doing",
+        manual: "the lock expires even if its holder is still working",
         holds: false,
     },
     Trial {
         name: "redis_fenced_lock",
         server: Server::Redis,
-        about: "the same lock with INCR as fence, which the counter checks",
+        about: "redis_lock with fencing tokens from INCR",
         faults: &[Crash, Pause, Cut, Stall],
-        manual: "INCR never answers with the same number twice",
+        manual: "INCR and scripts are atomic; that tokens never repeat is inferred, not promised",
         holds: true,
     },
     Trial {
         name: "redis_lock_fail_over",
         server: Server::Redis,
-        about: "an external counter under that lock, with a replica",
+        about: "redis_lock with a replica",
         faults: &[FailOver],
-        manual: "the replica may not know of the lock: two clients hold it",
+        manual: "a failover can lose the lock, so two clients can hold it",
         holds: false,
     },
     Trial {
         name: "redis_fence_fail_over",
         server: Server::Redis,
-        about: "the fences that come with the lock, with a replica",
+        about: "uniqueness of the lock's fencing tokens, with a replica",
         faults: &[FailOver],
-        manual: "the replica may not know of the last INCR either",
+        manual: "replication is asynchronous, so a failover can lose acknowledged writes",
         holds: false,
     },
     Trial {
         name: "postgres_read_committed",
         server: Server::Postgres,
-        about: "transactions on lists, READ COMMITTED",
+        about: "list-append transactions at READ COMMITTED",
         faults: &[Crash, Pause, Cut],
-        manual: "a query sees what was committed before it began; two queries may see two states",
+        manual: "a query sees data committed before it began; two queries may see different data",
         holds: true,
     },
     Trial {
         name: "postgres_repeatable_read",
         server: Server::Postgres,
-        about: "transactions on lists, REPEATABLE READ",
+        about: "list-append transactions at REPEATABLE READ",
         faults: &[Crash, Pause, Cut],
         manual: "a transaction sees one snapshot; serialization anomalies are possible",
         holds: true,
@@ -172,23 +172,23 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "postgres_serializable",
         server: Server::Postgres,
-        about: "transactions on lists, SERIALIZABLE",
+        about: "list-append transactions at SERIALIZABLE",
         faults: &[Crash, Pause, Cut],
-        manual: "as if transactions ran one after the other",
+        manual: "committed transactions behave as if they ran serially",
         holds: true,
     },
     Trial {
         name: "postgres_prepared",
         server: Server::Postgres,
-        about: "transfers between two servers: two_phase_commit's coordinator, PREPARE TRANSACTION",
+        about: "transfers between two servers, with two_phase_commit and PREPARE TRANSACTION",
         faults: &[Crash, Pause],
-        manual: "what is prepared can be committed, whatever happens to the server",
+        manual: "a prepared transaction is on disk, and very likely can commit after a crash",
         holds: true,
     },
     Trial {
         name: "postgres_row_lock",
         server: Server::Postgres,
-        about: "a counter by SELECT FOR UPDATE, UPDATE, COMMIT",
+        about: "a counter updated with SELECT FOR UPDATE, UPDATE and COMMIT",
         faults: &[Crash, Pause, Cut],
         manual: "the row is locked until the transaction ends",
         holds: true,
@@ -196,9 +196,9 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "postgres_advisory_lock",
         server: Server::Postgres,
-        about: "an external counter, locked by pg_advisory_lock",
+        about: "an external counter protected by pg_advisory_lock",
         faults: &[Crash],
-        manual: "the lock ends with its session, whatever its holder is doing",
+        manual: "the lock is released when its session ends",
         holds: false,
     },
     Trial {
@@ -206,13 +206,13 @@ pub const TRIALS: &[Trial] = &[
         server: Server::Etcd,
         about: "a register on three members",
         faults: &[Crash, Pause, Cut],
-        manual: "reads and writes are linearizable",
+        manual: "reads and writes are linearizable by default",
         holds: true,
     },
     Trial {
         name: "etcd_serializable_read",
         server: Server::Etcd,
-        about: "the same, with reads that ask one member",
+        about: "etcd_register with serializable (member-local) reads",
         faults: &[Pause],
         manual: "a serializable read may be stale",
         holds: false,
@@ -220,17 +220,17 @@ pub const TRIALS: &[Trial] = &[
     Trial {
         name: "etcd_lock",
         server: Server::Etcd,
-        about: "an external counter under etcd's lock",
+        about: "an external counter protected by etcd's lock",
         faults: &[Stall],
-        manual: "the lock ends with its lease, whatever its holder is doing",
+        manual: "the lock is released when its lease expires",
         holds: false,
     },
     Trial {
         name: "etcd_fenced_lock",
         server: Server::Etcd,
-        about: "the same with the revision as fence, which the counter checks",
+        about: "etcd_lock with the key's create_revision as the fencing token",
         faults: &[Crash, Pause, Cut, Stall],
-        manual: "revisions only grow",
+        manual: "each change gets a higher revision; its use as a fencing token is inferred",
         holds: true,
     },
     Trial {
@@ -238,31 +238,31 @@ pub const TRIALS: &[Trial] = &[
         server: Server::Zookeeper,
         about: "a register on three servers; each client reads from its own server",
         faults: &[Pause],
-        manual: "a server may be behind",
+        manual: "a read may be stale",
         holds: false,
     },
     Trial {
         name: "zookeeper_sync",
         server: Server::Zookeeper,
-        about: "the same, with sync before each read",
+        about: "zookeeper_read with sync before each read",
         faults: &[Crash, Cut],
-        manual: "after sync a client sees what was there when it asked",
+        manual: "a read after sync can still be stale; linearizability is not promised",
         holds: true,
     },
     Trial {
         name: "zookeeper_lock",
         server: Server::Zookeeper,
-        about: "an external counter under ZooKeeper's lock recipe",
+        about: "an external counter protected by ZooKeeper's lock recipe",
         faults: &[Stall],
-        manual: "the lock ends with its session, whatever its holder is doing",
+        manual: "the lock's znode is deleted when its session expires, before the client knows",
         holds: false,
     },
     Trial {
         name: "zookeeper_fenced_lock",
         server: Server::Zookeeper,
-        about: "the same with the node's zxid as fence, which the counter checks",
+        about: "zookeeper_lock with the znode's czxid as the fencing token",
         faults: &[Crash, Cut, Stall],
-        manual: "zxids only grow",
+        manual: "each change gets a higher zxid; its use as a fencing token is inferred",
         holds: true,
     },
 ];
@@ -298,7 +298,7 @@ pub fn list() -> String {
         let Trial { name, about, faults, manual, holds, .. } = trial;
         let faults = faults.iter().map(|fault| fault.name()).collect::<Vec<_>>().join(", ");
         let expected = if *holds { "holds" } else { "violated" };
-        format!("{name:<width$}  {about}; {faults}\n{:<width$}  {expected}: {manual}\n", "")
+        format!("{name:<width$}  {about}; {faults}\n{:<width$}  {expected}; manual: {manual}\n", "")
     };
     TRIALS.iter().map(line).collect()
 }

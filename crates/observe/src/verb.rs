@@ -117,12 +117,12 @@ fn text(observed: &Observed, trial: Option<&Trial>, version: &str, idle: &[Fault
     if let Some(trial) = trial {
         line("server", version);
         let expected = if trial.holds { "holds" } else { "violated" };
-        line("manual", &format!("{}: {expected}", trial.manual));
+        line("manual", &format!("{} (expected: {expected})", trial.manual));
     }
     if let Some((judge, said)) = beyond {
         let shown = ["holds", "violated", "unknown"].get(usize::from(said.code));
         let shown = shown.copied().unwrap_or("unknown");
-        line("more", &format!("is not promised: {judge}: {shown}"));
+        line("more", &format!("not guaranteed: {judge}: {shown}"));
     }
     let all = tally.operations();
     line("asked", &format!("{all} operations: {ok} ok, {failed} failed, {unknown} unknown"));
@@ -134,10 +134,13 @@ fn text(observed: &Observed, trial: Option<&Trial>, version: &str, idle: &[Fault
         line("ended", ended);
     }
     if *interrupted {
-        line("but", "it was interrupted: this is what was seen so far");
+        line("but", "the run was interrupted, so the history is partial");
     } else if let [_, ..] = idle {
         let idle: Vec<&str> = idle.iter().map(|kind| kind.name()).collect();
-        line("but", &format!("{} never hit an operation, and so was not tested", idle.join(", ")));
+        line(
+            "but",
+            &format!("{} never overlapped an operation, and so was not tested", idle.join(", ")),
+        );
     }
     let (program, history) = (program(trial), quoted(&history.to_string_lossy()));
     line("check", &format!("{program} check {history} {judge}"));

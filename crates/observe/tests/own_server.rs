@@ -100,7 +100,7 @@ fn ctrl_c_leaves_what_was_seen_and_no_server() {
     wait_until("a history", || fs::metadata(&out).is_ok_and(|file| file.len() > 50_000));
     kill_process(Pid::from_child(&trial), Signal::INT).expect("a signal");
     let (said, code) = ended(trial);
-    assert!(said.contains("  but      it was interrupted"), "{said}");
+    assert!(said.contains("  but      the run was interrupted"), "{said}");
     assert!(matches!(code, Some(1 | 2)), "{code:?}: {said}");
     assert_eq!(servers_of(id), Vec::<String>::new());
     let folder = std::env::temp_dir().join(format!("tribunal-observe-{id}-0"));

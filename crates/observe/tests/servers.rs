@@ -1,10 +1,13 @@
-//! Every trial that has a name, as a user would type it: it ends as its manual says, and its file
-//! is judged alike. A server that is not installed is skipped by name.
+//! Runs every named trial as a user would. Its verdict must agree with the server's manual, and
+//! `tribunal check` must repeat that verdict. Trials of servers that are not installed are ignored.
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use observe::trials::{self, TRIALS};
 use std::path::Path;
 use std::process::{Command, ExitCode};
+
+/// Trials that usually hold, but whose server's manual allows a violation. Either verdict passes.
+const NOT_GUARANTEED: &[&str] = &["zookeeper_sync"];
 
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
@@ -22,8 +25,8 @@ fn main() -> ExitCode {
 fn ends_as_its_manual_says(trial: &trials::Trial) -> Result<(), Failed> {
     let expected = if trial.holds { 0 } else { 1 };
     let mut said = String::new();
-    // What can be lost is not lost in every run, and on a slow machine not every fault strikes in
-    // time. What must hold must hold in each.
+    // An expected violation does not occur in every run, and on a slow machine a short run may miss
+    // a fault kind, so retry with longer runs. A guarantee must hold in every run.
     let every_kind = 5.max(3 * trial.faults.len());
     for seconds in [every_kind, 20, 40] {
         let time = format!("{seconds}s");
@@ -35,6 +38,9 @@ fn ends_as_its_manual_says(trial: &trials::Trial) -> Result<(), Failed> {
         said = String::from_utf8(output.stdout)? + &String::from_utf8(output.stderr)?;
         match output.status.code() {
             Some(code) if code == expected => {}
+            Some(1) if NOT_GUARANTEED.contains(&trial.name) => {
+                eprintln!("violated, which the manual allows:\n{said}");
+            }
             Some(0 | 2) => continue,
             _ => break,
         }

@@ -43,7 +43,7 @@ impl Service for Own {
         let mut answer = String::new();
         client.read_line(&mut answer).await?;
         match answer.trim_end() {
-            "" => Err(Failure::Info("the connection has ended".into())),
+            "" => Err(Failure::Info("connection closed".into())),
             "none" | "done" => Ok(Value::Null),
             "other" => Ok(json!(false)),
             number => Ok(json!(number.parse::<i64>()?)),

@@ -1,5 +1,5 @@
-//! etcd trials: a register with quorum or single-member reads, and etcd's lock with the revision as
-//! its fencing token.
+//! etcd trials: a register with quorum or single-member reads, and etcd's lock with its key's
+//! `create_revision` as the fencing token.
 
 use super::Ask;
 use crate::trials::{Server, Trial};
@@ -116,14 +116,22 @@ impl Ask<Client> for Registers {
 /// An external counter protected by etcd's lock.
 struct Lock(Guarded);
 
-/// A lock that is held: its key, its lease, and the revision at which it was granted.
-type Held = (Vec<u8>, i64, u64);
+/// A lock that is held.
+struct Held {
+    key: Vec<u8>,
+    lease: i64,
+    /// The key's `create_revision`. Waiters acquire the lock in this order.
+    fence: u64,
+}
 
-async fn acquire(client: &mut Client) -> Result<Held, Error> {
-    let lease = client.lease_grant(LEASE.as_secs() as i64, None).await?.id();
+/// Waits for the lock. Returns `None` if `lease` has expired by then.
+async fn acquire(client: &mut Client, lease: i64) -> Result<Option<Held>, Error> {
     let lock = client.lock(KEY, Some(LockOptions::new().with_lease(lease))).await?;
-    let revision = lock.header().map_or(0, |header| header.revision());
-    Ok((lock.key().to_vec(), lease, revision.unsigned_abs()))
+    // The revision in the response header is no fencing token: etcd 3.4 can also answer a waiter
+    // whose lease has expired, with the same revision as the real holder.
+    let found = client.get(lock.key(), None).await?;
+    let fence = found.kvs().first().map(|found| found.create_revision().unsigned_abs());
+    Ok(fence.map(|fence| Held { key: lock.key().to_vec(), lease, fence }))
 }
 
 impl Ask<Client> for Lock {
@@ -131,10 +139,17 @@ impl Ask<Client> for Lock {
 
     async fn ask(&self, client: &mut Client, op: &Counter) -> Result<Value, Failure> {
         let Counter::FetchAndAdd(amount) = op;
+        let held = async {
+            let lease = client.lease_grant(LEASE.as_secs() as i64, None).await?.id();
+            acquire(client, lease).await
+        };
         // A client that times out stays in the lock's queue until its lease expires.
-        let held = timeout(LEASE, acquire(client)).await;
-        let held = held.map_err(|_| Failure::Lost("somebody else holds the lock".into()))?;
-        let (key, lease, fence) = held.map_err(|error| Failure::from(error).before())?;
+        let held = timeout(LEASE, held).await;
+        let held = held.map_err(|_| Failure::Lost("timed out waiting for the lock".into()))?;
+        let held = held.map_err(|error| Failure::from(error).before())?;
+        let Some(Held { key, lease, fence }) = held else {
+            return Err(Failure::Fail("the lease expired while waiting for the lock".into()));
+        };
         let told = self.0.add(*amount, fence).await;
         // If the release fails, the lease expires instead.
         let released = async {
@@ -147,5 +162,94 @@ impl Ask<Client> for Lock {
 
     fn patience(&self) -> Duration {
         LEASE * 5
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::process::Process;
+    use std::fs;
+    use std::net::TcpListener;
+    use tokio::time::sleep;
+
+    /// The interval between attempts while waiting for the server.
+    const POLL: Duration = Duration::from_millis(20);
+
+    /// Grants a lease that outlasts the test.
+    async fn grant(client: &mut Client) -> i64 {
+        client.lease_grant(600, None).await.expect("a lease").id()
+    }
+
+    /// Waits until the lock has `count` keys, and returns their `create_revision`s in order.
+    async fn queue(client: &mut Client, count: usize) -> Vec<u64> {
+        loop {
+            let found = client.get(KEY, Some(GetOptions::new().with_prefix())).await;
+            let found = found.expect("the lock's keys");
+            let mut revisions: Vec<u64> =
+                found.kvs().iter().map(|key| key.create_revision().unsigned_abs()).collect();
+            if revisions.len() == count {
+                revisions.sort_unstable();
+                return revisions;
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    async fn contend(mut client: Client) {
+        let mut waiter = client.clone();
+        let lease = grant(&mut client).await;
+        let first = acquire(&mut client, lease).await.expect("a response").expect("the lock");
+
+        // The store's revision moves on while the second holder waits. Its token must not.
+        let lease = grant(&mut client).await;
+        let (second, revisions) = tokio::join!(acquire(&mut waiter, lease), async {
+            let revisions = queue(&mut client, 2).await;
+            client.unlock(first.key.clone()).await.expect("a release");
+            revisions
+        });
+        let second = second.expect("a response").expect("the lock");
+        assert_eq!(revisions, [first.fence, second.fence]);
+
+        // The third loses its lease while it waits. Later versions of etcd return an error.
+        let lease = grant(&mut client).await;
+        let (third, ()) = tokio::join!(acquire(&mut waiter, lease), async {
+            queue(&mut client, 2).await;
+            client.lease_revoke(lease).await.expect("a revocation");
+            client.unlock(second.key.clone()).await.expect("a release");
+        });
+        assert!(!matches!(third, Ok(Some(_))), "a waiter without a lease got a fencing token");
+    }
+
+    #[tokio::test]
+    async fn the_fencing_token_is_the_create_revision_of_a_live_key() {
+        if !Server::Etcd.is_installed() {
+            eprintln!("skipped: etcd is not installed");
+            return;
+        }
+        let name = format!("tribunal-observe-{}-etcd", std::process::id());
+        let folder = std::env::temp_dir().join(name);
+        fs::create_dir_all(&folder).expect("a directory");
+        let ports = [(); 3]
+            .map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"))
+            .each_ref()
+            .map(|listener| listener.local_addr().expect("an address").port());
+        let port = ports[0];
+        let place = Place { number: 0, first: 0, folder, port, ports: vec![ports], ways: vec![] };
+        let etcd = Etcd(Lock(Guarded::fenced()));
+        let command = etcd.command(&place).expect("a command");
+        let server = Process::start(&command, None, place.folder.join("log")).expect("a server");
+        let test = async {
+            loop {
+                match etcd.connect(SocketAddr::from(([127, 0, 0, 1], port))).await {
+                    Ok(client) => break contend(client).await,
+                    Err(_) => sleep(POLL).await,
+                }
+            }
+        };
+        let done = timeout(Duration::from_secs(120), test).await;
+        assert!(done.is_ok(), "timed out; etcd's output: {}", server.last_words());
+        drop(server);
+        fs::remove_dir_all(&place.folder).expect("the directory is deleted");
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     json,
 };
 use redis::aio::MultiplexedConnection as Connection;
-use redis::{Client, Cmd, FromRedisValue, RedisError};
+use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, RedisError};
 use std::cell::Cell;
 use std::io;
 use std::net::SocketAddr;
@@ -90,7 +90,10 @@ impl<A: Ask<Connection>> Service for Redis<A> {
 
     async fn connect(&self, server: SocketAddr) -> Result<Connection, Failure> {
         let client = Client::open(format!("redis://{server}"))?;
-        let mut connection = client.get_multiplexed_async_connection().await?;
+        // The crate's defaults, 1 s to connect and 500 ms per response, would preempt `patience`.
+        let config =
+            AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
+        let mut connection = client.get_multiplexed_async_connection_with_config(&config).await?;
         let () = ask(&mut connection, &["PING"]).await?;
         Ok(connection)
     }
@@ -132,7 +135,7 @@ impl<A: Ask<Connection>> Service for Redis<A> {
 
     async fn lose_power(&self, place: &Place) -> io::Result<String> {
         let bytes = synced::forget(&notes(place), &place.folder).await?;
-        Ok(format!("{bytes} bytes that were not synced are gone"))
+        Ok(format!("{bytes} unsynced bytes were discarded"))
     }
 }
 
@@ -196,7 +199,7 @@ impl Ask<Connection> for Watch {
         let total = before.await.map_err(lost)?;
         match ask::<Option<Vec<String>>>(client, &["EXEC"]).await? {
             Some(_) => Ok(json!(total)),
-            None => Err(Failure::Fail("somebody was faster".into())),
+            None => Err(Failure::Fail("EXEC aborted: the watched key changed".into())),
         }
     }
 }
@@ -211,16 +214,21 @@ struct Lock {
 impl Lock {
     /// Acquires the lock, and returns a new lock token and a fencing token.
     async fn acquire(&self, client: &mut Connection) -> Result<(String, u64), Failure> {
+        // One script orders the fencing tokens like the holders. With a separate INCR, a client
+        // whose lock expired in between would get a higher token than its successor.
+        const ACQUIRE: &str = "if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then \
+                               return redis.call('INCR', KEYS[2]) end return false";
         self.tokens.set(self.tokens.get() + 1);
         let token = self.tokens.get().to_string();
         for _ in 0..50 {
-            let set = &["SET", KEY, &token, "NX", "PX", EXPIRES];
-            if ask::<Option<String>>(client, set).await?.is_some() {
-                return Ok((token, ask(client, &["INCR", FENCE]).await?));
+            let words = &["EVAL", ACQUIRE, "2", KEY, FENCE, &token, EXPIRES];
+            let fence = ask::<Option<u64>>(client, words).await?;
+            if let Some(fence) = fence {
+                return Ok((token, fence));
             }
             sleep(Duration::from_millis(10)).await;
         }
-        Err(Failure::Fail("somebody else holds the lock".into()))
+        Err(Failure::Fail("the lock is held by another client".into()))
     }
 }
 
@@ -257,5 +265,58 @@ impl Ask<Connection> for Fences {
         let (token, fence) = self.0.acquire(client).await?;
         release(client, &token).await;
         Ok(json!(fence))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::TcpListener;
+
+    /// Starts a mock server for one connection. It answers each command named in `replies` after
+    /// `delay`, and ignores all other input.
+    async fn mock(delay: Duration, replies: &'static [(&'static str, &'static str)]) -> SocketAddr {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let address = listener.local_addr().expect("an address");
+        tokio::spawn(async move {
+            let (stream, _) = listener.accept().await.expect("a client");
+            let (reader, mut writer) = stream.into_split();
+            let mut lines = BufReader::new(reader).lines();
+            while let Ok(Some(line)) = lines.next_line().await {
+                let reply = replies.iter().find(|pair| pair.0 == line).map(|pair| pair.1);
+                if let Some(reply) = reply {
+                    sleep(delay).await;
+                    writer.write_all(reply.as_bytes()).await.expect("the client is waiting");
+                }
+            }
+        });
+        address
+    }
+
+    /// Each response exceeds the crate's default response timeout, and the two CLIENT commands of
+    /// the handshake together exceed its default connection timeout.
+    #[tokio::test]
+    async fn the_client_has_no_timeouts_of_its_own() {
+        let replies = &[("CLIENT", "+OK\r\n"), ("PING", "+PONG\r\n"), ("GET", "$1\r\n7\r\n")];
+        let server = mock(Duration::from_millis(700), replies).await;
+        let service = Redis(ALONE, Registers);
+        let mut client = service.connect(server).await.expect("a connection");
+        assert_eq!(service.call(&mut client, &Register::Read).await, Ok(json!(7)));
+    }
+
+    #[tokio::test]
+    async fn one_command_takes_the_lock_and_its_fencing_token() {
+        let replies = &[
+            ("CLIENT", "+OK\r\n"),
+            ("PING", "+PONG\r\n"),
+            ("EVAL", ":7\r\n"),
+            ("SET", "-ERR outside a script\r\n"),
+            ("INCR", "-ERR outside a script\r\n"),
+        ];
+        let server = mock(Duration::ZERO, replies).await;
+        let service = Redis(ALONE, Lock { guarded: Guarded::fenced(), tokens: Cell::new(0) });
+        let mut client = service.connect(server).await.expect("a connection");
+        assert_eq!(service.1.acquire(&mut client).await, Ok(("1".to_owned(), 7)));
     }
 }

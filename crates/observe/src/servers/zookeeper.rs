@@ -70,6 +70,9 @@ impl<A: Ask<Client>> Service for Zookeeper<A> {
 
     async fn connect(&self, server: SocketAddr) -> Result<Client, Failure> {
         let connector = Client::connector().with_session_timeout(LEASE).with_fail_eagerly();
+        // By default the client drops a connection that is silent for 2/5 of the session timeout,
+        // which would preempt the register's `patience`. It ignores any value above 3/5.
+        let connector = connector.with_connection_timeout(LEASE * 3 / 5);
         Ok(connector.connect(&server.to_string()).await?)
     }
 
@@ -143,7 +146,7 @@ impl Ask<Client> for Registers {
                 let new = new.to_string();
                 match client.set_data(REGISTER, new.as_bytes(), Some(version)).await {
                     Err(Error::BadVersion) => {
-                        return Err(Failure::Fail("somebody was faster".into()));
+                        return Err(Failure::Fail("the znode's version changed".into()));
                     }
                     set => set.map(|_| json!(true))?,
                 }
@@ -153,7 +156,8 @@ impl Ask<Client> for Registers {
 }
 
 /// An external counter protected by the lock recipe, in which the first waiter holds the lock. The
-/// fencing token is the zxid that created the holder's znode.
+/// fencing token is the zxid that created the holder's znode. Sequence numbers and zxids are both
+/// assigned at creation, so the tokens are ordered like the holders.
 struct Lock(Guarded);
 
 impl Ask<Client> for Lock {
@@ -169,7 +173,7 @@ impl Ask<Client> for Lock {
             Ok::<_, Error>((lock, fence))
         };
         let held = timeout(LEASE, held).await;
-        let held = held.map_err(|_| Failure::Fail("somebody else holds the lock".into()))?;
+        let held = held.map_err(|_| Failure::Fail("timed out waiting for the lock".into()))?;
         // Dropping the lock deletes its node.
         let (_lock, fence) = held.map_err(|error| Failure::from(error).before())?;
         self.0.add(*amount, fence.unsigned_abs()).await

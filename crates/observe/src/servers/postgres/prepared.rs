@@ -96,9 +96,9 @@ impl Service for Bank {
                 let balances = values.iter().map(|seen| (seen.key.0.to_string(), seen.balance));
                 Ok(json!(balances.collect::<BTreeMap<_, _>>()))
             }
-            Answer::Ok(Ret::Already) => Err(Failure::Info("a request was taken twice".into())),
+            Answer::Ok(Ret::Already) => Err(Failure::Info("duplicate request".into())),
             Answer::Fail(why) => Err(Failure::Fail(why.to_string())),
-            Answer::Retry(_) => Err(Failure::Fail("this is no coordinator".into())),
+            Answer::Retry(_) => Err(Failure::Fail("the node is not the coordinator".into())),
         }
     }
 
