@@ -10,8 +10,9 @@ export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 cargo run --release -- explore register --engine real --seeds 4
 
 cargo test -p tests --features engines --test madsim --test repros
-cargo test -p cli --features real --test real --test engines --test madsim --test documents
+cargo test -p cli --features real --test real --test members --test engines --test madsim --test documents
 cargo test -p explorer --features real
+cargo test -p shell --features tls --test tls
 
 # Installs the madsim worker as docs/engines.md says.
 room=$(mktemp -d)

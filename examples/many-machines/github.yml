@@ -22,6 +22,7 @@ jobs:
         with:
           name: shard-${{ matrix.shard }}
           path: shard-*.jsonl
+          overwrite: true # when a failed job is run again
 
   merge:
     needs: shard

@@ -341,8 +341,8 @@ fn a_damaged_cluster_is_refused_or_whole() {
     run_once(&bad, "{ Read = { key = 0 } }");
     assert!(!bad.join("cluster.toml.1-0.part").exists(), "half a file is left");
     fs::write(bad.join("n1/log"), "no log of anybody").expect("a file");
-    // By then n0 is running, and may have warned that it cannot reach its peers.
-    let damaged = serve(&[]).exits(65).mentions(&["tribunal: n1 exited", "n1/log", "no log"]);
+    let damaged =
+        serve(&[]).exits(65).mentions(&["tribunal: n1 failed to start", "n1/log", "no log"]);
     assert!(!damaged.out.contains("is up"), "{}", damaged.out);
 }
 

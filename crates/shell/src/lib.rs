@@ -12,13 +12,14 @@
 //!
 //! An [`Observer`] lets an engine see every effect and intervene. [`Client`] is the client side.
 //! Frames and records are [`codec`] encodings; [`log`] describes the on-disk format, and [`tcp`]
-//! the wire protocol.
+//! the wire protocol. A [`roster`] keeps out nodes that have lost part of their log.
 //!
 //! The crate builds against tokio, or against madsim-tokio under `--cfg madsim`. Real files, system
 //! clocks and signals are available only with tokio.
 
 pub mod client;
 pub mod log;
+pub mod roster;
 pub mod tcp;
 
 mod backoff;
@@ -40,7 +41,7 @@ pub use disk::Disk;
 pub use identity::Identity;
 pub use observer::{Edge, Event, Observer, Refused};
 #[cfg(all(unix, not(madsim)))]
-pub use real::{Files, OpenError, SystemClock, terminated};
+pub use real::{Files, OpenError, RosterError, RosterFile, SystemClock, random_id, terminated};
 pub use server::{End, Error, Server};
 pub use transport::Transport;
 pub use wire::{Wire, WireOf, WireRef};

@@ -206,6 +206,7 @@ where
     }
 
     async fn start(&mut self, log: &[N::Record]) -> Result<(), Stop> {
+        self.transport.synced(self.log.synced());
         self.observer.booted(self.incarnation, log);
         self.cx.context = self.context();
         match &self.mutant {
@@ -286,11 +287,13 @@ where
                 self.log.append(record).await?;
                 self.watch(Edge::During, effect, place).await?;
                 self.log.sync().await?;
+                self.transport.synced(self.log.synced());
             }
             Effect::Snapshot(records) => {
                 self.log.write_beside(records).await?;
                 self.watch(Edge::During, effect, place).await?;
                 self.log.take_place().await?;
+                self.transport.synced(self.log.synced());
             }
             Effect::Send(to, msg) => self.send(*to, msg)?,
             Effect::SetTimer { after, timer, background: _ } => {

@@ -1,5 +1,6 @@
 //! The interface between the shell and the network.
 
+use crate::log::Position;
 use bytes::Bytes;
 use node::NodeId;
 use std::future::Future;
@@ -20,6 +21,12 @@ pub trait Transport {
     /// that carried it.
     fn distrust(&mut self, from: NodeId) {
         let _ = from;
+    }
+
+    /// Reports that the node's log is durable up to `position`, before any frame that relies on it
+    /// is sent.
+    fn synced(&mut self, position: Position) {
+        let _ = position;
     }
 
     /// Shuts down, after waiting a bounded time for queued frames to be sent.

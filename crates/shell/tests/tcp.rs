@@ -5,6 +5,7 @@ use bytes::Bytes;
 use node::NodeId;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
+use shell::roster::Sighting;
 use shell::tcp::{Limits, Refusal, Stats, Tcp, VERSION};
 use shell::{Backoff, Identity, Transport};
 use std::io;
@@ -53,7 +54,9 @@ fn framed(content: &[u8]) -> Vec<u8> {
 fn hello(from: Identity, to: NodeId) -> Vec<u8> {
     let mut content = b"TRIB".to_vec();
     content.extend_from_slice(&VERSION.to_le_bytes());
-    content.extend(codec::encode_positional(&(from, to)).expect("plain fields"));
+    content.extend(
+        codec::encode_positional(&(from, to, None::<Sighting>, false)).expect("plain fields"),
+    );
     framed(&content)
 }
 
@@ -73,8 +76,8 @@ async fn say(address: SocketAddr, bytes: &[u8], hang_up: bool) -> io::Result<Vec
 fn answer(heard: &[u8]) -> Result<(), Refusal> {
     let (len, rest) = heard.split_first_chunk::<4>().expect("a frame");
     let frame = &rest[..u32::from_be_bytes(*len) as usize];
-    assert_eq!(&frame[..6], b"TRIB\x01\x00");
-    codec::decode(&frame[6..]).expect("an answer")
+    assert_eq!(&frame[..6], b"TRIB\x02\x00");
+    codec::decode::<Result<Option<Sighting>, _>>(&frame[6..]).expect("an answer").map(drop)
 }
 
 async fn until(tcp: &Tcp, what: impl Fn(&Stats) -> bool) {
@@ -106,11 +109,12 @@ async fn a_first_frame_that_means_nothing_is_refused() {
     flipped[15] ^= 1;
     let foreign = Identity { scenario: "lease".to_owned(), ..identity(9) };
     let elsewhere = Identity { cluster: 4, ..identity(9) };
-    let refused = Refusal::Foreign { scenario: "bank".to_owned(), cluster: 3 };
+    // A refusal repeats the caller's claim, so it does not reveal the cluster's ID.
+    let refused = |scenario: &str, cluster| Refusal::Foreign { scenario: scenario.into(), cluster };
     let cases = [
         (version, Refusal::Version(7)),
-        (hello(foreign, NodeId(0)), refused.clone()),
-        (hello(elsewhere, NodeId(0)), refused),
+        (hello(foreign, NodeId(0)), refused("lease", 3)),
+        (hello(elsewhere, NodeId(0)), refused("bank", 4)),
         (hello(identity(9), NodeId(1)), Refusal::Misdirected(NodeId(0))),
         (hello(identity(0), NodeId(0)), Refusal::Impostor(NodeId(0))),
     ];

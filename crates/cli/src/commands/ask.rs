@@ -4,7 +4,6 @@ use super::serve;
 use crate::exit::Failure;
 use crate::resolve::scenarios::{Registry, find};
 use clap::Args;
-use std::path::{Path, PathBuf};
 
 /// Send an operation to a cluster that `serve` runs (exit code 0: done, 1: refused, 2: no answer)
 #[derive(Args)]
@@ -16,30 +15,18 @@ pub(crate) struct Arguments {
     scenario: String,
     /// The operation in TOML or JSON; `serve` prints an example
     operation: String,
-    /// The directory that was passed to `serve`
-    #[arg(long, value_name = "DIR", required_unless_present = "config")]
-    data: Option<PathBuf>,
-    /// The cluster's configuration file, instead of --data
-    #[arg(long, value_name = "FILE", conflicts_with = "data")]
-    config: Option<PathBuf>,
+    #[command(flatten)]
+    cluster: serve::Location,
     /// The node to ask first, counted from 0 [default: the scenario's choice]
     #[arg(long, allow_negative_numbers = true, value_name = "I")]
     node: Option<u16>,
-}
-
-impl Arguments {
-    /// Returns the path of the cluster's configuration file.
-    fn file(&self) -> PathBuf {
-        let data = self.data.as_deref().unwrap_or(Path::new(""));
-        self.config.clone().unwrap_or_else(|| data.join(serve::FILE))
-    }
 }
 
 #[cfg(any(not(feature = "real"), madsim))]
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let scenario = find(registry, &arguments.scenario)?;
     // Report a missing file now, not after a build that takes minutes.
-    let file = arguments.file();
+    let file = arguments.cluster.file();
     std::fs::metadata(&file)
         .map_err(|error| Failure::file(format!("{}: {error}", file.display())))?;
     crate::resolve::rebuild::reexec_with(crate::resolve::rebuild::Part::Real, &[scenario])
@@ -53,12 +40,16 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     use explorer::real::{self, Answered, AskError};
 
     let scenario = find(registry, &arguments.scenario)?;
-    let cluster = serve::cluster::Cluster::read(&arguments.file());
+    let cluster = serve::cluster::Cluster::read(&arguments.cluster.file());
     cluster.check_scenario(&arguments.scenario)?;
     cluster.check_listeners()?;
     let first = arguments.node.map(node::NodeId);
-    let answered =
-        real::ask(scenario, &arguments.file(), first, parse_operation(&arguments.operation));
+    let answered = real::ask(
+        scenario,
+        &arguments.cluster.file(),
+        first,
+        parse_operation(&arguments.operation),
+    );
     let answered = answered.map_err(|error| match error {
         AskError::Cluster(error) => error.into(),
         AskError::Operation { .. } => Failure::usage(error.to_string()),

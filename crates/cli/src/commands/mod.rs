@@ -6,6 +6,7 @@ mod debug;
 mod doctor;
 mod explore;
 mod init;
+mod keys;
 mod list;
 mod merge;
 #[cfg(feature = "built-in")]
@@ -58,6 +59,7 @@ pub(crate) enum Command {
     Doctor(doctor::Arguments),
     Serve(serve::Arguments),
     Ask(ask::Arguments),
+    Keys(keys::Arguments),
 }
 
 /// Parses a command line. If there is nothing to run, prints why and returns the exit code.
@@ -105,6 +107,7 @@ impl Command {
             Self::Doctor(arguments) => doctor::run(arguments),
             Self::Serve(arguments) => serve::run(registry, arguments),
             Self::Ask(arguments) => ask::run(registry, arguments),
+            Self::Keys(arguments) => keys::run(registry, arguments),
         }
     }
 }

@@ -112,16 +112,21 @@ fn the_files_for_clusters_divide_a_campaign() {
         lines[0]["cases"].as_u64()
     };
 
-    for shard in 1..=3 {
-        start(
-            Command::new(examples.join("slurm.sh"))
-                .args(["register", "--seeds", "300"])
-                .env("SLURM_ARRAY_TASK_ID", shard.to_string())
-                .env("SLURM_ARRAY_TASK_COUNT", "3")
-                .env("SLURM_CPUS_PER_TASK", "2"),
-        );
-    }
-    assert_eq!(merged(3), Some(300));
+    let submit = |array: &[u32]| {
+        for shard in array {
+            start(
+                Command::new(examples.join("slurm.sh"))
+                    .args(["register", "--seeds", "3000"])
+                    .env("SLURM_ARRAY_TASK_ID", shard.to_string())
+                    .env("SLURM_ARRAY_TASK_COUNT", array.len().to_string())
+                    .env("SLURM_CPUS_PER_TASK", "2"),
+            );
+        }
+    };
+    submit(&[1, 2, 3, 4, 5, 6, 7]);
+    std::fs::remove_file(dir.join("shard-3.jsonl")).expect("a result");
+    submit(&[3]);
+    assert_eq!(merged(7), Some(3000));
 
     let job = std::fs::read_to_string(examples.join("kubernetes.yaml")).expect("the job");
     let (_, script) = job.split_once("- |\n").expect("a script");
@@ -132,6 +137,11 @@ fn the_files_for_clusters_divide_a_campaign() {
         start(Command::new("sh").args(["-c", &script]).env("JOB_COMPLETION_INDEX", index));
     }
     assert_eq!(merged(7), Some(700));
+    // The Job's failure policy sees every exit code but that of a finding.
+    for (code, seen) in [(1, 0), (2, 2), (64, 64), (70, 70), (74, 74), (75, 75)] {
+        let script = format!("tribunal() {{ return {code}; }}\n{script}");
+        run(Command::new("sh").args(["-c", &script]).env("JOB_COMPLETION_INDEX", "0")).exits(seen);
+    }
 
     let workflow = std::fs::read_to_string(examples.join("github.yml")).expect("the workflow");
     let steps = workflow.lines().filter_map(|line| line.split_once("run: cargo run --release --"));

@@ -175,6 +175,9 @@ impl Reader {
         let is_broken = |word: &&str| *word == "--mutant" || word.starts_with("naive::");
         let expected = match words {
             [.., "--help"] => 0,
+            ["serve", .., "--no-start"] => 0,
+            // The documents name this command more than once, and it never overwrites keys.
+            ["keys", ..] if self.dir.join("DIR/keys").exists() => 74,
             ["serve", ..] => return self.serve(words),
             // The store names the workload.
             ["check", "store/latest"] => 0,
@@ -211,7 +214,7 @@ fn every_command_runs() {
             let Some(words) = arguments(path, &line) else { continue };
             let mut words = cheap(&words);
             unused.retain(|verb| verb != words[0]);
-            let needs_engine = matches!(words[0], "serve" | "ask")
+            let needs_engine = matches!(words[0], "serve" | "ask" | "keys")
                 || words.contains(&"--engine") && !words.contains(&"heap");
             if needs_engine && !cfg!(feature = "real") || words[0] == "debug" {
                 // These need another build, so only check the flags.

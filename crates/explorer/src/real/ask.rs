@@ -3,8 +3,13 @@
 use super::deployment::DeploymentOf;
 use super::error::Error;
 use node::{Node, NodeId};
-use shell::tcp::{Limits, Tcp};
+use shell::tcp::{Admission, Limits, Tcp};
 use shell::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};
+use std::io;
+use std::time::Duration;
+
+/// How long to wait for a refusal before the operation is sent anyway.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A cluster's answer to an operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -56,15 +61,22 @@ pub(crate) fn ask<N: Node>(
         deduplicated,
         ..Policy::default()
     };
+    let admission = Admission { roster: None, tls: deployment.keys(me)? };
     let outcome = runtime.block_on(async {
-        let mut tcp = Tcp::client(deployment.identity(me), Limits::default(), number.into());
+        let identity = deployment.identity(me);
+        let mut tcp = Tcp::new(identity, Limits::default(), admission, number.into());
+        let address = deployment.addresses[first.index()];
+        if let Some(refusal) = tcp.probe(first, address, PROBE_TIMEOUT).await {
+            let source = io::Error::other(format!("{first} at {address}: {refusal}"));
+            return Err(Error::System { doing: "send the operation", source });
+        }
         for (node, address) in (0..).map(NodeId).zip(&deployment.addresses) {
             tcp.call(node, address.to_string());
         }
         let mut client: Client<N, _, _> =
             Client::new(me, servers, policy, tcp, SystemClock, number.into());
-        client.call(number, first, op).await
-    });
+        Ok(client.call(number, first, op).await)
+    })?;
     Ok(match outcome {
         Outcome::Ok(ret) => Answered::Ok(format!("{ret:?}")),
         Outcome::Fail(reason) => Answered::Fail(reason.to_string()),

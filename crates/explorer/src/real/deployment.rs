@@ -5,9 +5,10 @@ use crate::case::repro::{self, ReproError};
 use crate::case::value;
 use crate::generate::{Narrow, case_of_seed};
 use crate::run::scenario::{ConfigOf, Scenario};
-use node::{Mutation, Node, NodeId, mix};
+use node::{Mutation, Node, NodeId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use shell::{Clock as _, Identity, SystemClock};
+use shell::Identity;
+use shell::tcp::Tls;
 use std::fmt::Debug;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
@@ -25,7 +26,7 @@ use world::{Faults, Seed};
 pub(crate) struct Deployment<Config> {
     /// The scenario's name.
     pub(crate) scenario: String,
-    /// An id that keeps two clusters of one scenario apart.
+    /// A random id that keeps two clusters of one scenario apart.
     pub(crate) cluster: Seed,
     /// The seed of the protocol's RNG.
     pub(crate) seed: Seed,
@@ -38,6 +39,9 @@ pub(crate) struct Deployment<Config> {
     /// The parent of the nodes' directories `n0`, `n1` and so on. It is stored relative to the
     /// file, so a copy of the file's directory is an independent cluster.
     pub(crate) data: PathBuf,
+    /// The directory with the cluster's keys, relative to the file. Without it there is no TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) tls: Option<PathBuf>,
     /// The address of each node. A node listens on its own entry, where port 0 means any free port.
     pub(crate) addresses: Vec<SocketAddr>,
     /// One configuration per node.
@@ -67,6 +71,7 @@ impl<Config: Serialize + DeserializeOwned + PartialEq + Debug> Deployment<Config
         let text = fs::read_to_string(path).map_err(io)?;
         let mut deployment = Self::parse(&text).map_err(wrong)?;
         deployment.data = resolve_data_dir(path, &deployment.data);
+        deployment.tls = deployment.tls.map(|keys| path.parent().unwrap_or(path).join(keys));
         let (nodes, addresses) = (deployment.nodes.len(), deployment.addresses.len());
         if nodes != addresses || nodes == 0 || nodes > world::case::MAX_NODES {
             let most = world::case::MAX_NODES;
@@ -162,7 +167,8 @@ pub(crate) fn exists(file: &Path) -> bool {
 }
 
 impl<Config> Deployment<Config> {
-    fn with_nodes<Other>(&self, nodes: Vec<Other>) -> Deployment<Other> {
+    /// Returns the same cluster with other configurations.
+    pub(crate) fn with_nodes<Other>(&self, nodes: Vec<Other>) -> Deployment<Other> {
         Deployment {
             scenario: self.scenario.clone(),
             cluster: self.cluster,
@@ -170,6 +176,7 @@ impl<Config> Deployment<Config> {
             mutant: self.mutant.clone(),
             start: self.start,
             data: self.data.clone(),
+            tls: self.tls.clone(),
             addresses: self.addresses.clone(),
             nodes,
         }
@@ -179,6 +186,12 @@ impl<Config> Deployment<Config> {
     pub(crate) fn identity(&self, machine: NodeId) -> Identity {
         let (scenario, cluster) = (self.scenario.clone(), self.cluster.0);
         Identity { scenario, cluster, node: machine }
+    }
+
+    /// Loads a machine's keys, if the cluster uses TLS.
+    pub(crate) fn keys(&self, machine: NodeId) -> Result<Option<Tls>, FileError> {
+        let load = |directory| Tls::load(directory, machine, self.addresses.len() as u16);
+        Ok(self.tls.as_deref().map(load).transpose()?)
     }
 
     /// Returns a node's data directory.
@@ -212,13 +225,15 @@ pub(crate) fn generate<S: Scenario>(
     let nodes = case_of_seed(scenario, seed, &calm).nodes;
     let addresses = free_addresses(nodes.len())
         .map_err(|source| Error::System { doing: "find a free port on 127.0.0.1", source })?;
+    let id = shell::random_id().map_err(|source| Error::System { doing: "draw an id", source })?;
     Ok(Deployment {
         scenario: scenario.name(),
-        cluster: seed,
+        cluster: Seed(id),
         seed,
         mutant: None,
         start: 0,
         data: PathBuf::from("."),
+        tls: None,
         addresses,
         nodes,
     })
@@ -231,8 +246,7 @@ const PORTS: Range<u16> = 10_000..30_000;
 /// Returns distinct loopback addresses on which nothing listens.
 fn free_addresses(count: usize) -> io::Result<Vec<SocketAddr>> {
     // A random start keeps apart clusters that are not running yet.
-    let entropy = mix(SystemClock.wall().as_nanos() as u64, std::process::id().into());
-    let start = (entropy % PORTS.len() as u64) as usize;
+    let start = (shell::random_id()? % PORTS.len() as u64) as usize;
     let mut free = Vec::new();
     for port in PORTS.cycle().skip(start).take(PORTS.len()) {
         match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {

@@ -2,12 +2,12 @@
 
 use super::process::StartError;
 use node::NodeId;
-use shell::OpenError;
-use shell::tcp::BindError;
+use shell::tcp::{BindError, KeyError};
+use shell::{OpenError, RosterError};
 use std::io;
 use std::path::PathBuf;
 
-/// An error in the file that describes a cluster.
+/// An error in one of a cluster's files.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     /// The file cannot be read or written.
@@ -28,10 +28,31 @@ pub enum FileError {
     },
 }
 
+impl FileError {
+    fn new(path: PathBuf, source: io::Error) -> Self {
+        match source.kind() {
+            io::ErrorKind::InvalidData => Self::Text { path, reason: source.to_string() },
+            _ => Self::Io { path, source },
+        }
+    }
+}
+
+impl From<KeyError> for FileError {
+    fn from(error: KeyError) -> Self {
+        Self::new(error.path, error.source)
+    }
+}
+
+impl From<RosterError> for FileError {
+    fn from(error: RosterError) -> Self {
+        Self::new(error.path, error.source)
+    }
+}
+
 /// An error that keeps a node from starting, or stops it.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The cluster's file is unusable.
+    /// A file of the cluster is unusable: its description, a key, or a log that has lost data.
     #[error(transparent)]
     Deployment(#[from] FileError),
     /// The cluster has no node with this number.

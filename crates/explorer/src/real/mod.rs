@@ -43,6 +43,7 @@ mod deployable;
 mod deployment;
 mod engine;
 mod error;
+mod join;
 mod journal;
 mod links;
 mod process;
@@ -72,7 +73,7 @@ use world::Seed;
 ///
 /// # Errors
 /// If the node cannot start or continue: its port or directory is in use, the log belongs to
-/// another node, or the disk fails.
+/// another node or has lost data, or the disk fails.
 pub fn serve(
     scenario: &dyn AnyScenario,
     file: &Path,
@@ -97,7 +98,7 @@ pub fn deploy(scenario: &dyn AnyScenario, file: &Path, seed: Seed) -> Result<Vec
 /// chooses the first node to ask unless one is given.
 ///
 /// # Errors
-/// If the cluster, the node or the operation is invalid.
+/// If the cluster, the node or the operation is invalid, or the node refuses the connection.
 pub fn ask(
     scenario: &dyn AnyScenario,
     file: &Path,

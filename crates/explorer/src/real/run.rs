@@ -176,6 +176,7 @@ async fn deploy<N: Node>(
             mutant: case.mutant.as_ref().and_then(Mutant::generic).cloned(),
             start: nanos(links.clock.start()),
             data: folder.to_owned(),
+            tls: None,
             addresses,
             nodes: case.nodes.clone(),
         });

@@ -2,10 +2,10 @@
 
 use super::clock::RunClock;
 use super::deployment::DeploymentOf;
-use super::error::Error;
+use super::error::{Error, FileError};
+use super::join::{join, open_roster, watch};
 use super::journal::Journal;
 use node::{Node, NodeId};
-use shell::tcp::{Limits, Tcp};
 use shell::{End, Files, Server, terminated};
 use std::io;
 use std::net::SocketAddr;
@@ -38,16 +38,17 @@ pub(crate) fn serve<N: Node>(
         };
         let stop = terminated().map_err(system("wait for signals"))?;
         let identity = deployment.identity(node);
-        let disk = Files::open(deployment.folder(node))?;
+        let mut disk = Files::open(deployment.folder(node))?;
         let clock = RunClock::since(deployment.start);
         let own = deployment.addresses[node.index()];
         let seed = deployment.seed.0;
-        let mut tcp = Tcp::listen(identity.clone(), own, Limits::default(), seed).await?;
-        for (peer, address) in (0..).map(NodeId).zip(&deployment.addresses) {
-            if peer != node {
-                tcp.call(peer, address.to_string());
-            }
-        }
+        let layout = deployment.with_nodes(Vec::new());
+        // The engine compares the logs itself, and counts every frame as the protocol's.
+        let roster = match terms.journal {
+            None => Some(open_roster(&layout, node, &mut disk).await?),
+            Some(_) => None,
+        };
+        let tcp = join(&layout, node, roster.as_ref()).await?;
         let journal = Journal::create(terms.journal, clock);
         let journal = journal.map_err(system("create the journal"))?;
         let folder = deployment.folder(node);
@@ -75,9 +76,15 @@ pub(crate) fn serve<N: Node>(
                 () = released => {}
             }
         };
-        match server.run(stop).await? {
-            End::Stopped => Ok(()),
-            End::Broken => Err(Error::Journal),
+        let end = tokio::select! {
+            biased;
+            error = watch(roster.as_ref()) => return Err(error.into()),
+            end = server.run(stop) => end?,
+        };
+        match (end, roster) {
+            (End::Stopped, Some(roster)) => Ok(roster.save().await.map_err(FileError::from)?),
+            (End::Stopped, None) => Ok(()),
+            (End::Broken, _) => Err(Error::Journal),
         }
     });
     // A blocking thread may still be reading standard input, so do not wait for it.

@@ -28,10 +28,10 @@ pub mod format;
 
 use crate::disk::Disk;
 use crate::identity::Identity;
-use format::{Damage, Head};
+use format::{Damage, Found, Head};
 use node::Incarnation;
-use serde::{Serialize, de::DeserializeOwned};
-use std::io;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::{fmt, io};
 
 /// The name of the log file.
 pub const LOG: &str = "log";
@@ -65,7 +65,7 @@ pub enum Error {
     /// Synced bytes have changed.
     #[error(
         "{place} is corrupt at offset {offset}: {why}. It had been synced: restore the file, or \
-             let the node join anew without it"
+         run the cluster without this node"
     )]
     Corrupt {
         /// The file.
@@ -125,6 +125,42 @@ pub struct Boot<R> {
     pub cut: usize,
 }
 
+/// A point in the history of a log. It only advances, across restarts and snapshots too.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Position {
+    /// The file's generation number. The first file is 1, so the default is before any log.
+    pub file: u64,
+    /// The number of records in that file.
+    pub records: u64,
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "record {} of generation {}", self.records, self.file)
+    }
+}
+
+/// Returns the position of a log's end without changing the log, or `None` if there is no log.
+///
+/// # Errors
+///
+/// Fails if the log cannot be read, is corrupt, or belongs to another node.
+pub async fn end(disk: &mut impl Disk, identity: &Identity) -> Result<Option<Position>, Error> {
+    let place = disk.place(LOG);
+    let bytes = disk.read(LOG).await.map_err(|e| failed("read", &place, e))?;
+    let found = bytes.as_deref().map(|bytes| recover(bytes, &place, identity)).transpose()?;
+    Ok(found.map(|found| Position { file: found.head.file, records: found.records.len() as u64 }))
+}
+
+fn recover<'a>(bytes: &'a [u8], place: &str, identity: &Identity) -> Result<Found<'a>, Error> {
+    let found = format::recover(bytes).map_err(|damage| refused(place, damage))?;
+    if found.head.identity != *identity {
+        let (theirs, ours) = (found.head.identity, identity.clone());
+        return Err(Error::Foreign { place: place.to_owned(), theirs, ours });
+    }
+    Ok(found)
+}
+
 /// An open log.
 pub struct Log<D> {
     disk: D,
@@ -153,11 +189,7 @@ impl<D: Disk> Log<D> {
         let mut head = Head { identity: identity.clone(), incarnation: 0, file: 0, base: 0 };
         let (mut records, mut cut) = (Vec::new(), 0);
         if let Some(bytes) = &bytes {
-            let found = format::recover(bytes).map_err(|damage| refused(&place, damage))?;
-            if found.head.identity != *identity {
-                let (theirs, ours) = (found.head.identity, identity.clone());
-                return Err(Error::Foreign { place, theirs, ours });
-            }
+            let found = recover(bytes, &place, identity)?;
             for (offset, content) in &found.records {
                 let record = codec::decode(content).map_err(|source| {
                     let (place, offset) = (place.clone(), *offset);
@@ -178,6 +210,11 @@ impl<D: Disk> Log<D> {
         log.write_beside(&records).await?;
         log.take_place().await?;
         Ok((log, Boot { incarnation, records, cut }))
+    }
+
+    /// Returns the position up to which the log is durable.
+    pub fn synced(&self) -> Position {
+        Position { file: self.head.file, records: self.synced }
     }
 
     /// Appends a record. It survives a crash of the process, and a power loss after the next

@@ -1,13 +1,15 @@
-//! One connection: its handshake, its frames and its shutdown.
+//! The life of connections: accepting, dialing, transferring frames and closing.
 
 use crate::identity::Identity;
-use crate::tcp::hello::{self, Hello, Refusal};
+use crate::tcp::handshake::{Established, introduce, welcome};
+use crate::tcp::hello::Refusal;
 use crate::tcp::outbox::Outbox;
-use crate::tcp::{Limits, stats};
+use crate::tcp::{Admission, Limits, stats};
 use bytes::{Bytes, BytesMut};
 use node::{Dice, NodeId};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -24,10 +26,15 @@ const READ: usize = 16 << 10;
 /// The delay before retrying a failed `accept`, as when the system has run out of sockets.
 const REST: Duration = Duration::from_millis(100);
 
+/// The number of failed attempts after which an unreachable peer is worth a warning. Nodes do not
+/// all start at the same moment.
+const STARTUP_ATTEMPTS: u32 = 8;
+
 /// The state shared by all connections of a machine.
 pub(crate) struct Shared {
     pub(crate) identity: Identity,
     pub(crate) limits: Limits,
+    pub(crate) admission: Admission,
     pub(crate) seed: u64,
     pub(crate) stats: stats::Counters,
     pub(crate) inbox: mpsc::Sender<(NodeId, Bytes)>,
@@ -76,27 +83,52 @@ impl Shared {
 
 /// The reason why a connection ended or could not be established.
 #[derive(Debug, thiserror::Error)]
-enum Lost {
-    #[error("the peer has closed it")]
+pub(super) enum Lost {
+    #[error("the peer closed the connection")]
     Closed,
-    #[error("it ended in the middle of a frame")]
+    #[error("the connection ended in the middle of a frame")]
     Half,
     #[error("a frame is longer than {0} bytes")]
     Oversized(usize),
-    #[error("nothing was heard for {0:?}")]
+    #[error("nothing was received for {0:?}")]
     Silent(Duration),
-    #[error("nothing was taken for {0:?}")]
+    #[error("the peer read nothing for {0:?}")]
     Stalled(Duration),
-    #[error("it was given up")]
+    #[error("the connection was closed locally")]
     GivenUp,
-    #[error("it was not established within {0:?}")]
+    #[error("the connection was not established within {0:?}")]
     Slow(Duration),
-    #[error("the peer refuses: {0}")]
+    #[error("the peer refused: {0}")]
     Refused(Refusal),
-    #[error("we refuse: {0}")]
+    #[error("this node refused: {0}")]
     Refuse(Refusal),
+    #[cfg_attr(any(not(feature = "tls"), madsim), expect(dead_code, reason = "there is no TLS"))]
+    #[error("the TLS handshake failed: {0}")]
+    Tls(String),
     #[error(transparent)]
-    Io(#[from] io::Error),
+    Io(io::Error),
+}
+
+impl From<io::Error> for Lost {
+    fn from(error: io::Error) -> Self {
+        #[cfg(all(feature = "tls", not(madsim)))]
+        if let Some(problem) = super::tls::problem(&error) {
+            return Self::Tls(problem);
+        }
+        match error.kind() {
+            // TLS reports this for a peer that exits without a closing message.
+            io::ErrorKind::UnexpectedEof => Self::Closed,
+            _ => Self::Io(error),
+        }
+    }
+}
+
+impl Lost {
+    /// Returns `true` if the peer was reached, and retrying will not help.
+    pub(super) fn is_refusal(&self) -> bool {
+        !matches!(self, Self::Refused(Refusal::Busy(_)))
+            && matches!(self, Self::Refused(_) | Self::Refuse(_) | Self::Tls(_))
+    }
 }
 
 impl Shared {
@@ -105,7 +137,9 @@ impl Shared {
             Lost::Half => self.stats.half.add(1),
             Lost::Oversized(_) => self.stats.oversized.add(1),
             Lost::Silent(_) | Lost::Stalled(_) => self.stats.silent.add(1),
-            Lost::Refused(_) | Lost::Refuse(_) | Lost::Slow(_) => self.stats.refused.add(1),
+            Lost::Refused(_) | Lost::Refuse(_) | Lost::Tls(_) | Lost::Slow(_) => {
+                self.stats.refused.add(1);
+            }
             Lost::Closed | Lost::GivenUp | Lost::Io(_) => {}
         }
     }
@@ -115,12 +149,12 @@ impl Shared {
 pub(crate) async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => {
+            Ok((stream, address)) => {
                 let others = shared.taken.fetch_add(1, Ordering::Relaxed);
                 // Up to twice the limit get a handshake and a `Busy` refusal; close the rest.
                 if others < shared.limits.connections.saturating_mul(2) {
                     let mine = Arc::clone(&shared);
-                    shared.spawn(answer(stream, mine, others));
+                    shared.spawn(answer(stream, address, mine, others));
                 } else {
                     shared.stats.refused.add(1);
                     shared.taken.fetch_sub(1, Ordering::Relaxed);
@@ -135,7 +169,7 @@ pub(crate) async fn accept(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 /// Serves one inbound connection until it ends.
-async fn answer(stream: TcpStream, shared: Arc<Shared>, others: usize) {
+async fn answer(stream: TcpStream, address: SocketAddr, shared: Arc<Shared>, others: usize) {
     struct Taken<'a>(&'a AtomicUsize);
     impl Drop for Taken<'_> {
         fn drop(&mut self) {
@@ -143,18 +177,18 @@ async fn answer(stream: TcpStream, shared: Arc<Shared>, others: usize) {
         }
     }
     let _taken = Taken(&shared.taken);
-    let patience = shared.limits.handshake;
-    let (from, lost) = match timeout(patience, welcome(stream, &shared, others)).await {
-        Err(_) => (None, Lost::Slow(patience)),
+    let limit = shared.limits.handshake;
+    let (from, lost) = match timeout(limit, welcome(stream, &shared, others)).await {
+        Err(_) => (None, Lost::Slow(limit)),
         Ok(Err(lost)) => (None, lost),
-        Ok(Ok((stream, from, rest))) => {
+        Ok(Ok((connection, from))) => {
             let link = Link { outbox: Arc::new(shared.outbox()), close: shared.stop.child_token() };
             let (outbox, close) = (Arc::clone(&link.outbox), link.close.clone());
             if let Some(older) = shared.links().insert(from, link) {
                 shared.stats.replaced.add(1);
                 older.close.cancel();
             }
-            let (lost, _) = carry(stream, rest, from, &outbox, &shared, close.cancelled()).await;
+            let (lost, _) = carry(connection, from, &outbox, &shared, close.cancelled()).await;
             let mut links = shared.links();
             if links.get(&from).is_some_and(|link| Arc::ptr_eq(&link.outbox, &outbox)) {
                 links.remove(&from);
@@ -165,48 +199,11 @@ async fn answer(stream: TcpStream, shared: Arc<Shared>, others: usize) {
     shared.count(&lost);
     let me = shared.identity.node;
     match (&lost, from) {
-        (Lost::Closed | Lost::GivenUp, _) => tracing::debug!(%me, ?from, %lost, "hung up"),
-        _ => tracing::warn!(%me, ?from, %lost, "hung up on a caller"),
-    }
-}
-
-/// Performs the server side of the handshake.
-async fn welcome(
-    mut stream: TcpStream,
-    shared: &Shared,
-    others: usize,
-) -> Result<(TcpStream, NodeId, BytesMut), Lost> {
-    stream.set_nodelay(true)?;
-    let mut rest = BytesMut::new();
-    let first = read_first(&mut stream, &mut rest).await?;
-    let judged = hello::decode(&first).and_then(|hello| judge(hello, shared, others));
-    write_first(&mut stream, &judged.as_ref().map(|_| ())).await?;
-    match judged {
-        Ok(from) => Ok((stream, from, rest)),
-        Err(refusal) => {
-            let _ = stream.shutdown().await;
-            Err(Lost::Refuse(refusal))
+        (Lost::Closed | Lost::GivenUp, _) => {
+            tracing::debug!(%me, ?from, %lost, "connection closed")
         }
+        _ => tracing::warn!(%me, ?from, %address, %lost, "inbound connection dropped"),
     }
-}
-
-fn judge(hello: Hello, shared: &Shared, others: usize) -> Result<NodeId, Refusal> {
-    let Hello { from: Identity { scenario, cluster, node }, to } = hello;
-    let ours = &shared.identity;
-    if (&scenario, cluster) != (&ours.scenario, ours.cluster) {
-        let scenario = ours.scenario.clone();
-        return Err(Refusal::Foreign { scenario, cluster: ours.cluster });
-    }
-    if to != ours.node {
-        return Err(Refusal::Misdirected(ours.node));
-    }
-    if node == ours.node {
-        return Err(Refusal::Impostor(node));
-    }
-    if others >= shared.limits.connections {
-        return Err(Refusal::Busy(others));
-    }
-    Ok(node)
 }
 
 /// Keeps a connection to a peer open, redialing with backoff until `stop` is cancelled.
@@ -219,18 +216,18 @@ pub(crate) async fn dial(
     mut dice: Dice,
 ) {
     let Called { outbox, hang_up } = called;
-    let (me, patience) = (shared.identity.node, shared.limits.handshake);
-    let mut attempts = 0;
+    let (me, limit) = (shared.identity.node, shared.limits.handshake);
+    let (mut attempts, mut was_refused) = (0, false);
     while !stop.is_cancelled() {
         attempts += 1;
-        let lost = match timeout(patience, introduce(to, &address, &shared)).await {
-            Err(_) => Lost::Slow(patience),
+        let lost = match timeout(limit, introduce(to, &address, &shared, false)).await {
+            Err(_) => Lost::Slow(limit),
             Ok(Err(Lost::Io(error))) => {
                 shared.stats.refused.add(1);
                 Lost::Io(error)
             }
             Ok(Err(lost)) => lost,
-            Ok(Ok((stream, rest))) => {
+            Ok(Ok(connection)) => {
                 let close = async {
                     tokio::select! {
                         biased;
@@ -238,7 +235,7 @@ pub(crate) async fn dial(
                         () = hang_up.notified() => {}
                     }
                 };
-                let (lost, heard) = carry(stream, rest, to, &outbox, &shared, close).await;
+                let (lost, heard) = carry(connection, to, &outbox, &shared, close).await;
                 if heard {
                     attempts = 0;
                 }
@@ -246,8 +243,10 @@ pub(crate) async fn dial(
             }
         };
         shared.count(&lost);
-        // Warn only about the first failure in a row.
-        if attempts <= 1 {
+        // Warn once for each outage, and once for each series of refusals.
+        let is_new_refusal = lost.is_refusal() && !was_refused;
+        was_refused = lost.is_refusal();
+        if is_new_refusal || !was_refused && (attempts == 0 || attempts == STARTUP_ATTEMPTS) {
             tracing::warn!(%me, %to, address, %lost, "no connection");
         } else {
             tracing::debug!(%me, %to, address, %lost, attempts, "no connection");
@@ -260,52 +259,13 @@ pub(crate) async fn dial(
     }
 }
 
-/// Connects and performs the client side of the handshake.
-async fn introduce(
-    to: NodeId,
-    address: &str,
-    shared: &Shared,
-) -> Result<(TcpStream, BytesMut), Lost> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    write_first(&mut stream, &Hello { from: shared.identity.clone(), to }).await?;
-    let mut rest = BytesMut::new();
-    let first = read_first(&mut stream, &mut rest).await?;
-    let answer: Result<(), Refusal> = hello::decode(&first).map_err(Lost::Refuse)?;
-    answer.map_err(Lost::Refused)?;
-    Ok((stream, rest))
-}
-
-fn frames(longest: usize) -> LengthDelimitedCodec {
+pub(super) fn frames(longest: usize) -> LengthDelimitedCodec {
     LengthDelimitedCodec::builder().max_frame_length(longest).new_codec()
-}
-
-async fn write_first<T: serde::Serialize>(stream: &mut TcpStream, content: &T) -> io::Result<()> {
-    let mut buffer = BytesMut::new();
-    frames(hello::MOST).encode(Bytes::from(hello::encode(content)), &mut buffer)?;
-    stream.write_all_buf(&mut buffer).await?;
-    stream.flush().await
-}
-
-/// Reads the handshake frame. Any later bytes stay in `buffer`.
-async fn read_first(stream: &mut TcpStream, buffer: &mut BytesMut) -> Result<Bytes, Lost> {
-    let mut codec = frames(hello::MOST);
-    loop {
-        match codec.decode(buffer) {
-            Ok(Some(frame)) => return Ok(frame.freeze()),
-            Ok(None) => {}
-            Err(_) => return Err(Lost::Oversized(hello::MOST)),
-        }
-        if stream.read_buf(buffer).await? == 0 {
-            return Err(Lost::Half);
-        }
-    }
 }
 
 /// Transfers frames both ways until the connection ends. Also returns whether any frame arrived.
 async fn carry(
-    stream: TcpStream,
-    rest: BytesMut,
+    Established { stream, rest }: Established,
     peer: NodeId,
     outbox: &Outbox,
     shared: &Shared,
@@ -339,7 +299,10 @@ async fn receive(
         match codec.decode(&mut buffer) {
             Ok(Some(frame)) => {
                 (half, *heard) = (false, true);
-                if !frame.is_empty() && shared.inbox.send((peer, frame.freeze())).await.is_err() {
+                let roster = shared.admission.roster.as_ref();
+                let is_control =
+                    frame.is_empty() || roster.is_some_and(|r| r.receive(peer, &frame));
+                if !is_control && shared.inbox.send((peer, frame.freeze())).await.is_err() {
                     return Lost::GivenUp;
                 }
                 continue;

@@ -9,12 +9,13 @@
 //! The first six bytes mean the same in every version, so that peers can report a mismatch.
 
 use crate::identity::Identity;
+use crate::roster::Sighting;
 use node::NodeId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The version of the wire protocol.
-pub const VERSION: u16 = 1;
+pub const VERSION: u16 = 2;
 
 const MAGIC: &[u8; 4] = b"TRIB";
 
@@ -26,7 +27,14 @@ pub(crate) const MOST: usize = 1024;
 pub(crate) struct Hello {
     pub(crate) from: Identity,
     pub(crate) to: NodeId,
+    /// The dialer's latest sighting of the listener.
+    pub(crate) sighting: Option<Sighting>,
+    /// Whether the dialer wants only the reply. A probe does not replace an open connection.
+    pub(crate) is_probe: bool,
 }
+
+/// The listener's reply: its latest sighting of the dialer, or a refusal.
+pub(crate) type Reply = Result<Option<Sighting>, Refusal>;
 
 /// The reason why a handshake is refused.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error, Serialize, Deserialize)]
@@ -37,23 +45,32 @@ pub enum Refusal {
     /// The handshake frame cannot be decoded.
     #[error("its first frame cannot be decoded: {0}")]
     Malformed(String),
-    /// The peers belong to different clusters or scenarios.
-    #[error("it belongs to cluster {cluster:#x} of {scenario}")]
+    /// The listener is not in the dialer's cluster. It does not reveal its own cluster's ID.
+    #[error("it is not a member of cluster {cluster:#x} of {scenario:?}")]
     Foreign {
-        /// The scenario of the refusing side.
+        /// The dialer's scenario.
         scenario: String,
-        /// The cluster of the refusing side.
+        /// The dialer's cluster.
         cluster: u64,
     },
     /// The dialer reached this node instead of the one that it wanted.
     #[error("it is {0}")]
     Misdirected(NodeId),
     /// The dialer claims the listener's own node ID.
-    #[error("{0} does not call here")]
+    #[error("the caller claims to be {0}, which is the listener itself")]
     Impostor(NodeId),
     /// The listener has reached its connection limit.
-    #[error("it has {0} connections, and takes no more")]
+    #[error("it has reached its limit of {0} connections")]
     Busy(usize),
+    /// The listener's log lacks data that the dialer has seen.
+    #[error("its log is older than the caller has seen it")]
+    Outdated,
+    /// The dialer did not use TLS.
+    #[error("it requires TLS, and the caller's configuration has no keys")]
+    Unencrypted,
+    /// The dialer claims a node's ID without that node's certificate.
+    #[error("the caller's certificate is not that of {0}")]
+    Uncertified(NodeId),
 }
 
 pub(crate) fn encode<T: Serialize>(content: &T) -> Vec<u8> {
@@ -89,14 +106,14 @@ mod tests {
         assert_eq!(decode::<u32>(&bytes), Ok(7));
         bytes[4] = 9;
         let refusal = decode::<u32>(&bytes).expect_err("another version");
-        assert_eq!(refusal.to_string(), "it speaks version 9 of the wire protocol, expected 1");
+        assert_eq!(refusal.to_string(), "it speaks version 9 of the wire protocol, expected 2");
         assert_eq!(decode::<u32>(&bytes[..6]), Err(Refusal::Version(9)), "whatever follows");
     }
 
     #[test]
     fn what_is_no_first_frame_is_refused() {
         for bytes in
-            [&b""[..], b"TRI", b"TRIB\x01", b"GET / HTTP/1.1", b"TRIB\x01\x00", b"TRIB\x01\x00x"]
+            [&b""[..], b"TRI", b"TRIB\x01", b"GET / HTTP/1.1", b"TRIB\x02\x00", b"TRIB\x02\x00x"]
         {
             assert!(matches!(decode::<u32>(bytes), Err(Refusal::Malformed(_))), "{bytes:?}");
         }
@@ -105,7 +122,7 @@ mod tests {
     #[test]
     fn the_longest_refusal_fits_a_first_frame() {
         let scenario = "s".repeat(500);
-        let refused: Result<(), Refusal> = Err(Refusal::Foreign { scenario, cluster: u64::MAX });
+        let refused: Reply = Err(Refusal::Foreign { scenario, cluster: u64::MAX });
         assert!(encode(&refused).len() <= MOST);
     }
 }

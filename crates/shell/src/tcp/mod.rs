@@ -7,6 +7,11 @@
 //! nodes, and they reply on the same connection. A second connection from one machine replaces the
 //! first, which has most likely died unnoticed.
 //!
+//! # Admission
+//!
+//! A dialer must name the listener's scenario and cluster. That prevents mistakes, not attacks.
+//! [`Admission`] adds mutual TLS, and a [`Roster`] that keeps out nodes with an outdated log.
+//!
 //! # Limits and backpressure
 //!
 //! [`Limits`] lists all bounds. A slow node applies backpressure: its inbox fills, then the socket
@@ -21,15 +26,22 @@
 //! dialing side reconnects with exponential backoff.
 
 mod connection;
+mod handshake;
 mod hello;
 mod outbox;
 mod stats;
+#[cfg(all(feature = "tls", not(madsim)))]
+mod tls;
 
 pub use hello::{Refusal, VERSION};
 pub use stats::Stats;
+#[cfg(all(feature = "tls", not(madsim)))]
+pub use tls::{KeyError, Tls};
 
 use crate::backoff::Backoff;
 use crate::identity::Identity;
+use crate::log::Position;
+use crate::roster::Roster;
 use crate::transport::Transport;
 use bytes::Bytes;
 use connection::{Called, Link, Shared};
@@ -85,6 +97,16 @@ impl Default for Limits {
     }
 }
 
+/// The optional checks of a machine's connections.
+#[derive(Clone, Default)]
+pub struct Admission {
+    /// The node's roster. Either all nodes of a cluster have one, or none.
+    pub roster: Option<Arc<Roster>>,
+    /// The keys for mutual TLS. Either all machines of a cluster have them, or none.
+    #[cfg(all(feature = "tls", not(madsim)))]
+    pub tls: Option<Tls>,
+}
+
 /// An error from binding the listening socket.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on {address}: {source}")]
@@ -117,23 +139,36 @@ impl Tcp {
         limits: Limits,
         seed: u64,
     ) -> Result<Self, BindError> {
+        Self::client(identity, limits, seed).bind(address).await
+    }
+
+    /// Starts listening on `address`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the address cannot be bound, because it is in use or not permitted.
+    pub async fn bind(mut self, address: SocketAddr) -> Result<Self, BindError> {
         let failed = |source| BindError { address, source };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
-        let address = listener.local_addr().map_err(failed)?;
-        let mut tcp = Self::client(identity, limits, seed);
-        tcp.address = Some(address);
-        tcp.shared.spawn(connection::accept(listener, Arc::clone(&tcp.shared)));
-        Ok(tcp)
+        self.address = Some(listener.local_addr().map_err(failed)?);
+        self.shared.spawn(connection::accept(listener, Arc::clone(&self.shared)));
+        Ok(self)
     }
 
     /// Creates a client's transport, which accepts no connections.
     pub fn client(identity: Identity, limits: Limits, seed: u64) -> Self {
+        Self::new(identity, limits, Admission::default(), seed)
+    }
+
+    /// Creates a transport that accepts no connections until [`bind`](Self::bind) is called.
+    pub fn new(identity: Identity, limits: Limits, admission: Admission, seed: u64) -> Self {
         let (sender, inbox) = mpsc::channel(limits.inbox.max(1));
         let stop = CancellationToken::new();
         let shared = Arc::new(Shared {
             seed: mix(seed, u64::from(identity.node.0)),
             identity,
             limits,
+            admission,
             stats: stats::Counters::default(),
             inbox: sender,
             stop: stop.clone(),
@@ -158,6 +193,24 @@ impl Tcp {
         let dial = connection::dial(to, address.into(), called.clone(), shared, until, dice);
         self.shared.spawn(dial);
         self.called.insert(to, (called, stop.drop_guard()));
+    }
+
+    /// Starts one handshake with the machine `to`, and returns the reason if either side refuses
+    /// it. A machine that cannot be reached within `limit` has not refused.
+    pub fn probe(
+        &self,
+        to: NodeId,
+        address: SocketAddr,
+        limit: Duration,
+    ) -> impl Future<Output = Option<String>> + use<> {
+        let shared = Arc::clone(&self.shared);
+        let task = tokio::spawn(async move {
+            let address = address.to_string();
+            let handshake = handshake::introduce(to, &address, &shared, true);
+            let lost = tokio::time::timeout(limit, handshake).await.ok()?.err()?;
+            lost.is_refusal().then(|| lost.to_string())
+        });
+        async { task.await.ok().flatten() }
     }
 
     /// Returns a snapshot of the counters.
@@ -199,6 +252,14 @@ impl Transport for Tcp {
         }
         if let Some((called, _)) = self.called.get(&from) {
             called.hang_up.notify_waiters();
+        }
+    }
+
+    fn synced(&mut self, position: Position) {
+        let Some(roster) = &self.shared.admission.roster else { return };
+        let frame = roster.announce(self.shared.identity.node, position);
+        for (peer, _) in self.called.values() {
+            self.shared.stats.lost.add(peer.outbox.push(frame.clone()));
         }
     }
 

@@ -38,10 +38,15 @@ impl Cluster {
         Self {
             file: file.to_owned(),
             scenario: string("scenario").map(str::to_owned),
-            seed: string("cluster").and_then(|seed| seed.parse().ok()),
+            seed: string("seed").and_then(|seed| seed.parse().ok()),
             addresses: addresses.collect(),
             is_local: string("data") == Some("."),
         }
+    }
+
+    /// Returns the number of nodes.
+    pub(super) fn nodes(&self) -> u16 {
+        self.addresses.len() as u16
     }
 
     /// Fails if the file is for another scenario.
@@ -68,13 +73,15 @@ impl Cluster {
     }
 
     /// Fails if a cluster that has run before has lost a file. A node that restarted with an empty
-    /// log would break the promises that it made to the others.
-    pub(super) fn check_files(&self) -> Result<(), Failure> {
+    /// log would break the promises that it made to the others. With `only`, the other nodes' logs
+    /// may be on other machines.
+    pub(super) fn check_files(&self, only: Option<NodeId>) -> Result<(), Failure> {
         if !self.sibling(COMPLETE).exists() {
             return Ok(());
         }
         let is_lost = |path: &PathBuf| std::fs::metadata(path).map_or(true, |file| file.len() == 0);
-        let files = [self.file.clone()].into_iter().chain(self.logs());
+        let logs = (0..).zip(self.logs()).filter(|(n, _)| only.is_none_or(|node| node.0 == *n));
+        let files = [self.file.clone()].into_iter().chain(logs.map(|(_, log)| log));
         let Some(lost) = files.into_iter().find(is_lost) else { return Ok(()) };
         let (shown, what) = (lost.display(), if lost.exists() { "empty" } else { "missing" });
         let message = format!(

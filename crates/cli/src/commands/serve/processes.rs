@@ -53,7 +53,9 @@ fn serve_node(
     arguments: &Arguments,
 ) -> Result<u8, Failure> {
     let terms = Terms { journal: arguments.journal.as_deref(), leashed: arguments.leashed };
-    Cluster::read(config).check_scenario(&arguments.scenario)?;
+    let cluster = Cluster::read(config);
+    cluster.check_scenario(&arguments.scenario)?;
+    cluster.check_files(Some(node))?;
     // The parent process parses the last word of this line as the address.
     real::serve(scenario, config, node, terms, &mut |address, data| {
         let (name, data) = (&arguments.scenario, data.display());
@@ -74,10 +76,14 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
     // If the file exists, its cluster is restarted with the same data and addresses.
     let file = data.directory.join(FILE);
     let existing = Cluster::read(&file);
-    existing.check_files()?;
+    existing.check_files(None)?;
     existing.check_scenario(&arguments.scenario)?;
     existing.check_seed(arguments.seed)?;
     let roles = real::deploy(scenario, &file, arguments.seed.unwrap_or(Seed(1)))?;
+    if arguments.no_start {
+        print_line(format!("{} describes {} nodes", file.display(), roles.len()))?;
+        return Ok(exit::HOLDS);
+    }
     let cluster = Cluster::read(&file);
     cluster.check_ports_free()?;
     let before = cluster.log_inodes();
@@ -118,7 +124,7 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             }
             follower.forward(role);
         }
-        // A node listens before it has read its log, which may turn out to be corrupt.
+        // A node listens before it has decoded its records, which may fail.
         if !is_up && cluster.is_up_since(&before) {
             is_up = true;
             cluster.mark_complete()?;

@@ -1,0 +1,78 @@
+//! Connects a node to its cluster, unless it has lost part of its log.
+
+use super::deployment::Deployment;
+use super::error::{Error, FileError};
+use node::NodeId;
+use shell::tcp::{Admission, Limits, Tcp};
+use shell::{Files, RosterFile};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a starting node waits for its peers' replies. Later ones are checked when they arrive.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A cluster without its nodes' configurations, so that this code is compiled only once.
+type Layout = Deployment<()>;
+
+/// Opens a node's roster, and checks its log against all that this machine remembers.
+pub(super) async fn open_roster(
+    layout: &Layout,
+    node: NodeId,
+    disk: &mut Files,
+) -> Result<RosterFile, Error> {
+    let identity = layout.identity(node);
+    let found = shell::log::end(disk, &identity).await.map_err(shell::Error::Log)?;
+    let nodes = 0..layout.addresses.len() as u16;
+    let directories: Vec<_> = nodes.map(|node| layout.folder(NodeId(node))).collect();
+    Ok(RosterFile::open(&identity, &directories, found).map_err(FileError::from)?)
+}
+
+/// Listens, checks the log against what the running peers remember, and dials them.
+pub(super) async fn join(
+    layout: &Layout,
+    node: NodeId,
+    file: Option<&RosterFile>,
+) -> Result<Tcp, Error> {
+    let own = layout.addresses[node.index()];
+    if layout.tls.is_none() && !own.ip().to_canonical().is_loopback() {
+        tracing::warn!(
+            "{node} listens on {own} without TLS: traffic is not encrypted, and callers are not \
+             authenticated. `tribunal keys` enables TLS"
+        );
+    }
+    let roster = file.map(|file| Arc::clone(&file.roster));
+    let admission = Admission { roster, tls: layout.keys(node)? };
+    let tcp = Tcp::new(layout.identity(node), Limits::default(), admission, layout.seed.0);
+    let mut tcp = tcp.bind(own).await?;
+    let peers = (0..).map(NodeId).zip(&layout.addresses).filter(|(peer, _)| *peer != node);
+    if let Some(file) = file {
+        let probe = |(peer, &address)| tcp.probe(peer, address, PROBE_TIMEOUT);
+        let probes: Vec<_> = peers.clone().map(probe).collect();
+        let probed = async {
+            for probe in probes {
+                // A refusal is logged when the peer is dialed.
+                probe.await;
+            }
+        };
+        tokio::select! {
+            biased;
+            loss = file.roster.lost() => return Err(FileError::from(file.refusal(loss)).into()),
+            () = probed => {}
+        }
+        file.save().await.map_err(FileError::from)?;
+    }
+    for (peer, address) in peers {
+        tcp.call(peer, address.to_string());
+    }
+    Ok(tcp)
+}
+
+/// Keeps the roster saved while the node runs. Returns if the node must stop.
+pub(super) async fn watch(file: Option<&RosterFile>) -> FileError {
+    let Some(file) = file else { return std::future::pending().await };
+    tokio::select! {
+        biased;
+        loss = file.roster.lost() => file.refusal(loss).into(),
+        error = file.keep_saved() => error.into(),
+    }
+}
