@@ -130,12 +130,12 @@ impl Cluster {
 
     /// Writes a value, and waits until node 1 has logged it.
     fn write(&self, value: u32) {
-        let length = || fs::metadata(self.data(1).join("log")).map_or(0, |log| log.len());
-        let before = length();
+        let log = || fs::read(self.data(1).join("log")).ok();
+        let before = log();
         let write = format!("{{ Write = {{ key = 0, value = {value} }} }}");
         run(tribunal(&["ask", "register", &write, "--node", "1", "--data"]).arg(&self.home))
             .exits(0);
-        wait_until("the write on node 1", || length() > before);
+        wait_until("the write on node 1", || log() != before);
     }
 
     /// Asserts that no node has exited, and that the register has this value.
@@ -177,8 +177,8 @@ fn a_node_without_its_log_is_refused_until_that_is_restored() {
 fn a_node_without_its_directory_is_refused_at_every_attempt() {
     let mut cluster = Cluster::running("members-directory", true);
     let first = cluster.restart(1, remove_all).ended();
-    first.exits(65).complains(&["the log was lost", "n1 cannot rejoin"]);
-    cluster.restart(1, |_| {}).ended().exits(65).complains(&["the log was lost"]);
+    first.exits(65).mentions(&["the log was lost", "n1 cannot rejoin"]);
+    cluster.restart(1, |_| {}).ended().exits(65).mentions(&["the log was lost"]);
     cluster.assert_unharmed(1);
 }
 
@@ -192,7 +192,7 @@ fn an_older_copy_is_refused_even_if_it_is_from_the_same_start() {
         remove_all(data);
         copy(&backup, data);
     });
-    node.ended().exits(65).complains(&["an older copy", ADVICE]);
+    node.ended().exits(65).mentions(&["an older copy", ADVICE]);
     cluster.assert_unharmed(3);
 }
 
@@ -209,7 +209,7 @@ fn a_node_that_started_alone_stops_when_a_peer_returns() {
     let node = cluster.restart(1, |_| {});
     cluster.start(0);
     node.ended().exits(65).mentions(&["n0 remembers", "n1 cannot rejoin"]);
-    cluster.start(2);
+    (2..cluster.nodes.len()).for_each(|node| cluster.start(node));
     cluster.assert_unharmed(1);
 }
 
