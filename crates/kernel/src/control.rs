@@ -3,14 +3,16 @@
 //! # Panics
 //! Every function panics if the calling thread is not part of a simulation.
 
-use crate::fs::{DiskFaults, Loss};
+use crate::fs::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};
 use crate::host::{settle, with_kernel};
 use crate::log::Record;
 use crate::machine::Id;
 use crate::scheduler::{Preemption, Schedule};
+use crate::syscall::Trigger;
+use crate::watch::DiskHistory;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use world::{Clock, Uses};
+use world::{Clock, Faults, Uses};
 
 /// Adds a machine with an address and a host name.
 pub fn machine(ip: Ipv4Addr, name: &str) -> Id {
@@ -30,9 +32,9 @@ pub fn crash(machine: Id) {
     with_kernel(|kernel| kernel.crash(machine));
 }
 
-/// Cuts a machine's power until its next process starts, and returns the number of lost writes.
-/// Its peers are not told.
-pub fn lose_power(machine: Id, loss: Loss) -> usize {
+/// Cuts a machine's power until its next process starts, and returns the fate of each unsynced
+/// write. Its peers are not told.
+pub fn lose_power(machine: Id, loss: &Loss) -> Vec<Unsynced> {
     settle(machine);
     with_kernel(|kernel| kernel.lose_power(machine, loss))
 }
@@ -84,9 +86,54 @@ pub fn fail_sync(machine: Id) {
     with_disk(machine, |disk| disk.fail_next_sync = true);
 }
 
-/// Undoes [`fail_sync`], if no sync has failed yet.
+/// Ends a disk's lasting errors, and undoes [`fail_sync`] if no sync has failed yet.
 pub fn repair_disk(machine: Id) {
-    with_disk(machine, |disk| disk.fail_next_sync = false);
+    with_disk(machine, |disk| {
+        (disk.fail_next_sync, disk.failing_calls, disk.failing_writes) = (false, 0, 0);
+    });
+}
+
+/// Returns which of [`fill`] and [`slow_sync`] a machine's calls have met.
+pub fn disk_effects(machine: Id) -> Faults {
+    with_disk(machine, |disk| disk.effects)
+}
+
+/// Sets the guarantees of a machine's disk.
+pub fn set_profile(machine: Id, profile: Profile) {
+    with_kernel(|kernel| kernel.fs.set_profile(machine, profile));
+}
+
+/// Places a fault at one of a machine's future calls. The count continues across restarts.
+pub fn arm(machine: Id, trigger: Trigger) {
+    with_kernel(|kernel| kernel.triggers.armed.push((machine, trigger)));
+}
+
+/// Removes all triggers that have not fired.
+pub fn disarm() {
+    with_kernel(|kernel| kernel.triggers.armed.clear());
+}
+
+/// Fills a machine's empty disk with an image, and starts to record its history.
+pub fn restore_and_watch(machine: Id, image: &Image) {
+    with_kernel(|kernel| {
+        kernel.restore(machine, image);
+        kernel.watch.machine = Some(machine);
+    });
+}
+
+/// Takes the watched disk's history since the last call, and returns it with the disk as it is now.
+pub fn disk_history() -> Option<(DiskHistory, Snapshot)> {
+    with_kernel(|kernel| {
+        let machine = kernel.watch.machine?;
+        kernel.collect_disk_stores(machine);
+        kernel.add_crash_point();
+        Some((std::mem::take(&mut kernel.watch.history), kernel.fs.snapshot(machine)?))
+    })
+}
+
+/// Ends the calling thread's process, as `exit` does. This does not return.
+pub fn end_process(machine: Id) {
+    with_kernel(|kernel| kernel.exit(machine, Some(0)));
 }
 
 /// Returns whether a sync has failed since the last call.

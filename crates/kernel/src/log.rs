@@ -38,6 +38,8 @@ pub enum Activity {
     Receive,
     /// A preemption that the machine's schedule has caused.
     Preempt,
+    /// An injected I/O error.
+    Error,
 }
 
 impl Kernel {
@@ -56,7 +58,7 @@ impl Kernel {
     }
 }
 
-fn hash(bytes: &[u8]) -> u64 {
+pub(crate) fn hash(bytes: &[u8]) -> u64 {
     let (words, rest) = bytes.as_chunks();
     let hash = words.iter().fold(bytes.len() as u64, |h, word| mix(h, u64::from_le_bytes(*word)));
     rest.iter().fold(hash, |hash, byte| mix(hash, u64::from(*byte)))

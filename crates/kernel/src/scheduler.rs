@@ -63,6 +63,10 @@ pub(crate) enum Channel {
     Thread(ThreadId),
     /// The exit of any process.
     Exit,
+    /// A thread stops at a trigger.
+    Stop,
+    /// The harness has handled all stops.
+    Resume,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,12 +2,14 @@
 
 use crate::Config;
 use crate::descriptor::{Descriptors, FileId};
-use crate::fs::{FileSystem, Loss};
+use crate::fs::{FileSystem, Loss, Unsynced};
 use crate::log::Record;
 use crate::machine::{Id, Machine};
 use crate::net::{self, Net};
 use crate::scheduler::{Channel, Scheduler, ThreadId};
 use crate::signal::Signals;
+use crate::syscall::Triggers;
+use crate::watch::Watch;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::Ipv4Addr;
 use world::Uses;
@@ -26,6 +28,8 @@ pub(crate) struct Kernel {
     pub(crate) net: Net,
     pub(crate) log: Vec<Record>,
     pub(crate) uses: Uses,
+    pub(crate) triggers: Triggers,
+    pub(crate) watch: Watch,
     /// The processes that have exited, with their status if it is known.
     pub(crate) exits: VecDeque<(Id, Option<i32>)>,
     timers: BTreeMap<TimerId, Event>,
@@ -61,6 +65,8 @@ impl Kernel {
             net: Net::default(),
             log: Vec::new(),
             uses: Uses::default(),
+            triggers: Triggers::default(),
+            watch: Watch::default(),
             exits: VecDeque::new(),
             timers: BTreeMap::new(),
             timers_set: 0,
@@ -85,6 +91,7 @@ impl Kernel {
     /// Prepares a machine for a new process.
     pub(crate) fn boot(&mut self, machine: Id) {
         self.machines[machine.0].powered = true;
+        self.fs.abandon_syncs(machine);
         if let Some(disk) = self.fs.faults(machine) {
             disk.returned_error = false;
         }
@@ -102,8 +109,8 @@ impl Kernel {
         self.wake_all(Channel::Exit);
     }
 
-    /// Cuts a machine's power, and returns the number of lost writes. Its peers are not told.
-    pub(crate) fn lose_power(&mut self, machine: Id, loss: Loss) -> usize {
+    /// Cuts a machine's power, and returns the fate of each unsynced write. Its peers are not told.
+    pub(crate) fn lose_power(&mut self, machine: Id, loss: &Loss) -> Vec<Unsynced> {
         self.machines[machine.0].powered = false;
         self.end_process(machine);
         self.reset_network(machine);

@@ -177,7 +177,7 @@ fn a_cut_delays_and_a_power_loss_is_silent() {
         assert_eq!(read(&stream), Ok(1));
         // An acknowledgement that reached the restarted machine would give it away.
         sleep(millis(50));
-        control::lose_power(server, Loss::Everything);
+        control::lose_power(server, &Loss::Everything);
         serve(server, idle);
         assert_eq!(read(&stream), Err(ErrorKind::WouldBlock));
         stream.write_all(b"x").unwrap();
@@ -225,7 +225,7 @@ fn keepalive_finds_a_dead_peer_and_spares_a_live_one() {
             set(stream, IPPROTO_TCP, libc::TCP_KEEPCNT, count);
         }
         sleep(millis(100_500));
-        control::lose_power(server, Loss::Everything);
+        control::lose_power(server, &Loss::Everything);
         assert_eq!(timed(|| read(&streams[0])), (Err(ErrorKind::TimedOut), 15));
         serve(server, idle);
         assert!(matches!(timed(|| read(&streams[1])), (Err(ErrorKind::ConnectionReset), ..=3)));
@@ -239,7 +239,7 @@ fn a_blocked_writer_waits_for_a_live_peer_and_is_reset_by_a_restarted_one() {
         let writer = thread::spawn(move || stream.write_all(&vec![0; 1 << 20]).unwrap_err().kind());
         sleep(Duration::from_secs(5000));
         assert!(!writer.is_finished());
-        control::lose_power(server, Loss::Everything);
+        control::lose_power(server, &Loss::Everything);
         serve(server, idle);
         assert_eq!(writer.join().unwrap(), ErrorKind::ConnectionReset);
     });

@@ -105,7 +105,7 @@ fn every_incarnation_can_exit() {
         let ends: [fn(); 3] = unsafe { [|| libc::exit(3), || _ = libc::pause(), || libc::abort()] };
         ends.map(|end| {
             kernel::start(machine, end);
-            kernel::exited().unwrap().1
+            kernel::exited(None).unwrap().1
         })
     });
     assert_eq!(exits, Ok([Some(3), None, Some(134)]));

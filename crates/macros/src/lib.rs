@@ -1,6 +1,6 @@
 //! Two macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
-//! its package's details to `tribunal::service::test_with`. `#[derive(Deserialize)]` is a derive
-//! for the protocols that compiles fast.
+//! its package's details to `tribunal::service::test_with` or `tribunal::store::test`.
+//! `#[derive(Deserialize)]` is a derive for the protocols that compiles fast.
 
 mod reading;
 
@@ -27,15 +27,24 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 ///   (default: 15 minutes)
 /// - `marks = ["recovered"]`: the marks that some case must reach
 /// - `allow_caught_panics = true`: accept a panic that the service survives
+/// - `posix = true`: power losses may also reorder appends and directory operations
+/// - `io_errors = true`: any call on a disk may fail with `EIO` or `ENOSPC`, or be short
 /// - `flavor = "multi_thread"`: run nodes on tokio's multi-thread runtime
 /// - `features = "a,b"`: accepted but not needed, because a trial is built with the test itself
+///
+/// On `fn name() -> Sweep`, it crash-tests a storage engine instead. That form has no options. See
+/// `tribunal::store`.
 #[proc_macro_attribute]
 pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let mut asked = Arguments::default();
+    let has_options = !arguments.is_empty();
     let parser = syn::meta::parser(|meta| asked.take(&meta));
     parse_macro_input!(arguments with parser);
     let function = parse_macro_input!(item as ItemFn);
-    expand(&asked, &function).unwrap_or_else(|error| error.to_compile_error()).into()
+    let is_sweep = function.sig.asyncness.is_none() && function.sig.inputs.is_empty();
+    let test =
+        if is_sweep { expand_sweep(has_options, &function) } else { expand(&asked, &function) };
+    test.unwrap_or_else(|error| error.to_compile_error()).into()
 }
 
 /// Reads a type as serde's own derive does, and is compiled in a fraction of the time: what is the
@@ -48,7 +57,9 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
 }
 
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, shrink, fault_period, \
-                     call_timeout, finish_timeout, marks, allow_caught_panics, flavor or features";
+                     call_timeout, finish_timeout, marks, allow_caught_panics, posix, io_errors, \
+                     flavor or features";
+const SWITCHES: [&str; 3] = ["allow_caught_panics", "posix", "io_errors"];
 const TIMES: [&str; 3] = ["fault_period", "call_timeout", "finish_timeout"];
 
 struct Arguments {
@@ -109,9 +120,9 @@ impl Arguments {
         } else if meta.path.is_ident("marks") {
             let marks: ExprArray = meta.value()?.parse()?;
             self.options.extend(quote!(options.marks = &#marks;));
-        } else if meta.path.is_ident("allow_caught_panics") {
-            let allowed: LitBool = meta.value()?.parse()?;
-            self.options.extend(quote!(options.allow_caught_panics = #allowed;));
+        } else if SWITCHES.iter().any(|name| meta.path.is_ident(name)) {
+            let (field, value) = (&meta.path, meta.value()?.parse::<LitBool>()?);
+            self.options.extend(quote!(options.#field = #value;));
         } else if meta.path.is_ident("flavor") {
             let multi_thread = match text()?.as_str() {
                 "multi_thread" => true,
@@ -134,10 +145,30 @@ fn nanos(text: &LitStr) -> Result<u64, Error> {
     }
 }
 
+fn expand_sweep(has_options: bool, function: &ItemFn) -> Result<proc_macro2::TokenStream, Error> {
+    let ItemFn { attrs, vis, sig, block, .. } = function;
+    if has_options {
+        return Err(Error::new_spanned(sig, "a sweep's options are the methods of `Sweep`"));
+    }
+    let (name, text) = (&sig.ident, sig.ident.to_string());
+    Ok(quote! {
+        #(#attrs)*
+        #[::core::prelude::v1::test]
+        #vis fn #name() {
+            #sig #block
+            ::tribunal::store::test(
+                ::core::concat!(::core::module_path!(), "::", #text),
+                ::core::env!("CARGO_MANIFEST_DIR"),
+                #name(),
+            );
+        }
+    })
+}
+
 fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStream, Error> {
     let signature = &function.sig;
     if signature.asyncness.is_none() || signature.inputs.len() != 1 {
-        let what = "expected `async fn name(trial: Trial)`";
+        let what = "expected `async fn name(trial: Trial)` or `fn name() -> Sweep`";
         return Err(Error::new_spanned(signature, what));
     }
     let Arguments { seeds, calls, deadline_s, faults, features, violated, shrink, options } = asked;

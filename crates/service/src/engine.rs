@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use worker::protocol::MAX_LINE;
 use worker::{Answer, Silence, Worker};
-use world::Faults;
+use world::{Faults, Place, TraceEvent};
 
 pub use crate::scenario::Service;
 
@@ -44,7 +44,7 @@ pub struct Limits {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Detail {
     Outcome,
-    /// Also every event.
+    /// Also every event, with one for each system call.
     Events,
     /// Also source lines and stacks. Resolving their symbols takes longer than most cases.
     Sources,
@@ -240,9 +240,13 @@ impl Engine for Processes {
         true
     }
 
-    /// The engine cannot place faults at a service's effects.
+    /// Faults are generated at times. `Scenario::vary_case` then moves some to system calls.
     fn sees_effects(&self) -> bool {
         false
+    }
+
+    fn places_near(&self, events: &[TraceEvent], index: usize) -> Option<Vec<Place>> {
+        Some(crate::scenario::places::near(events, index))
     }
 
     fn judge(&self, _: &str, case: &str, recording: bool) -> (Outcome, Record) {

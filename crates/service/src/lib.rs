@@ -82,7 +82,7 @@ const OPT_IN: Faults =
 /// The things that a service's trial never tests, as text for its report.
 pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: they switch at system calls, so races between instructions are missed",
-    "appends that reach the disk out of order: a power loss always keeps a prefix of them",
+    "appends that reach the disk out of order: for those, set `posix = true`",
     "a process's own statics: all machines share them, and they survive a crash",
     "bad bits: disks and connections deliver what was written",
 ];

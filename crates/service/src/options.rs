@@ -19,6 +19,10 @@ pub struct Options {
     pub allow_caught_panics: bool,
     /// Whether nodes run on tokio's multi-thread runtime.
     pub multi_thread: bool,
+    /// Whether disks may reorder appends and directory operations, as POSIX allows.
+    pub posix: bool,
+    /// Whether any call on a disk may fail with `EIO` or `ENOSPC`, or be short.
+    pub io_errors: bool,
     /// The marks that some case must reach. Otherwise the verdict is unknown.
     pub marks: &'static [&'static str],
 }

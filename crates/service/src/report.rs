@@ -12,6 +12,11 @@ pub(crate) const STRAY_WRITE: &str = "$stray write ";
 /// The name under which it counts the cases in which a node wrote to a disk.
 pub(crate) const DISK_WRITE: &str = "$disk write";
 
+/// The name under which it counts the cases in which a call got an I/O error.
+pub(crate) const IO_ERROR: &str = "$I/O error";
+/// The number of cases from which it is no longer chance that no call got an I/O error.
+const IO_ERROR_CASES: u64 = 100;
+
 /// The maximum number of paths in a warning.
 const MAX_PATHS: usize = 5;
 /// The kinds of faults that can lose or refuse a write.
@@ -53,6 +58,16 @@ pub fn vacuous(report: &Report) -> Vec<String> {
             ));
         }
     }
+    if options::current().io_errors
+        && report.cases >= IO_ERROR_CASES
+        && !report.marks.contains_key(IO_ERROR)
+    {
+        reasons.push(format!(
+            "vacuous: no I/O error hit a call in {} cases: keep the service's data in \
+             `machine.folder()`, or leave out `io_errors`",
+            report.cases
+        ));
+    }
     for mark in options::current().marks {
         if report.marks.get(*mark).is_none_or(|cases| *cases == 0) {
             reasons.push(format!(
@@ -71,6 +86,7 @@ pub fn coverage(report: &Report) -> Vec<String> {
     for (label, cases) in &report.marks {
         match label.strip_prefix(BUGGIFY) {
             Some(site) => sites.push(format!("{site:?} {cases}")),
+            None if label == IO_ERROR => marks.push(format!("an I/O error {cases}")),
             None if label == DISK_WRITE || label.starts_with(STRAY_WRITE) => {}
             None => marks.push(format!("{label:?} {cases}")),
         }
@@ -97,7 +113,9 @@ fn stray_writes(report: &Report) -> Option<String> {
 /// Returns the lines that say what a campaign has not tested, on any host or on this one.
 pub fn limits(report: &Report) -> Vec<String> {
     let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
-    let always = NOT_EXERCISED.map(|what| format!("  not exercised   {what}"));
+    let applies = |what: &&str| !(options::current().posix && what.contains("posix"));
+    let always = NOT_EXERCISED.into_iter().filter(applies);
+    let always = always.map(|what| format!("  not exercised   {what}"));
     let here = stage::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
     stray.into_iter().chain(always).chain(here).collect()
 }

@@ -9,7 +9,7 @@ use super::shape::Shape;
 use crate::any::AnyScenario;
 use std::fmt::Debug;
 use std::num::NonZero;
-use world::{FaultKind, Faults};
+use world::{FaultKind, Faults, Place, TraceEvent};
 
 /// The name of the engine that runs nodes as processes. A build may not include it.
 #[doc(hidden)]
@@ -83,6 +83,13 @@ pub trait Engine: Debug + Send + Sync {
     /// times.
     fn sees_effects(&self) -> bool {
         true
+    }
+
+    /// Returns the named places next to the event at `index`, where the shrinker may move a fault.
+    /// `None` means that the engine's effects are those of a `Node`.
+    #[doc(hidden)]
+    fn places_near(&self, _events: &[TraceEvent], _index: usize) -> Option<Vec<Place>> {
+        None
     }
 
     /// Adapts a scenario's shape to this engine, for example with more faults if they hit less

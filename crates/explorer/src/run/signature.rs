@@ -51,7 +51,7 @@ pub(crate) fn current(signature: &str, description: &str) -> String {
 
 /// Returns the first line of a message, with `_` for each value: numbers, identifiers that contain
 /// a digit, quoted text and the contents of brackets.
-fn mask(message: &str) -> String {
+pub fn mask(message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     // `assert!` quotes its source, which has no values.
     let masked =

@@ -424,7 +424,9 @@ impl Shrinker<'_> {
                 continue;
             }
             let (_, record) = self.runner.record(&self.best);
-            for place in adjacent_places(&record.events, &fault) {
+            let engine = self.runner.engine().zip(injection_event(&record.events, &fault));
+            let own = engine.and_then(|(engine, at)| engine.places_near(&record.events, at));
+            for place in own.unwrap_or_else(|| adjacent_places(&record.events, &fault)) {
                 if self.edit(|case| case.faults[index].place = place) {
                     break;
                 }

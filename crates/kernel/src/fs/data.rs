@@ -1,16 +1,19 @@
 //! Writes, syncs and power losses: what connects the page cache with the disks.
 
-use super::{FileSystem, Ino, Loss, Mount, Write};
+use super::disk::ContentLog;
+use super::pages::Pages;
+use super::{FileSystem, Ino, Loss, Mount, Unsynced, Write};
 use crate::errno::{Errno, fail};
 use crate::log::{Activity, preview};
 use crate::machine::Id;
 use crate::state::Kernel;
-use node::{Dice, mix};
+use node::mix;
+use world::FaultKind;
 use world::parts::nanos;
 
 /// A point in the order of all changes to the disks.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Mark(pub(super) u64);
+pub(crate) struct Mark(pub(crate) u64);
 
 /// What a sync covers.
 #[derive(Clone, Copy)]
@@ -25,10 +28,15 @@ impl SyncTarget {
         let (Self::Inode(inode) | Self::Disk(inode)) = self;
         inode
     }
+
+    /// Returns the one inode that the sync covers, or `None` for all.
+    fn only(self) -> Option<Ino> {
+        matches!(self, Self::Inode(_)).then(|| self.inode())
+    }
 }
 
 impl FileSystem {
-    pub(super) fn next_mark(&mut self) -> Mark {
+    pub(crate) fn next_mark(&mut self) -> Mark {
         self.changes += 1;
         Mark(self.changes)
     }
@@ -38,11 +46,20 @@ impl FileSystem {
         self.disks.get(&machine).map(|disk| disk.root)
     }
 
+    /// Forgets the syncs that a machine's last process did not finish.
+    pub(crate) fn abandon_syncs(&mut self, machine: Id) {
+        self.disks.entry(machine).and_modify(|disk| disk.syncing.clear());
+    }
+
     /// Fails with `ENOSPC` if the inode is on the machine's own disk, and that is full.
     pub(crate) fn check_space(&mut self, here: Id, inode: Ino) -> Result<(), Errno> {
         let own = self.is_own(here, inode);
-        match self.faults(here).filter(|faults| own && faults.full) {
+        match self.faults(here).filter(|faults| own && (faults.full || faults.failing_writes > 0)) {
             Some(faults) => {
+                if faults.full {
+                    faults.effects.add(FaultKind::FullDisk);
+                }
+                faults.failing_writes = faults.failing_writes.saturating_sub(1);
                 faults.returned_error = true;
                 fail(libc::ENOSPC)
             }
@@ -66,6 +83,10 @@ impl Kernel {
         let (own, mark, mount) = (fs.is_own(here, inode), fs.next_mark(), fs[inode].mount);
         if !own && let Some((_, slot)) = fs[inode].names.first().cloned() {
             fs.note_stray(here, &slot);
+        }
+        if own {
+            let label = || format!("{} · {}", fs.describe(inode), write.describe());
+            self.watch.note_change(here, mark, false, label);
         }
         let file = fs.inodes[inode.0].file()?;
         let disk = if let Mount::Disk(machine) = mount { fs.disks.get_mut(&machine) } else { None };
@@ -113,31 +134,39 @@ impl Kernel {
             SyncTarget::Inode(inode) => self.collect_stores(here, inode, true),
             SyncTarget::Disk(_) => self.collect_disk_stores(here),
         }
-        let delay = self.fs.faults(here).map_or(0, |faults| faults.sync_delay);
+        let (mark, mut end) =
+            (self.fs.next_mark(), self.now.saturating_add(nanos(self.config.sync)));
+        if let Some(disk) = self.fs.disks.get_mut(&here) {
+            disk.syncing.push((target.only(), mark));
+            if disk.faults.sync_delay > 0 {
+                disk.faults.effects.add(FaultKind::SlowSync);
+                end = end.saturating_add(disk.faults.sync_delay);
+            }
+        }
         self.uses.disk = true;
-        (
-            self.fs.next_mark(),
-            self.now.saturating_add(nanos(self.config.sync)).saturating_add(delay),
-        )
+        (mark, end)
     }
 
-    /// Ends a sync, and returns whether it has succeeded. It can only fail if it is `fallible`.
+    /// Ends a sync, and returns whether it has succeeded. It fails if it is `doomed`, or if
+    /// it is `fallible` and the disk's next sync is to fail.
     pub(crate) fn finish_sync(
         &mut self,
         here: Id,
         target: SyncTarget,
         mark: Mark,
         fallible: bool,
+        doomed: bool,
     ) -> bool {
-        let (name, only) = match target {
-            SyncTarget::Inode(inode) => (self.fs.describe(inode), Some(inode)),
-            SyncTarget::Disk(_) => ("its disk".to_owned(), None),
-        };
+        let only = target.only();
+        let name = only.map_or("its disk".to_owned(), |inode| self.fs.describe(inode));
         let FileSystem { disks, inodes, .. } = &mut self.fs;
         let Some(disk) = disks.get_mut(&here) else { return true };
-        let fails = fallible && std::mem::take(&mut disk.faults.fail_next_sync);
+        disk.syncing.retain(|(_, start)| *start != mark);
+        let is_next = fallible && std::mem::take(&mut disk.faults.fail_next_sync);
+        disk.faults.sync_failed |= is_next;
+        let fails = doomed || is_next;
         if fails {
-            (disk.faults.sync_failed, disk.faults.returned_error) = (true, true);
+            disk.faults.returned_error = true;
             for (inode, log) in disk.logs(only) {
                 if let Ok(file) = inodes[inode.0].file() {
                     file.failed_syncs += 1;
@@ -147,11 +176,13 @@ impl Kernel {
         } else {
             disk.sync(only, mark);
         }
+        let label = if fails { "failed sync" } else { "sync" };
+        self.watch.note_change(here, mark, true, || format!("{name} · {label}"));
         self.record(here, Activity::Sync, None, if fails { name + " fails" } else { name }, &[]);
         !fails
     }
 
-    fn collect_disk_stores(&mut self, machine: Id) {
+    pub(crate) fn collect_disk_stores(&mut self, machine: Id) {
         for inode in self.fs.maps.inodes() {
             if self.fs.is_own(machine, inode) {
                 self.collect_stores(machine, inode, false);
@@ -159,26 +190,22 @@ impl Kernel {
         }
     }
 
-    /// Applies a power loss to a machine's disk, and returns the number of lost writes.
-    pub(crate) fn lose_unsynced(&mut self, machine: Id, loss: Loss) -> usize {
+    /// Applies a power loss to a machine's disk, and returns the fate of each unsynced write.
+    pub(crate) fn lose_unsynced(&mut self, machine: Id, loss: &Loss) -> Vec<Unsynced> {
         const POWER_LOSS: u64 = u64::MAX;
         self.collect_disk_stores(machine);
         let key = mix(self.machines[machine.0].key(self.config.seed), POWER_LOSS);
         let fs = &mut self.fs;
-        let Some(mut disk) = fs.disks.remove(&machine) else { return 0 };
-        // Each file has its own draws, so what happens to it does not depend on the others.
-        let survivors = |number: u64| {
-            let mut dice = Dice::new(mix(key, number));
-            move |all: usize| match loss {
-                Loss::Part => dice.below(all as u64 + 1) as usize,
-                Loss::Everything => 0,
-            }
+        let Some((snapshot, mut disk)) = fs.snapshot(machine).zip(fs.disks.remove(&machine)) else {
+            return Vec::new();
         };
-        let (mut lost, restored) = disk.names.lose(&mut survivors(0));
-        for (inode, log) in &mut disk.files {
-            lost += log.lose(&mut survivors(fs[*inode].number));
+        let writeback = snapshot.writeback();
+        let after = writeback.apply(loss, key);
+        let restored = disk.names.lose(&after.names);
+        for (inode, (pages, _)) in &after.files {
+            disk.files.insert(*inode, ContentLog::synced(pages.clone()));
             if let Ok(file) = fs[*inode].file() {
-                file.replace(log.durable().clone());
+                file.replace(Pages::clone(pages));
             }
         }
         let displaced: Vec<_> =
@@ -194,6 +221,6 @@ impl Kernel {
         let orphans = disk.take_orphans();
         fs.disks.insert(machine, disk);
         displaced.into_iter().chain(orphans).for_each(|inode| fs.evict(inode));
-        lost
+        writeback.describe(&after)
     }
 }

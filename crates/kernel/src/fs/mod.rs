@@ -18,7 +18,7 @@ mod system;
 
 pub(crate) use data::{Mark, SyncTarget};
 pub(crate) use disk::DiskFaults;
-pub use disk::Loss;
+pub use disk::{Fate, Image, Loss, Profile, Rule, Snapshot, States, Unsynced, Writeback, spread};
 pub(crate) use file::File;
 pub(crate) use inode::{Body, Device, Directory, Ino, Inode, Mount};
 pub(crate) use locks::{Lock, Owner};
@@ -55,7 +55,7 @@ pub(crate) struct FileSystem {
     links_made: u64,
     disks: BTreeMap<Id, Disk>,
     /// The number of changes that the disks have logged.
-    changes: u64,
+    pub(crate) changes: u64,
     processes: BTreeMap<Id, Process>,
     host: crate::host::files::Environment,
     /// The directory that holds the disks' mount points.
@@ -126,6 +126,11 @@ impl FileSystem {
     /// Returns the faults of a machine's disk, if it has one.
     pub(crate) fn faults(&mut self, machine: Id) -> Option<&mut DiskFaults> {
         self.disks.get_mut(&machine).map(|disk| &mut disk.faults)
+    }
+
+    /// Sets the guarantees of a machine's disk.
+    pub(crate) fn set_profile(&mut self, machine: Id, profile: Profile) {
+        self.disks.entry(machine).and_modify(|disk| disk.profile = profile);
     }
 
     /// Returns the paths outside its own disk that each machine has changed.

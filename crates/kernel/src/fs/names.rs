@@ -241,7 +241,8 @@ impl Kernel {
     }
 
     /// Applies a change that has passed its checks, and logs it on its disk.
-    fn change_names(&mut self, here: Id, change: Change) {
+    pub(super) fn change_names(&mut self, here: Id, mut change: Change) {
+        change.paths = change.edits.iter().map(|(slot, _)| self.fs.describe_slot(slot)).collect();
         let (now, directory) = (self.timestamp(here), change.edits[0].0.directory);
         let (fs, mut displaced) = (&mut self.fs, Vec::new());
         let own = fs.is_own(here, directory);
@@ -255,6 +256,12 @@ impl Kernel {
             displaced.extend(old);
         }
         let mark = fs.next_mark();
+        if own {
+            self.watch.note_change(here, mark, false, || {
+                let (path, what) = change.describe();
+                format!("{path} · {what}")
+            });
+        }
         if let Some(disk) = fs.disk_of(directory) {
             disk.names.push(mark, change);
             if !own {

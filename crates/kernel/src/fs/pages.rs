@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::{Arc, OnceLock};
 
 /// The unit in which files are stored and written back, in bytes.
 pub(crate) const PAGE: u64 = 4096;
@@ -17,16 +18,52 @@ pub(crate) enum Write {
     Hole(Range<u64>),
 }
 
+impl Write {
+    /// Returns a description for reports, such as `9 bytes at 4096`.
+    pub(super) fn describe(&self) -> String {
+        match self {
+            Self::Data { offset, bytes } => format!("{} bytes at {offset}", bytes.len()),
+            Self::Length(len) => format!("the length {len}"),
+            Self::Hole(hole) => format!("{} zeros at {}", hole.end - hole.start, hole.start),
+        }
+    }
+}
+
 /// Returns the indices of the pages that a range of bytes touches.
 pub(super) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
     bytes.start / PAGE..bytes.end.div_ceil(PAGE)
 }
 
+/// One page of a file. Copies of the file share it until one of them changes it.
+#[derive(Clone)]
+pub(super) struct Page {
+    pub(super) bytes: Vec<u8>,
+    hash: OnceLock<Option<u64>>,
+}
+
+impl Page {
+    pub(super) fn new(bytes: Vec<u8>) -> Arc<Self> {
+        Arc::new(Self { bytes, hash: OnceLock::new() })
+    }
+
+    /// Returns a hash of the bytes, or `None` if all are zero.
+    pub(super) fn hash(&self) -> Option<u64> {
+        static ZEROS: [u8; PAGE as usize] = [0; PAGE as usize];
+        *self.hash.get_or_init(|| (self.bytes != ZEROS).then(|| crate::log::hash(&self.bytes)))
+    }
+
+    fn bytes_mut(page: &mut Arc<Self>) -> &mut [u8] {
+        let page = Arc::make_mut(page);
+        page.hash.take();
+        &mut page.bytes
+    }
+}
+
 /// Bytes past the length are always zero, and so are missing pages.
 #[derive(Clone, Default)]
 pub(super) struct Pages {
-    len: u64,
-    pages: BTreeMap<u64, Vec<u8>>,
+    pub(super) len: u64,
+    pub(super) pages: BTreeMap<u64, Arc<Page>>,
 }
 
 impl Pages {
@@ -37,7 +74,7 @@ impl Pages {
     /// Iterates over the stored pages, with their offsets. The last one may be short.
     pub(super) fn stored(&self) -> impl ExactSizeIterator<Item = (u64, &[u8])> {
         self.pages.iter().map(|(index, page)| {
-            (index * PAGE, &page[..(self.len - index * PAGE).min(PAGE) as usize])
+            (index * PAGE, &page.bytes[..(self.len - index * PAGE).min(PAGE) as usize])
         })
     }
 
@@ -47,7 +84,7 @@ impl Pages {
         let range = offset..offset + bytes.len() as u64;
         for (index, page) in self.pages.range(pages_of(&range)) {
             let (in_page, in_range) = overlap(*index, &range);
-            bytes[in_range].copy_from_slice(&page[in_page]);
+            bytes[in_range].copy_from_slice(&page.bytes[in_page]);
         }
         bytes
     }
@@ -57,7 +94,8 @@ impl Pages {
             Write::Data { offset, bytes } => {
                 let range = *offset..offset + bytes.len() as u64;
                 for index in pages_of(&range) {
-                    let page = self.pages.entry(index).or_insert_with(|| vec![0; PAGE as usize]);
+                    let zeros = || Page::new(vec![0; PAGE as usize]);
+                    let page = Page::bytes_mut(self.pages.entry(index).or_insert_with(zeros));
                     let (in_page, in_range) = overlap(index, &range);
                     page[in_page].copy_from_slice(&bytes[in_range]);
                 }
@@ -77,8 +115,8 @@ impl Pages {
         let mut emptied = Vec::new();
         for (index, page) in self.pages.range_mut(pages_of(&range)) {
             match overlap(*index, &range).0 {
-                in_page if in_page.len() == page.len() => emptied.push(*index),
-                in_page => page[in_page].fill(0),
+                in_page if in_page.len() == page.bytes.len() => emptied.push(*index),
+                in_page => Page::bytes_mut(page)[in_page].fill(0),
             }
         }
         for index in emptied {

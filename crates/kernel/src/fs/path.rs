@@ -20,6 +20,11 @@ pub(crate) struct Parent {
 }
 
 impl Parent {
+    /// Returns the directory that holds the name.
+    pub(crate) fn directory(&self) -> Ino {
+        self.slot.directory
+    }
+
     /// Returns whether the last component is an ordinary name, rather than `.`, `..` or the root.
     pub(super) fn is_name(&self) -> bool {
         !matches!(&self.slot.name[..], b"" | b"." | b"..")
@@ -277,13 +282,13 @@ impl FileSystem {
     }
 
     /// Returns the path of a name relative to its disk, for the log.
-    pub(super) fn describe_slot(&self, slot: &Slot) -> String {
+    pub(crate) fn describe_slot(&self, slot: &Slot) -> String {
         let is_top = |directory| self[self.parent(directory)].mount != self[directory].mount;
         String::from_utf8_lossy(&self.path_below(slot, is_top)).into_owned()
     }
 
     /// Returns the path of an inode relative to its disk, for the log.
-    pub(super) fn describe(&self, inode: Ino) -> String {
+    pub(crate) fn describe(&self, inode: Ino) -> String {
         match self.name(inode) {
             Some(slot) if self[slot.directory].mount == self[inode].mount => {
                 self.describe_slot(slot)

@@ -52,10 +52,11 @@ unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) ->
     let (thread, here, progress) = (current(), simulation.machine(), &mut Progress::default());
     loop {
         let kernel = &mut simulation.kernel;
-        let logged = kernel.log.len();
+        let (logged, changes) = (kernel.log.len(), kernel.fs.changes);
         let call = &mut Call { kernel, memory, thread, here, progress };
-        let result = guarded(|| syscall::dispatch(call, number, registers));
+        let result = guarded(|| syscall::attempt(call, number, registers));
         stacks::remember(kernel, logged);
+        stacks::remember_changes(kernel, changes);
         let value = match result {
             Ok(Ok(value)) => value as isize,
             Ok(Err(Stop::Error(Errno(errno)))) => -(errno as isize),

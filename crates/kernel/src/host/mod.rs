@@ -30,8 +30,9 @@ mod vdso;
 
 pub use process::{disable_aslr, exit, fork_each, gaps};
 pub use simulation::{Halt, simulate};
-pub use stacks::{source_lines, thread_dump};
+pub use stacks::{call_site, source_lines, thread_dump};
 pub use threads::{
-    exited, here, is_stuck_on_static, now, on_thread_start, sleep_until, start, uninterrupted,
+    exited, here, is_stuck_on_static, next_stop, now, on_thread_start, sleep_until, start,
+    uninterrupted,
 };
 pub(crate) use threads::{settle, with_kernel};

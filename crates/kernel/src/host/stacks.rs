@@ -11,6 +11,7 @@ use libc::{c_int, c_void, siginfo_t};
 use std::collections::BTreeMap;
 use std::ffi::CStr;
 use std::fmt::Write as _;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
@@ -24,6 +25,8 @@ type Stack = [usize; MAX_FRAMES];
 
 /// The stack of each record. Records beyond its initial capacity have none.
 static LOGGED: Mutex<Vec<(u64, Stack)>> = Mutex::new(Vec::new());
+/// The stack of each call that has changed a disk, with the numbers of its changes.
+static CHANGED: Mutex<Vec<(RangeInclusive<u64>, Stack)>> = Mutex::new(Vec::new());
 /// The stack of the thread that was last asked for it.
 static REPLY: Mutex<Option<Stack>> = Mutex::new(None);
 /// Whether the thread that is asked stops for good.
@@ -44,6 +47,9 @@ pub(super) fn prepare() {
     let mut logged = lock(&LOGGED);
     logged.clear();
     logged.reserve(50_000);
+    let mut changed = lock(&CHANGED);
+    changed.clear();
+    changed.reserve(50_000);
 }
 
 fn capture() -> Stack {
@@ -65,6 +71,16 @@ pub(super) fn remember(kernel: &Kernel, start: usize) {
         let mut logged = lock(&LOGGED);
         if logged.len() < logged.capacity() {
             logged.push((record.number, capture()));
+        }
+    }
+}
+
+/// Saves this thread's stack for the disk changes after the number `before`, if stacks are wanted.
+pub(super) fn remember_changes(kernel: &Kernel, before: u64) {
+    if kernel.config.backtraces && kernel.fs.changes > before {
+        let mut changed = lock(&CHANGED);
+        if changed.len() < changed.capacity() {
+            changed.push((before + 1..=kernel.fs.changes, capture()));
         }
     }
 }
@@ -233,6 +249,46 @@ pub fn source_lines(package: &Path) -> BTreeMap<u64, String> {
     let lines =
         logged.iter().map(|(number, stack)| Some((*number, stack.iter().find_map(&mut line_at)?)));
     lines.flatten().collect()
+}
+
+/// Returns the program's innermost frames at a disk change of the last simulation, innermost first.
+/// Each is a line such as `redb-4.1.0/src/db.rs:73`, or without debug information a function. That
+/// needs [`Config::backtraces`](crate::Config::backtraces).
+pub fn call_site(change: u64, depth: usize) -> Vec<String> {
+    const WRAPPERS: [&str; 4] = ["std::", "rustix::", "store::", "tribunal::"];
+    let stack = lock(&CHANGED).iter().find(|(changes, _)| changes.contains(&change)).map(|it| it.1);
+    let package = std::env::current_dir().unwrap_or_default();
+    let is_program = |address: &usize| {
+        let object = |address| object_at(address).map(|(start, _)| start);
+        object(*address) == object(call_site as *const () as usize)
+    };
+    let frames = stack.into_iter().flatten().filter(is_program).flat_map(resolve);
+    let lines = frames.filter(Frame::is_informative).filter_map(|Frame { function, source }| {
+        let name = function.trim_start_matches('<').trim_start_matches("tribunal_");
+        match source {
+            // The C library's functions are defined in this crate, and have no path.
+            None if !name.contains("::") => None,
+            None => (!WRAPPERS.iter().any(|it| name.starts_with(it))).then_some(function),
+            Some((file, line)) => Some(format!("{}:{line}", program_file(&package, &file)?)),
+        }
+    });
+    let mut lines: Vec<_> = lines.take(2 * depth).collect();
+    lines.dedup();
+    lines.truncate(depth);
+    lines
+}
+
+/// Returns a source file's path from its package, or `None` for one of std or the harness.
+fn program_file(package: &Path, file: &Path) -> Option<String> {
+    const FOREIGN: [&str; 5] =
+        ["/rustc/", "/library/", "/rustix-", "kernel/src/", "store/src/run/"];
+    let path = file.to_string_lossy();
+    if let Ok(own) = file.strip_prefix(package) {
+        return Some(own.display().to_string());
+    }
+    let in_registry = path.split_once("/registry/src/").and_then(|(_, it)| it.split_once('/'));
+    let is_foreign = FOREIGN.iter().any(|part| path.contains(part)) || path.contains("/tribunal-");
+    (!is_foreign).then(|| in_registry.map_or(&*path, |(_, path)| path).to_owned())
 }
 
 /// Formats a line, if it is in the package's own code and not in its tests.

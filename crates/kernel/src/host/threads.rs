@@ -404,14 +404,36 @@ pub fn start(machine: Id, main: impl FnOnce() + Send + 'static) {
     drop(std::thread::spawn(main));
 }
 
-/// Waits for a process to exit. Returns its machine, and its status if that is known.
-pub fn exited() -> Option<(Id, Option<i32>)> {
+/// Waits for a process to exit. Returns its machine, and its status if that is known. Returns
+/// `None` once [`now`] has reached the deadline.
+pub fn exited(deadline: Option<u64>) -> Option<(Id, Option<i32>)> {
+    wait_for(Channel::Exit, deadline, |kernel| kernel.exits.pop_front())
+}
+
+/// Waits until a thread stops at a trigger, and returns the trigger's number. The thread goes on
+/// when this is called again. Returns `None` once [`now`] has reached the deadline.
+pub fn next_stop(deadline: u64) -> Option<usize> {
+    wait_for(Channel::Stop, Some(deadline), |kernel| {
+        let stop = kernel.triggers.stops.pop_front();
+        if stop.is_none() {
+            kernel.wake_all(Channel::Resume);
+        }
+        stop
+    })
+}
+
+fn wait_for<T>(
+    channel: Channel,
+    deadline: Option<u64>,
+    poll: impl Fn(&mut Kernel) -> Option<T>,
+) -> Option<T> {
     let inside = InKernel::enter()?;
     let mut simulation = inside.lock();
     loop {
-        if let Some(exit) = simulation.kernel.exits.pop_front() {
-            return Some(exit);
+        let result = poll(&mut simulation.kernel);
+        if result.is_some() || deadline.is_some_and(|deadline| simulation.kernel.now >= deadline) {
+            return result;
         }
-        simulation = simulation.wait(&[Channel::Exit], None);
+        simulation = simulation.wait(&[channel], deadline);
     }
 }

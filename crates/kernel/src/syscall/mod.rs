@@ -1,5 +1,6 @@
 //! System calls: the table, and the handlers that decode arguments and update the model.
 
+mod faults;
 mod files;
 mod futex;
 mod io;
@@ -11,7 +12,9 @@ mod special;
 mod table;
 mod time;
 
-pub(crate) use table::{dispatch, name};
+pub use faults::{Action, Trigger};
+pub(crate) use faults::{Triggers, attempt};
+pub(crate) use table::name;
 
 use crate::errno::{Stop, SysResult};
 use crate::machine::{Id, Machine};
@@ -39,6 +42,9 @@ pub(crate) struct Progress {
     deadline: Option<u64>,
     /// What the sync that it waits for covers.
     sync: Option<crate::fs::Mark>,
+    /// Whether a change to a file is made, so that only its sync remains.
+    has_written: bool,
+    faults: faults::Faulting,
 }
 
 impl Call<'_> {

@@ -206,7 +206,7 @@ fn a_partial_loss_depends_on_the_seed_alone() {
                     .open(root.join("db"))?
                     .write_all_at(&[b'b'; 8 * 4096], 0)
             });
-            control::lose_power(server.id, Loss::Part);
+            control::lose_power(server.id, &Loss::Part);
             server.tree()
         })
     };

@@ -8,7 +8,7 @@ mod faults;
 mod names;
 mod observations;
 
-use kernel::{Config, Id, Loss, control};
+use kernel::{Config, Fate, Id, Loss, Unsynced, control};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::net::Ipv4Addr;
@@ -51,7 +51,7 @@ impl Server {
 
     /// Loses everything that has not been synced, and returns the number of lost writes.
     fn lose_power(&self) -> usize {
-        control::lose_power(self.id, Loss::Everything)
+        lost(&control::lose_power(self.id, &Loss::Everything))
     }
 
     fn read(&self, name: &str) -> Option<String> {
@@ -73,6 +73,10 @@ impl Server {
         lines.sort();
         lines.join(" ")
     }
+}
+
+fn lost(writes: &[Unsynced]) -> usize {
+    writes.iter().filter(|write| write.fate != Fate::Kept).count()
 }
 
 /// Runs a test with one server, in a simulation.

@@ -125,7 +125,7 @@ fn the_last_changes_of_names_are_lost() {
                 renameat_with(CWD, root.join("a"), CWD, root.join("b"), RenameFlags::EXCHANGE)?;
                 fs::remove_file(root.join("a"))
             });
-            (control::lose_power(server.id, Loss::Part), server.tree())
+            (lost(&control::lose_power(server.id, &Loss::Part)), server.tree())
         })
     };
     let expected = [(0, "b=1"), (1, "a=2 b=1"), (2, "a=1 b=2")];
@@ -165,7 +165,7 @@ fn no_rename_loses_or_duplicates_a_synced_file() {
         for seed in 0..200 {
             let server = Server::new(2 + seed as u8, &format!("server-{seed}"));
             let synced = server.run(move |root| Ok(shuffle(root, Dice::new(seed))));
-            control::lose_power(server.id, [Loss::Part, Loss::Everything][seed as usize % 2]);
+            control::lose_power(server.id, &[Loss::Part, Loss::Everything][seed as usize % 2]);
             let tree = server.tree();
             for text in &synced {
                 assert_eq!(tree.matches(text).count(), 1, "seed {seed}: {text} in {tree}");

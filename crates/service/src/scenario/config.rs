@@ -1,8 +1,11 @@
-//! A machine's configuration in a case: its name, its schedule and its `buggify` sites.
+//! A machine's configuration in a case: its name, its schedule, its `buggify` sites and its disk.
 
+use super::ServiceCase;
+use crate::options::Options;
 use node::{Dice, mix};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use world::parts::{IoError, Syscall};
 
 /// Separates the choices in this module from other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"machines");
@@ -20,7 +23,8 @@ pub struct Config {
     pub(crate) choices: Choices,
 }
 
-/// How a machine departs from the default thread order, and where its `buggify` sites fire.
+/// How a machine departs from the default thread order, where its `buggify` sites fire, and what
+/// its disk does.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Choices {
@@ -35,6 +39,42 @@ pub(crate) struct Choices {
     pub(crate) buggify_seed: Option<u32>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) buggify: Vec<Firing>,
+    /// Whether the disk has only the guarantees of POSIX.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) posix: bool,
+    /// If set, this seed picks one of a sweep's states for each power loss. If neither this nor
+    /// `lost` is set, a random part of each file's changes survives.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) loss_seed: Option<u32>,
+    /// If set, power losses discard only these writes, and those that depend on them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lost: Option<Vec<LostWrite>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) io_errors: Vec<PlacedError>,
+}
+
+/// An unsynced write that a power loss discards.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LostWrite {
+    /// The process that the power loss ends, counted from 1.
+    pub(crate) incarnation: u32,
+    /// Its position among the disk's unsynced writes, from 0.
+    pub(crate) write: u32,
+    /// The number of its first sectors that survive.
+    pub(crate) sectors: u32,
+}
+
+/// An I/O error at one of a machine's system calls.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PlacedError {
+    /// The client's call from whose start system calls are counted. `None` is the first boot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) since_call: Option<u32>,
+    pub(crate) syscall: Syscall,
+    pub(crate) nth: u32,
+    pub(crate) error: IoError,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -154,6 +194,28 @@ pub(super) fn draw_choices(nodes: &mut [Config], seed: u64) {
     for Config { choices, .. } in nodes {
         choices.preempt_one_in = preempts.then_some(one_in);
         choices.buggify_seed = buggifies.then(|| dice.below(1 << 16) as u32);
+    }
+}
+
+/// Chooses how disks lose data, and places the I/O errors that the options ask for.
+pub(super) fn draw_disks(case: &mut ServiceCase, options: &Options) {
+    use Syscall::{Create, Open, Read, Rename, Sync, Unlink, Write};
+    const SYSCALLS: [Syscall; 10] =
+        [Open, Read, Read, Write, Write, Write, Sync, Create, Rename, Unlink];
+    let dice = &mut Dice::new(mix(case.seed.0, !KEY));
+    let calls: Vec<u32> =
+        case.calls.iter().filter(|call| call.at < case.heal_at).map(|call| call.id).collect();
+    for Config { choices, .. } in &mut case.nodes {
+        choices.posix = options.posix;
+        choices.loss_seed = (dice.below(2) == 0).then(|| dice.below(1 << 16) as u32);
+        for _ in 0..if options.io_errors { dice.below(4) } else { 0 } {
+            let syscall = SYSCALLS[dice.below(SYSCALLS.len() as u64) as usize];
+            let error = syscall.errors()[dice.below(syscall.errors().len() as u64) as usize];
+            let since_call = calls.get(dice.below(calls.len() as u64 + 1) as usize).copied();
+            let reach = [1, 2, 8][dice.below(3) as usize];
+            let nth = 1 + dice.below(reach) as u32;
+            choices.io_errors.push(PlacedError { since_call, syscall, nth, error });
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Presents a service as a [`Scenario`], so that campaigns, the shrinker and repros work with it.
 
 pub(crate) mod config;
+pub(crate) mod places;
 mod shrink;
 pub(crate) mod timing;
 
@@ -122,7 +123,9 @@ impl Scenario for Service {
 
     fn vary_case(&self, case: &mut ServiceCase) {
         timing::vary(case, &options::current(), self.setup);
+        places::draw(case);
         config::draw_choices(&mut case.nodes, case.seed.0);
+        config::draw_disks(case, &options::current());
     }
 
     fn shrink_configs(&self, nodes: &[Config], with: ConfigShrinker<'_, Config>) {

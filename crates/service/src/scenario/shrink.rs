@@ -1,7 +1,7 @@
-//! Shrinks the machines' choices: to none, or to the few preemptions and `buggify` calls that a
-//! failure needs.
+//! Shrinks the machines' choices: to none, or to the few preemptions, `buggify` calls, I/O errors
+//! and lost writes that a failure needs.
 
-use super::config::{Choices, Config, Firing, Preemption};
+use super::config::{Choices, Config, Firing, LostWrite, Preemption};
 use explorer::scenario::ConfigShrinker;
 use world::{Happening, TraceEvent};
 
@@ -16,7 +16,9 @@ pub(super) fn shrink(nodes: &[Config], with: ConfigShrinker<'_, Config>) {
     let mut shrinker = Shrinker { best: nodes.to_vec(), with };
     shrinker.list::<Preemption>(&[]);
     shrinker.list::<Firing>(&[]);
+    shrinker.drop_io_errors();
     if shrinker.with.is_minimal {
+        shrinker.minimize_losses();
         shrinker.minimize::<Firing>();
         shrinker.minimize::<Preemption>();
     } else if shrinker.best.iter().any(|node| node.choices.buggify_seed.is_some()) {
@@ -66,6 +68,24 @@ impl Choice for Firing {
     }
 }
 
+impl Choice for LostWrite {
+    /// Losses are minimized only once, because the trace also shows the writes that depend on them.
+    fn is_used(choices: &Choices) -> bool {
+        choices.lost.is_none()
+    }
+
+    fn set(choices: &mut Choices, list: Vec<Self>) {
+        (choices.loss_seed, choices.lost) = (None, Some(list));
+    }
+
+    fn of(event: &TraceEvent, _: usize) -> Option<Placed<Self>> {
+        let text = event.text.strip_prefix("lost #").or(event.text.strip_prefix("torn #"))?;
+        let write = text.split(' ').next()?.parse().ok()?;
+        let (incarnation, sectors) = (event.incarnation, event.nth);
+        Some((event.node.index(), Self { incarnation, write, sectors }))
+    }
+}
+
 struct Shrinker<'a> {
     best: Vec<Config>,
     with: ConfigShrinker<'a, Config>,
@@ -79,11 +99,41 @@ impl Shrinker<'_> {
             let own = list.iter().filter(|(node, _)| *node == index);
             T::set(&mut node.choices, own.map(|(_, choice)| choice.clone()).collect());
         }
+        self.offer(nodes)
+    }
+
+    /// Keeps these configurations if the case still fails with them, and returns whether it does.
+    fn offer(&mut self, nodes: Vec<Config>) -> bool {
         let fails = nodes == self.best || (self.with.offer)(nodes.clone());
         if fails {
             self.best = nodes;
         }
         fails
+    }
+
+    fn drop_io_errors(&mut self) {
+        for node in 0..self.best.len() {
+            for error in (0..self.best[node].choices.io_errors.len()).rev() {
+                let mut nodes = self.best.clone();
+                nodes[node].choices.io_errors.remove(error);
+                self.offer(nodes);
+            }
+        }
+    }
+
+    /// Lists the fewest writes that power losses must discard. If they discard none, the case needs
+    /// no such data at all.
+    fn minimize_losses(&mut self) {
+        if self.observe::<LostWrite>().is_empty() {
+            let mut nodes = self.best.clone();
+            for Config { choices, .. } in &mut nodes {
+                (choices.loss_seed, choices.lost) = (None, None);
+            }
+            if self.offer(nodes) {
+                return;
+            }
+        }
+        self.minimize::<LostWrite>();
     }
 
     /// Returns the choices of one kind that the best case's run makes.

@@ -7,7 +7,7 @@ use super::ServiceCase;
 use crate::options::Options;
 use node::{Dice, mix};
 use std::time::Duration;
-use world::{Fault, Kind, Place};
+use world::{Fault, Kind, Origin, Place};
 
 /// The maximum length of the fault period in a case that is not stretched.
 pub(super) const FAULT_PERIOD: Duration = Duration::from_secs(2);
@@ -54,7 +54,14 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
 /// would report a correct service as stuck.
 pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
     let lasting = case.faults.iter().filter(|fault| length(&mut fault.kind.clone()).is_some());
-    let first = lasting.filter_map(start).min().unwrap_or(case.heal_at);
+    let earliest = |fault: &Fault| match fault.place {
+        Place::Effect { origin: Some(Origin::Call(id)), .. } => {
+            case.calls.iter().find(|call| call.id == id).map(|call| call.at)
+        }
+        Place::Effect { .. } => Some(Duration::ZERO),
+        _ => start(fault),
+    };
+    let first = lasting.filter_map(earliest).min().unwrap_or(case.heal_at);
     case.heal_at.saturating_sub(first).saturating_sub(FAULT_PERIOD)
 }
 

@@ -1,7 +1,8 @@
 //! Applies faults to the kernel's machines.
 //!
 //! A fault is effective if a call was in progress while it lasted. A fault that ends a process is
-//! effective if a call had started since the process did.
+//! effective if a call had started since the process did, or if it was placed at a system call. A
+//! disk fault is effective if a system call has met it.
 
 use super::state::{SharedRun, State};
 use crate::options;
@@ -28,21 +29,23 @@ pub(super) enum Due {
 
 /// An action on a machine. It runs after the state is unlocked, because the machine's threads lock
 /// it too.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Deed {
     Boot(NodeId),
     Crash(kernel::Id),
-    LosePower(kernel::Id, Loss),
+    LosePower(NodeId, kernel::Id, Loss),
 }
 
-/// Performs the scheduled actions in order, until none is left.
+/// Performs the scheduled actions in order, until none is left. Meanwhile it injects the faults at
+/// whose system calls threads have stopped.
 pub(super) fn drive(stage: &SharedRun) {
     loop {
-        let next = stage.state().agenda.pop_first();
-        let Some(((at, _), due)) = next else { return };
-        kernel::sleep_until(at);
+        let next = stage.state().agenda.first_key_value().map(|((at, _), _)| *at);
+        let Some(at) = next else { return };
+        let stop = kernel::next_stop(at).map(|fault| Due::Act(Act::Strike(fault)));
         let deeds = {
             let mut state = stage.state();
+            let Some(due) = stop.or_else(|| Some(state.agenda.pop_first()?.1)) else { return };
             match due {
                 Due::Act(due) => act(&mut *state, due),
                 Due::Doubt(fault) => state.doubt(fault),
@@ -57,7 +60,10 @@ pub(super) fn drive(stage: &SharedRun) {
                     stage.state().stir();
                 }
                 Deed::Crash(machine) => control::crash(machine),
-                Deed::LosePower(machine, loss) => drop(control::lose_power(machine, loss)),
+                Deed::LosePower(node, machine, loss) => {
+                    let writes = control::lose_power(machine, &loss);
+                    stage.state().note_losses(node, writes);
+                }
             }
         }
     }
@@ -215,10 +221,11 @@ impl Cluster for State {
     fn kill(&mut self, node: NodeId, _: OriginId) {
         let machine = &mut self.machines[node.index()];
         machine.up = false;
-        self.deeds.push(match machine.power.take() {
-            None => Deed::Crash(machine.id),
-            Some(loss) => Deed::LosePower(machine.id, loss),
-        });
+        let deed = match (machine.id, machine.power.take()) {
+            (id, None) => Deed::Crash(id),
+            (id, Some(usual)) => Deed::LosePower(node, id, self.loss(node, usual)),
+        };
+        self.deeds.push(deed);
     }
 
     /// The kernel discards the unsynced data later, when the process has ended.
@@ -271,6 +278,7 @@ impl Cluster for State {
 
     fn end_faults(&mut self) -> OriginId {
         self.healed = true;
+        control::disarm();
         self.machines.iter().for_each(|machine| control::repair_disk(machine.id));
         let text = || "all faults end".to_owned();
         self.note(Happening::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
@@ -285,8 +293,6 @@ impl Cluster for State {
 
 /// The kinds of faults that affect every later call.
 const LASTING: Faults = Faults::of(&[
-    FaultKind::FullDisk,
-    FaultKind::SlowSync,
     FaultKind::SlowLink,
     FaultKind::WallOffset,
     FaultKind::WallJump,

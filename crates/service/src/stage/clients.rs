@@ -94,6 +94,7 @@ impl SharedRun {
         state.operations.0 += 1;
         state.open += 1;
         state.meets_call();
+        state.arm(Some(Origin::Call(call.id)), None);
         let text = (workload.show)(&call.op).unwrap_or_default();
         let node = state.client(call.client);
         let about = (call.id, text.clone());

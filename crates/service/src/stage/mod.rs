@@ -3,6 +3,7 @@
 //! - `run`: from the first event to the verdict
 //! - `state`: the run's machines and its trace
 //! - `adversary`: injects the faults, and ends them at the heal
+//! - `disks`: faults at system calls, and what power losses discard
 //! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
 //! - `schedule`: preemptions
@@ -17,6 +18,7 @@ mod adversary;
 mod attempts;
 mod brief;
 mod clients;
+mod disks;
 mod limits;
 mod logs;
 mod panics;

@@ -89,7 +89,7 @@ where
         let events = state.take_events(package.as_deref());
         let nodes = state.machines.iter().map(|machine| machine.id);
         let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
-        record.events = logs::merge(brief(events), &machines);
+        record.events = logs::merge(if sources { brief(events) } else { events }, &machines);
         state.warn_of_stray_writes(&mut record.events);
     }
     (outcome, record)
@@ -100,6 +100,9 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
     state.mark_stray_writes();
     state.preemptions = control::preemptions();
+    for machine in &state.machines {
+        state.plan.count(control::disk_effects(machine.id));
+    }
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
     // Resolving symbols takes longer than most cases, so the shrinker's runs do without.

@@ -2,6 +2,7 @@
 
 use super::adversary::{Deed, Due};
 use super::block_on;
+use super::disks::LostEvent;
 use crate::options;
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{Group, Name, ServiceCase, names, role};
@@ -92,6 +93,7 @@ pub(super) struct State {
     pub(super) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
     pub(super) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
+    pub(super) lost: Vec<LostEvent>,
     waiting: Vec<Waker>,
 }
 
@@ -151,6 +153,7 @@ impl SharedRun {
             records: Vec::new(),
             preempted: Vec::new(),
             preemptions: Vec::new(),
+            lost: Vec::new(),
             waiting: Vec::new(),
         };
         for node in 0..state.names.len() {
@@ -161,6 +164,7 @@ impl SharedRun {
             state.clients.push(control::machine(address, &format!("client-{client}")));
         }
         state.set_schedules();
+        state.set_disks();
         state.plan_all();
         Self(Arc::new(Mutex::new(state)))
     }
@@ -215,6 +219,9 @@ impl SharedRun {
             // Origins exist only in runs with a case.
             let known = state.case.is_some();
             let origin = if known { state.origins.get(boot) } else { Origin::Boot(id.0) };
+            if let Origin::Fault(_) = origin {
+                state.arm(Some(origin), Some(id));
+            }
             let text = format!("incarnation {incarnation}");
             state.note(Happening::Boot, id, Some(origin), &incarnation, || text);
             machine
@@ -282,7 +289,7 @@ impl SharedRun {
 
     /// Handles each call of `exit` by a node's process.
     pub(super) fn supervise(&self) {
-        while let Some((machine, status)) = kernel::exited() {
+        while let Some((machine, status)) = kernel::exited(None) {
             let node = self.state().machines.iter().position(|there| there.id == machine);
             if let Some(node) = node {
                 let why = status.map_or("by `exit`".into(), |code| format!("with status {code}"));

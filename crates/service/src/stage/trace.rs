@@ -4,7 +4,7 @@
 //! allocate differently, and a program that hashes addresses would behave differently in it.
 
 use super::state::State;
-use crate::report::DISK_WRITE;
+use crate::report::{DISK_WRITE, IO_ERROR};
 use kernel::{Activity, Record, control};
 use node::NodeId;
 use std::hash::Hash;
@@ -43,6 +43,7 @@ impl State {
                 Activity::Write => Happening::Persist,
                 Activity::Sync => Happening::Force,
                 Activity::Name | Activity::Preempt => Happening::Mark,
+                Activity::Error => Happening::Fault,
                 Activity::Send => Happening::Send,
                 Activity::Receive => Happening::Receive,
             };
@@ -61,6 +62,7 @@ impl State {
             self.records.push((index, number));
             match activity {
                 Activity::Preempt => self.preempted.push(index),
+                Activity::Error => drop(self.marks.insert(IO_ERROR.to_owned(), 1)),
                 Activity::Write if !self.marks.contains_key(DISK_WRITE) => {
                     self.marks.insert(DISK_WRITE.to_owned(), 1);
                 }
@@ -75,6 +77,7 @@ impl State {
     pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<TraceEvent> {
         let mut events = self.trace.events.take().unwrap_or_default();
         self.describe_preemptions(&mut events);
+        self.describe_losses(&mut events, package.is_some());
         let lines = package.map(kernel::source_lines).unwrap_or_default();
         for (index, number) in &self.records {
             if let Some(line) = lines.get(number) {

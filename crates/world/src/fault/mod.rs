@@ -7,6 +7,7 @@ mod describe;
 mod kind;
 mod place;
 mod set;
+pub(crate) mod syscall;
 
 pub use describe::{describe, describe_with};
 pub use kind::{Direction, Fault, FaultKind, Kind, SyncFailure};

@@ -1,40 +1,68 @@
 //! The durable contents of a file, and the writes that have not been synced.
 
-use super::Survivors;
+use super::loss::{Choice, Fate, Profile};
 use crate::fs::pages::{Pages, pages_of};
 use crate::fs::{Mark, PAGE, Write};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// The unit that a disk writes atomically, in bytes.
 pub(super) const SECTOR: u64 = 512;
 
-#[derive(Default)]
+/// A clone is cheap, and shares all data.
+#[derive(Clone, Default)]
 pub(in crate::fs) struct ContentLog {
-    durable: Pages,
+    pub(in crate::fs) durable: Arc<Pages>,
     /// The unsynced writes, oldest first.
-    pending: Vec<(Mark, Write)>,
+    pending: Vec<(Mark, Arc<Write>)>,
     /// The pages whose sync has failed. Linux marks them clean, so they stay in the cache and are
     /// not written back unless they are changed again.
-    forgotten: BTreeSet<u64>,
+    pub(super) forgotten: BTreeSet<u64>,
 }
 
 /// A part of a write that survives or is lost as a unit, unless it is torn.
-enum Step {
-    /// Overwrites bytes within one page, independently of other pages.
-    Overwrite { offset: u64, bytes: Vec<u8> },
-    /// Changes the length, the allocation or a last page that is not full, after all earlier steps
-    /// of this kind.
-    Ordered(Write),
+pub(super) struct Step {
+    pub(super) mark: Mark,
+    pub(super) order: Order,
+    pub(super) write: Arc<Write>,
+}
+
+/// The constraint on when a step reaches the disk.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    /// It overwrites bytes within one page, independently of other pages.
+    Overwrite,
+    /// The same, for bytes that were appended. Only [`Profile::Posix`] has such steps.
+    Fill,
+    /// It changes the length, the allocation or a last page that is not full, after all earlier
+    /// steps of this kind.
+    Sequential,
+}
+
+impl Step {
+    /// Returns the number of sector boundaries within the step, at which it can tear.
+    pub(super) fn boundaries(&self) -> u32 {
+        match &*self.write {
+            Write::Data { offset, bytes } => boundaries(*offset, bytes),
+            Write::Length(_) | Write::Hole(_) => 0,
+        }
+    }
 }
 
 impl ContentLog {
-    pub(in crate::fs) fn durable(&self) -> &Pages {
-        &self.durable
+    /// Creates the log of a file whose contents are all durable.
+    pub(in crate::fs) fn synced(durable: Arc<Pages>) -> Self {
+        Self { durable, ..Self::default() }
     }
 
     pub(in crate::fs) fn push(&mut self, mark: Mark, write: Write) {
-        self.pending.push((mark, write));
+        self.pending.push((mark, Arc::new(write)));
+    }
+
+    /// Iterates over the marks of the unsynced writes.
+    pub(super) fn marks(&self) -> impl Iterator<Item = Mark> {
+        self.pending.iter().map(|(mark, _)| *mark)
     }
 
     /// Queues the forgotten pages that `write` is about to make dirty, as they are in `cache`.
@@ -55,7 +83,9 @@ impl ContentLog {
     /// Makes the writes up to `mark` durable.
     pub(in crate::fs) fn commit(&mut self, mark: Mark) {
         let count = self.pending.partition_point(|(at, _)| *at <= mark);
-        self.pending.drain(..count).for_each(|(_, write)| self.durable.apply(&write));
+        for (_, write) in self.pending.drain(..count) {
+            Arc::make_mut(&mut self.durable).apply(&write);
+        }
     }
 
     /// Forgets the data that was written up to `mark`, because its sync has failed.
@@ -71,86 +101,112 @@ impl ContentLog {
         }
     }
 
-    /// Takes the pending writes, split into steps.
-    fn steps(&mut self) -> Vec<Step> {
+    /// Splits the pending writes into steps.
+    pub(super) fn steps(&self, profile: Profile) -> Vec<Step> {
         let (mut len, mut steps) = (self.durable.len(), Vec::new());
-        for (_, write) in self.pending.drain(..) {
-            let Write::Data { mut offset, bytes } = write else {
-                if let Write::Length(new) = write {
+        for (mark, whole) in &self.pending {
+            let mut push = |order, write| steps.push(Step { mark: *mark, order, write });
+            let Write::Data { offset, bytes } = &**whole else {
+                if let Write::Length(new) = **whole {
                     len = new;
                 }
-                steps.push(Step::Ordered(write));
+                push(Order::Sequential, whole.clone());
                 continue;
             };
-            let mut rest = &bytes[..];
-            while !rest.is_empty() && offset < len / PAGE * PAGE {
-                let (part, tail) = rest.split_at(rest.len().min((PAGE - offset % PAGE) as usize));
-                steps.push(Step::Overwrite { offset, bytes: part.to_vec() });
-                (offset, rest) = (offset + part.len() as u64, tail);
+            let part = |offset, part: &[u8]| match part.len() == bytes.len() {
+                true => whole.clone(),
+                false => Arc::new(Write::Data { offset, bytes: part.to_vec() }),
+            };
+            let (end, old_len) = (offset + bytes.len() as u64, len);
+            len = len.max(end);
+            let paged = match profile {
+                Profile::Ordered => old_len / PAGE * PAGE,
+                Profile::Posix => end,
+            };
+            if profile == Profile::Posix && end > old_len {
+                push(Order::Sequential, Arc::new(Write::Length(end)));
+            }
+            let (mut offset, mut rest) = (*offset, &bytes[..]);
+            while !rest.is_empty() && offset < paged {
+                let (head, tail) = rest.split_at(rest.len().min((PAGE - offset % PAGE) as usize));
+                let next = offset + head.len() as u64;
+                let order = if next > old_len { Order::Fill } else { Order::Overwrite };
+                push(order, part(offset, head));
+                (offset, rest) = (next, tail);
             }
             if !rest.is_empty() {
-                len = len.max(offset + rest.len() as u64);
-                steps.push(Step::Ordered(Write::Data { offset, bytes: rest.to_vec() }));
+                push(Order::Sequential, part(offset, rest));
             }
         }
         steps
     }
 
-    /// Applies a power loss, and returns the number of lost steps.
-    pub(in crate::fs) fn lose(&mut self, survivors: Survivors<'_>) -> usize {
-        let steps = self.steps();
-        let ordered = steps.iter().filter(|step| matches!(step, Step::Ordered(_))).count();
-        let (mut ordered_left, mut may_tear) = (survivors(ordered), true);
-        let mut lost = std::mem::take(&mut self.forgotten).len();
+    /// Returns what a power loss leaves of the file, and the fate of each step.
+    pub(super) fn survive(
+        &self,
+        steps: &[Step],
+        mut choice: Choice<'_>,
+    ) -> (Arc<Pages>, Vec<Fate>) {
+        let sequential = (0..steps.len()).filter(|at| steps[*at].order == Order::Sequential);
+        let (mut left, mut may_tear) = (choice.prefix(&sequential.collect::<Vec<_>>()), true);
+        let (mut file, mut fates) = (self.durable.clone(), Vec::new());
         // Once a write to a page is lost, so are the later ones.
         let mut stale = BTreeSet::new();
         // After a lost truncation, writes go to new blocks that the file does not have.
         let mut end = u64::MAX;
-        for step in steps {
-            match step {
-                Step::Ordered(write) if ordered_left > 0 => {
-                    ordered_left -= 1;
-                    self.durable.apply(&write);
+        for (index, Step { order, write, .. }) in steps.iter().enumerate() {
+            let file = Arc::make_mut(&mut file);
+            fates.push(match (order, &**write) {
+                (Order::Sequential, write) if left > 0 => {
+                    left -= 1;
+                    file.apply(write);
+                    Fate::Kept
                 }
-                Step::Ordered(write) => {
-                    lost += 1;
-                    match &write {
-                        Write::Data { offset, bytes } => {
-                            stale.extend(touched(&write));
-                            if may_tear {
-                                self.tear(*offset, bytes, survivors);
-                            }
-                        }
-                        Write::Length(len) => end = end.min(*len),
-                        Write::Hole(_) => {}
+                (Order::Sequential, Write::Data { offset, bytes }) => {
+                    stale.extend(touched(write));
+                    match std::mem::take(&mut may_tear) {
+                        true => tear(file, *offset, bytes, |most| choice.sectors(index, most)),
+                        false => Fate::Lost,
+                    }
+                }
+                (_, Write::Data { offset, bytes }) => {
+                    let fitting = file.len().min(end).saturating_sub(*offset);
+                    let (offset, bytes) = (*offset, &bytes[..bytes.len().min(fitting as usize)]);
+                    if bytes.is_empty() || stale.contains(&(offset / PAGE)) {
+                        Fate::Lost
+                    } else if choice.keeps(index) {
+                        file.apply(&Write::Data { offset, bytes: bytes.to_vec() });
+                        Fate::Kept
+                    } else {
+                        stale.insert(offset / PAGE);
+                        tear(file, offset, bytes, |most| choice.sectors(index, most))
+                    }
+                }
+                (_, write) => {
+                    if let Write::Length(len) = write {
+                        end = end.min(*len);
                     }
                     may_tear = false;
+                    Fate::Lost
                 }
-                Step::Overwrite { offset, mut bytes } => {
-                    bytes.truncate(self.durable.len().min(end).saturating_sub(offset) as usize);
-                    if bytes.is_empty() || stale.contains(&(offset / PAGE)) {
-                        lost += 1;
-                    } else if survivors(1) == 1 {
-                        self.durable.apply(&Write::Data { offset, bytes });
-                    } else {
-                        lost += 1;
-                        stale.insert(offset / PAGE);
-                        self.tear(offset, &bytes, survivors);
-                    }
-                }
-            }
+            });
         }
-        lost
+        (file, fates)
     }
+}
 
-    /// May keep the first sectors of a lost write.
-    fn tear(&mut self, offset: u64, bytes: &[u8], survivors: Survivors<'_>) {
-        let first = offset / SECTOR;
-        let boundaries = (offset + bytes.len() as u64 - 1) / SECTOR - first;
-        if boundaries > 0 && survivors(1) == 1 {
-            let end = (first + 1 + survivors(boundaries as usize - 1) as u64) * SECTOR;
-            let bytes = bytes[..(end - offset) as usize].to_vec();
-            self.durable.apply(&Write::Data { offset, bytes });
+fn boundaries(offset: u64, bytes: &[u8]) -> u32 {
+    ((offset + bytes.len() as u64 - 1) / SECTOR - offset / SECTOR) as u32
+}
+
+/// Keeps the first sectors of a lost write. `sectors` picks their number, up to its argument.
+fn tear(file: &mut Pages, offset: u64, bytes: &[u8], sectors: impl FnOnce(u32) -> u32) -> Fate {
+    match sectors(boundaries(offset, bytes)) {
+        0 => Fate::Lost,
+        sectors => {
+            let kept = (offset / SECTOR + u64::from(sectors)) * SECTOR - offset;
+            file.apply(&Write::Data { offset, bytes: bytes[..kept as usize].to_vec() });
+            Fate::Torn { sectors, bytes: kept }
         }
     }
 }

@@ -7,33 +7,41 @@
 //! - So do changes to names.
 //! - The first write that is lost may be torn, but only between sectors.
 //!
+//! [`Profile::Posix`] drops the second and third of these guarantees.
+//!
 //! A sync of a file also makes its names durable, as on ext4, XFS and Btrfs. A sync of a directory
 //! does that for its entries. Modes and timestamps are never lost.
 
 mod contents;
+mod image;
+mod loss;
 mod names;
+mod snapshot;
+mod states;
 
+pub(super) use contents::ContentLog;
+pub use image::Image;
+pub use loss::{Fate, Loss, Profile, Rule, Unsynced};
 pub(super) use names::Change;
+pub use snapshot::{Snapshot, Writeback};
+pub use states::{States, spread};
 
 use super::{Ino, Mark};
-use contents::ContentLog;
 use names::NameLog;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What a power loss does to unsynced data.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Loss {
-    /// Some of it survives.
-    Part,
-    /// None of it survives.
-    Everything,
-}
+use world::Faults;
 
 /// The faults of a machine's disk.
 #[derive(Default)]
 pub(crate) struct DiskFaults {
     /// Writes fail with `ENOSPC`.
     pub(crate) full: bool,
+    /// The number of calls that will still fail with `EIO`.
+    pub(crate) failing_calls: u32,
+    /// The number of writes that will still fail with `ENOSPC`.
+    pub(crate) failing_writes: u32,
+    /// The kinds of faults that a call has met.
+    pub(crate) effects: Faults,
     /// The next sync fails with `EIO`, and its data never reaches the disk.
     pub(crate) fail_next_sync: bool,
     /// A sync has failed since the harness last asked.
@@ -44,11 +52,11 @@ pub(crate) struct DiskFaults {
     pub(crate) sync_delay: u64,
 }
 
-/// Decides a power loss: given a number of things, it returns how many of them survive.
-type Survivors<'a> = &'a mut dyn FnMut(usize) -> usize;
-
 pub(super) struct Disk {
     pub(super) root: Ino,
+    pub(super) profile: Profile,
+    /// The syncs in progress: the inode that each covers, or `None` for all, and its start.
+    pub(super) syncing: Vec<(Option<Ino>, Mark)>,
     pub(super) faults: DiskFaults,
     pub(super) names: NameLog,
     /// The files that have been written.
@@ -59,8 +67,8 @@ pub(super) struct Disk {
 
 impl Disk {
     pub(super) fn new(root: Ino) -> Self {
-        let (faults, names, files, orphans) = Default::default();
-        Self { root, faults, names, files, orphans }
+        let (profile, syncing, faults, names, files, orphans) = Default::default();
+        Self { root, profile, syncing, faults, names, files, orphans }
     }
 
     /// Iterates over the log of one file, or with `None` over all.

@@ -1,6 +1,6 @@
 //! The durable directory entries of a disk, and the changes that have not been synced.
 
-use super::Survivors;
+use super::loss::{Choice, Fate, Profile};
 use crate::fs::inode::Slot;
 use crate::fs::{Ino, Mark};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,8 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 type Edit = (Slot, Option<Ino>);
 
 /// An atomic operation on directories.
+#[derive(Clone)]
 pub(in crate::fs) struct Change {
     pub(in crate::fs) edits: Vec<Edit>,
+    /// The path of each edit when it was made, for reports.
+    pub(in crate::fs) paths: Vec<String>,
     moves_directory: bool,
     /// The empty directory that it removes or replaces.
     removed_directory: Option<Ino>,
@@ -19,11 +22,11 @@ pub(in crate::fs) struct Change {
 impl Change {
     /// Returns a creation or a hard link.
     pub(in crate::fs) fn create(slot: Slot, inode: Ino) -> Self {
-        Self { edits: vec![(slot, Some(inode))], moves_directory: false, removed_directory: None }
+        Self::rename(vec![(slot, Some(inode))], false, None)
     }
 
     pub(in crate::fs) fn remove(slot: Slot, removed_directory: Option<Ino>) -> Self {
-        Self { edits: vec![(slot, None)], moves_directory: false, removed_directory }
+        Self::rename(vec![(slot, None)], false, removed_directory)
     }
 
     pub(in crate::fs) fn rename(
@@ -31,7 +34,30 @@ impl Change {
         moves_directory: bool,
         removed_directory: Option<Ino>,
     ) -> Self {
-        Self { edits, moves_directory, removed_directory }
+        Self { edits, paths: Vec::new(), moves_directory, removed_directory }
+    }
+
+    /// Returns its path and a description, such as `rename to b`.
+    pub(in crate::fs) fn describe(&self) -> (String, String) {
+        let what = match &self.edits[..] {
+            [(_, Some(_))] => "creation".to_owned(),
+            [(_, None)] => "removal".to_owned(),
+            _ => format!("rename to {}", self.paths[1]),
+        };
+        (self.paths[0].clone(), what)
+    }
+
+    /// Returns whether a sync of this file or directory makes the change durable.
+    pub(super) fn concerns(&self, synced: Ino) -> bool {
+        self.edits.iter().any(|(slot, to)| slot.directory == synced || *to == Some(synced))
+    }
+
+    /// Returns whether this change cannot be durable without an earlier one.
+    fn depends_on(&self, earlier: &Self) -> bool {
+        let creates = |inode| matches!(earlier.edits[..], [(_, Some(new))] if new == inode);
+        self.slots().any(|slot| earlier.slots().any(|it| it == slot) || creates(slot.directory))
+            || earlier.slots().any(|slot| Some(slot.directory) == self.removed_directory)
+            || self.moves_directory && earlier.moves_directory
     }
 
     fn slots(&self) -> impl Iterator<Item = &Slot> {
@@ -44,11 +70,11 @@ impl Change {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::fs) struct NameLog {
     durable: BTreeMap<Slot, Ino>,
     /// The unsynced changes, oldest first.
-    pending: Vec<(Mark, Change)>,
+    pub(super) pending: Vec<(Mark, Change)>,
     /// For each inode, the number of durable entries and pending changes that name it.
     references: BTreeMap<Ino, usize>,
 }
@@ -67,15 +93,7 @@ impl NameLog {
     /// Makes an inode's names durable, and a directory's entries too, as they were at `mark`. With
     /// `None`, it covers all names. Returns the inodes that have lost a durable name.
     pub(super) fn sync(&mut self, only: Option<Ino>, mark: Mark) -> Vec<Ino> {
-        self.commit(|at, change| {
-            let concerns = |synced| {
-                change
-                    .edits
-                    .iter()
-                    .any(|(slot, to)| slot.directory == synced || *to == Some(synced))
-            };
-            at <= mark && only.is_none_or(concerns)
-        })
+        self.commit(|at, change| at <= mark && only.is_none_or(|inode| change.concerns(inode)))
     }
 
     /// Makes the latest change durable.
@@ -130,16 +148,48 @@ impl NameLog {
         self.references.entry(inode).and_modify(|count| *count -= 1);
     }
 
-    /// Commits the oldest changes and discards the rest. Returns the number of those, and the edits
-    /// that undo them.
-    pub(in crate::fs) fn lose(&mut self, survivors: Survivors<'_>) -> (usize, Vec<Edit>) {
-        let mut kept = std::mem::take(&mut self.pending);
-        let lost = kept.split_off(survivors(kept.len()));
-        for (_, change) in kept {
-            self.apply(change);
+    /// Returns the fate of each pending change in a power loss.
+    pub(super) fn fates(&self, profile: Profile, mut choice: Choice<'_>) -> Vec<Fate> {
+        let all: Vec<usize> = (0..self.pending.len()).collect();
+        let fate = |is_kept| if is_kept { Fate::Kept } else { Fate::Lost };
+        if profile == Profile::Ordered {
+            let kept = choice.prefix(&all);
+            return all.into_iter().map(|index| fate(index < kept)).collect();
         }
-        lost.iter().flat_map(|(_, change)| change.named()).for_each(|inode| self.release(inode));
-        let slots = lost.iter().flat_map(|(_, change)| change.slots());
-        (lost.len(), slots.map(|slot| (slot.clone(), self.durable.get(slot).copied())).collect())
+        let mut lost: Vec<&Change> = Vec::new();
+        let decide = |index: usize| {
+            let change = &self.pending[index].1;
+            let is_kept = !lost.iter().any(|lost| change.depends_on(lost)) && choice.keeps(index);
+            lost.extend((!is_kept).then_some(change));
+            fate(is_kept)
+        };
+        all.into_iter().map(decide).collect()
+    }
+
+    /// Returns the entries that a power loss with these fates leaves.
+    pub(super) fn survive(&self, fates: &[Fate]) -> BTreeMap<&Slot, Ino> {
+        let mut entries: BTreeMap<_, _> = self.durable.iter().map(|(at, to)| (at, *to)).collect();
+        let kept = self.pending.iter().zip(fates).filter(|(_, fate)| **fate == Fate::Kept);
+        for (slot, inode) in kept.flat_map(|((_, change), _)| &change.edits) {
+            match inode {
+                Some(inode) => entries.insert(slot, *inode),
+                None => entries.remove(slot),
+            };
+        }
+        entries
+    }
+
+    /// Commits the changes that are kept, and returns the edits that undo the others.
+    pub(in crate::fs) fn lose(&mut self, fates: &[Fate]) -> Vec<Edit> {
+        let mut lost = Vec::new();
+        for ((_, change), fate) in std::mem::take(&mut self.pending).into_iter().zip(fates) {
+            match fate {
+                Fate::Kept => drop(self.apply(change)),
+                _ => lost.push(change),
+            }
+        }
+        lost.iter().flat_map(Change::named).for_each(|inode| self.release(inode));
+        let slots = lost.iter().flat_map(Change::slots);
+        slots.map(|slot| (slot.clone(), self.durable.get(slot).copied())).collect()
     }
 }

@@ -1,6 +1,7 @@
 //! What a power loss leaves of a file's contents.
 
 use super::contents::{ContentLog, SECTOR};
+use super::loss::{Choice, Profile};
 use crate::fs::pages::Pages;
 use crate::fs::{Mark, PAGE, Write};
 use node::Dice;
@@ -12,6 +13,7 @@ struct File {
     cache: Pages,
     log: ContentLog,
     mark: u64,
+    profile: Profile,
 }
 
 impl File {
@@ -35,8 +37,9 @@ impl File {
     }
 
     fn lose(&mut self, mut survivors: impl FnMut(usize) -> usize) -> String {
-        self.log.lose(&mut survivors);
-        self.cache = self.log.durable().clone();
+        let steps = self.log.steps(self.profile);
+        let (durable, _) = self.log.survive(&steps, Choice::Random(&mut survivors));
+        self.cache = Pages::clone(&durable);
         String::from_utf8(self.cache.read(0, u64::MAX)).unwrap()
     }
 }
@@ -154,6 +157,16 @@ fn a_file_grows_in_order() {
 }
 
 #[test]
+fn posix_allows_a_length_without_its_data_and_appends_out_of_order() {
+    let seen = page_outcomes(|file| {
+        file.profile = Profile::Posix;
+        file.write(2 * PAGE, "b", PAGE);
+        file.write(3 * PAGE, "c", PAGE);
+    });
+    assert_eq!(seen, ["aa", "aa\0", "aa\0\0", "aa\0c", "aab", "aab\0", "aabc"]);
+}
+
+#[test]
 fn new_data_does_not_reach_a_file_whose_truncation_is_lost() {
     let seen = page_outcomes(|file| {
         file.apply(Write::Length(0));
@@ -168,6 +181,7 @@ fn new_data_does_not_reach_a_file_whose_truncation_is_lost() {
 fn the_extremes_of_a_loss_are_the_last_sync_and_the_cache() {
     for seed in 0..200 {
         let (mut dice, mut file) = (Dice::new(seed), File::default());
+        file.profile = [Profile::Ordered, Profile::Posix][seed as usize / 2 % 2];
         let (mut model, mut synced) = (Vec::new(), Vec::new());
         for letter in 'a'..='t' {
             let (start, len) = (dice.below(3 * PAGE) as usize, 1 + dice.below(2 * PAGE) as usize);

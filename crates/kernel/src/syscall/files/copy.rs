@@ -98,7 +98,7 @@ fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool
         let (source, target) = (from.offset(call)?, to.offset(call)?);
         let file = call.kernel.fs[from.opened.inode].file()?;
         let bytes = file.read(source, len.min(MAX_LEN) as u64)?;
-        let count = bytes.len() as u64;
+        let mut count = bytes.len() as u64;
         if from.opened.inode == to.opened.inode && source.abs_diff(target) < count {
             return if is_sendfile {
                 unsupported("sendfile onto its own input")
@@ -107,7 +107,7 @@ fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool
             };
         }
         if count > 0 {
-            store(call, to.opened, bytes, Some(target))?;
+            count = store(call, to.opened, bytes, Some(target))? as u64;
             from.seek(call, source + count)?;
             to.seek(call, target + count)?;
         }

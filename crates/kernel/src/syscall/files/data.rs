@@ -4,11 +4,13 @@ use super::sync::{change_file, wait_for_write};
 use super::{Call, Opened, unsigned, with_opened};
 use crate::descriptor::FileId;
 use crate::errno::{Stop, SysResult, fail};
-use crate::fs::{Body, Device, Write};
+use crate::fs::{Body, Device, PAGE, Write};
 use crate::host;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
 use crate::syscall::io::{read_file, with_file, write_file};
+use world::Edge;
+use world::parts::{IoError, Syscall};
 
 /// The size of the largest file, as on ext4.
 const MAX_SIZE: u64 = (1 << 44) - 4096;
@@ -135,7 +137,12 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
         let bytes = read_device(call, device, len);
         return Ok(buffers.scatter(call.memory, 0, &bytes)?);
     }
-    let bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
+    call.enter_disk(Syscall::Read, opened.inode)?;
+    let mut bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
+    if call.progress.faults.error == Some(IoError::Short) && bytes.len() > 1 {
+        call.report_error(Syscall::Read, opened.inode);
+        bytes.truncate(bytes.len() / 2);
+    }
     let count = buffers.scatter(call.memory, 0, &bytes)?;
     if at.is_none() {
         call.handle(opened.id)?.offset = offset + count as u64;
@@ -177,23 +184,59 @@ fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u
     Ok(len)
 }
 
-/// Writes bytes to a regular file. As on Linux, `O_APPEND` overrides an offset.
+/// Writes bytes to a regular file. A fault can interrupt that at a page boundary, as on Linux.
 pub(super) fn store(
+    call: &mut Call<'_>,
+    opened: Opened,
+    mut bytes: Vec<u8>,
+    at: Option<u64>,
+) -> SysResult {
+    let count = bytes.len();
+    // A copy reads its source again, which may have shrunk meanwhile.
+    let stored = call.progress.faults.stored.min(count);
+    if stored == count {
+        return Ok(count);
+    } else if stored > 0 {
+        let rest =
+            store_all(call, opened, bytes.split_off(stored), at.map(|at| at + stored as u64));
+        return Ok(if rest.is_ok() { count } else { stored });
+    }
+    let offset = write_offset(call, opened, at)?;
+    let middle = (offset + count as u64 / 2) / PAGE * PAGE;
+    let first = (middle.max((offset / PAGE + 1) * PAGE) - offset) as usize;
+    if first >= count || !call.progress.faults.splits_write() {
+        return store_all(call, opened, bytes, at).map(|()| count);
+    }
+    bytes.truncate(first);
+    store_all(call, opened, bytes, at)?;
+    call.progress.faults.stored = first;
+    if call.progress.faults.error == Some(IoError::Short) {
+        call.report_error(Syscall::Write, opened.inode);
+        return Ok(first);
+    }
+    call.stop_at(&[Edge::During]).map(|()| first)
+}
+
+/// Returns where a write begins. As on Linux, `O_APPEND` overrides an offset.
+fn write_offset(call: &mut Call<'_>, opened: Opened, at: Option<u64>) -> SysResult<u64> {
+    let end_of_file = call.kernel.fs[opened.inode].file()?.len();
+    Ok(if opened.has(libc::O_APPEND) { end_of_file } else { at.unwrap_or(opened.offset) })
+}
+
+fn store_all(
     call: &mut Call<'_>,
     opened: Opened,
     bytes: Vec<u8>,
     at: Option<u64>,
-) -> SysResult {
-    let end_of_file = call.kernel.fs[opened.inode].file()?.len();
-    let offset = if opened.has(libc::O_APPEND) { end_of_file } else { at.unwrap_or(opened.offset) };
-    let count = bytes.len();
-    let end = checked_end(offset, count as u64)?;
+) -> SysResult<()> {
+    let offset = write_offset(call, opened, at)?;
+    let end = checked_end(offset, bytes.len() as u64)?;
     call.kernel.fs.check_space(call.here, opened.inode)?;
     call.kernel.write_file(call.here, opened.inode, Write::Data { offset, bytes })?;
     if at.is_none() {
         call.handle(opened.id)?.offset = end;
     }
-    Ok(count)
+    Ok(())
 }
 
 fn checked_end(offset: u64, len: u64) -> SysResult<u64> {

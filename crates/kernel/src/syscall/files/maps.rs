@@ -3,7 +3,7 @@
 //! The allocator makes these calls while it holds its lock. So for anonymous memory, the handlers
 //! return [`Stop::Native`] without allocating or freeing.
 
-use super::sync::wait_for_sync;
+use super::sync::{sync_error, wait_for_sync};
 use super::{Call, check_flags};
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::fs::{Body, Device, Ino, Map, SyncTarget};
@@ -164,7 +164,7 @@ pub(crate) fn msync(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) 
     }
     while let Some((inode, _)) = files.get(call.progress.done) {
         if !wait_for_sync(call, SyncTarget::Inode(*inode), true)? {
-            return fail(libc::EIO);
+            return sync_error(call);
         }
         (call.progress.done, call.progress.sync) = (call.progress.done + 1, None);
     }

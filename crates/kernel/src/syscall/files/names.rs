@@ -4,9 +4,11 @@ use super::{Call, check_flags};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::fs::{Body, Directory, File, Rename};
 use crate::memory::{Addr, Plain, plain};
+use world::parts::Syscall;
 
 pub(crate) fn mkdirat(call: &mut Call<'_>, directory: i32, path: Addr, mode: u32) -> SysResult {
     let at = call.parent_at(directory, path)?;
+    call.enter_disk(Syscall::Create, at.directory())?;
     call.kernel.create(call.here, &at, Body::Directory(Directory::default()), mode & 0o1777)?;
     Ok(0)
 }
@@ -20,6 +22,7 @@ pub(crate) fn mknodat(call: &mut Call<'_>, directory: i32, path: Addr, mode: u32
         _ => return fail(libc::EINVAL),
     };
     let at = call.parent_at(directory, path)?;
+    call.enter_disk(Syscall::Create, at.directory())?;
     call.kernel.create(call.here, &at, body, mode & 0o7777)?;
     Ok(0)
 }
@@ -32,6 +35,7 @@ pub(crate) fn symlinkat(
 ) -> SysResult {
     let target = call.path(target)?;
     let at = call.parent_at(directory, path)?;
+    call.enter_disk(Syscall::Create, at.directory())?;
     call.kernel.create(call.here, &at, Body::Symlink(target), 0o777)?;
     Ok(0)
 }
@@ -48,6 +52,7 @@ pub(crate) fn linkat(
     let nofollow = if flags & libc::AT_SYMLINK_FOLLOW == 0 { libc::AT_SYMLINK_NOFOLLOW } else { 0 };
     let inode = simulated(call.inode_at(from_directory, from, flags | nofollow))?;
     let at = simulated(call.parent_at(to_directory, to))?;
+    call.enter_disk(Syscall::Create, at.directory())?;
     call.kernel.link(call.here, inode, &at)?;
     Ok(0)
 }
@@ -55,6 +60,7 @@ pub(crate) fn linkat(
 pub(crate) fn unlinkat(call: &mut Call<'_>, directory: i32, path: Addr, flags: i32) -> SysResult {
     check_flags(flags, libc::AT_REMOVEDIR)?;
     let at = call.parent_at(directory, path)?;
+    call.enter_disk(Syscall::Unlink, at.directory())?;
     match flags {
         0 => call.kernel.unlink(call.here, &at)?,
         _ => call.kernel.remove_directory(call.here, &at)?,
@@ -91,6 +97,7 @@ pub(crate) fn renameat2(
     };
     let from = simulated(call.parent_at(from_directory, from))?;
     let to = simulated(call.parent_at(to_directory, to))?;
+    call.enter_disk(Syscall::Rename, to.directory())?;
     call.kernel.rename(call.here, &from, &to, mode)?;
     Ok(0)
 }

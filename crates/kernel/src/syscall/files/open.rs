@@ -9,6 +9,7 @@ use libc::{
     O_ACCMODE, O_CLOEXEC, O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_PATH, O_RDONLY, O_TRUNC,
     O_WRONLY,
 };
+use world::parts::Syscall;
 
 /// The flag that the kernel sets on every open file. glibc defines it as zero.
 const O_LARGEFILE: i32 = if cfg!(target_arch = "aarch64") { 0o400_000 } else { 0o100_000 };
@@ -49,7 +50,10 @@ pub(crate) fn openat(
     let follow = !(has(O_NOFOLLOW) || has(O_CREAT) && has(O_EXCL));
     let (at, found) = call.kernel.find_entry(here, start, &path, follow, has(O_CREAT))?;
     let inode = match found {
-        None if has(O_CREAT) => call.kernel.create(here, &at, Body::File(File::default()), mode)?,
+        None if has(O_CREAT) => {
+            call.enter_disk(Syscall::Create, at.directory())?;
+            call.kernel.create(here, &at, Body::File(File::default()), mode)?
+        }
         None => return fail(libc::ENOENT),
         Some(_) if has(O_CREAT) && has(O_EXCL) => return fail(libc::EEXIST),
         Some(inode) if has(O_DIRECTORY) && !call.kernel.fs[inode].is_directory() => {
@@ -83,7 +87,9 @@ fn open_existing(call: &mut Call<'_>, inode: Ino, flags: i32) -> SysResult<Ino> 
         Body::Socket => return fail(libc::ENXIO),
         _ => node.permit(access)?,
     }
-    if flags & O_TRUNC != 0 && node.file().is_ok() {
+    let truncates = flags & O_TRUNC != 0 && node.file().is_ok();
+    call.enter_disk(if truncates { Syscall::Write } else { Syscall::Open }, inode)?;
+    if truncates {
         call.kernel.write_file(call.here, inode, Write::Length(0))?;
     }
     Ok(inode)

@@ -3,6 +3,8 @@
 use super::{Call, Opened, check_flags, unsigned, with_opened};
 use crate::errno::{SysResult, fail};
 use crate::fs::{Body, Ino, SyncTarget};
+use world::Edge;
+use world::parts::Syscall;
 
 /// How long a write to a disk takes, in nanoseconds. Its process can end in that time.
 const WRITE_TIME: u64 = 20_000;
@@ -20,7 +22,7 @@ pub(crate) fn syncfs(call: &mut Call<'_>, fd: i32) -> SysResult {
         return Ok(0);
     }
     let inode = call.opened(file, libc::EBADF)?.inode;
-    if wait_for_sync(call, SyncTarget::Disk(inode), true)? { Ok(0) } else { fail(libc::EIO) }
+    if wait_for_sync(call, SyncTarget::Disk(inode), true)? { Ok(0) } else { sync_error(call) }
 }
 
 pub(crate) fn sync(call: &mut Call<'_>) -> SysResult {
@@ -57,7 +59,12 @@ fn sync_opened(call: &mut Call<'_>, opened: Opened) -> SysResult<()> {
     let failures = call.kernel.fs[opened.inode].file().map_or(0, |file| file.failed_syncs);
     let reported = std::mem::replace(&mut call.handle(opened.id)?.failed_syncs, failures);
     let missed = reported != failures && call.kernel.fs.is_own(call.here, opened.inode);
-    if succeeded && !missed { Ok(()) } else { fail(libc::EIO) }
+    if succeeded && !missed { Ok(()) } else { sync_error(call) }
+}
+
+/// Returns the error of a sync that has failed.
+pub(super) fn sync_error<T>(call: &Call<'_>) -> SysResult<T> {
+    fail(call.progress.faults.errno().unwrap_or(libc::EIO))
 }
 
 /// Blocks for the duration of a sync, and returns whether it has succeeded.
@@ -72,17 +79,26 @@ pub(super) fn wait_for_sync(
             Ok(true)
         }
         None => {
+            call.enter(Syscall::Sync)?;
             let (mark, end) = call.kernel.start_sync(call.here, target);
             (call.progress.sync, call.progress.deadline) = (Some(mark), None);
             call.block(&[], Some(end))
         }
         Some(_) if !call.timed_out() => call.block(&[], None),
-        Some(mark) => Ok(call.kernel.finish_sync(call.here, target, mark, fallible)),
+        Some(mark) => {
+            call.stop_at(&[Edge::During])?;
+            let doomed = fallible && call.progress.faults.errno().is_some();
+            if doomed {
+                call.report_error(Syscall::Sync, target.inode());
+            }
+            Ok(call.kernel.finish_sync(call.here, target, mark, fallible, doomed))
+        }
     }
 }
 
 /// Blocks for the duration of a write, if the inode is on the caller's disk.
 pub(super) fn wait_for_write(call: &mut Call<'_>, inode: Ino) -> SysResult<()> {
+    call.enter_disk(Syscall::Write, inode)?;
     if call.kernel.fs.is_own(call.here, inode) && !call.timed_out() {
         return call.block(&[], Some(call.kernel.now + WRITE_TIME));
     }
@@ -96,9 +112,10 @@ pub(super) fn change_file(
     opened: Opened,
     change: impl FnOnce(&mut Call<'_>) -> SysResult,
 ) -> SysResult {
-    if call.progress.sync.is_none() {
+    if !call.progress.has_written {
         wait_for_write(call, opened.inode)?;
         call.progress.done = change(call)?;
+        call.progress.has_written = true;
     }
     if opened.has(libc::O_SYNC) {
         sync_opened(call, opened)?;

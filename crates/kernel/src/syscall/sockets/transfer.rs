@@ -12,6 +12,7 @@ use crate::syscall::Call;
 use crate::syscall::io::{WOULD_BLOCK, Wait, write_all};
 use libc::{MSG_DONTWAIT, MSG_ERRQUEUE, MSG_NOSIGNAL, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 use std::mem::offset_of;
+use world::parts::Syscall;
 
 plain! {
     /// `struct msghdr`.
@@ -74,6 +75,9 @@ fn send(
     let unknown = flags & !(MSG_DONTWAIT | MSG_NOSIGNAL | libc::MSG_EOR | hints);
     if unknown != 0 {
         return unsupported(format!("sending with the flags {unknown:#x}"));
+    }
+    if !matches!(open.socket, Socket::Unix(_)) {
+        call.enter(Syscall::Send)?;
     }
     let wait = with_flags(open.sending, flags);
     if open.kind != libc::SOCK_STREAM {

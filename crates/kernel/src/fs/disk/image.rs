@@ -1,0 +1,190 @@
+//! Disk images: the files that a crash has left, apart from any simulation.
+
+use super::{Change, ContentLog};
+use crate::fs::inode::Slot;
+use crate::fs::pages::{Page, Pages};
+use crate::fs::{Body, Directory, File, LONG_AGO, Mount, PAGE};
+use crate::machine::Id;
+use crate::state::Kernel;
+use node::mix;
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{FileExt as _, PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+/// A tree of files. Clones share their data.
+#[derive(Clone, Default)]
+pub struct Image {
+    /// Each directory comes before its entries.
+    pub(super) entries: Vec<Entry>,
+}
+
+#[derive(Clone)]
+pub(super) struct Entry {
+    /// The index of its directory, unless that is the root.
+    pub(super) parent: Option<usize>,
+    pub(super) name: Vec<u8>,
+    pub(super) mode: u32,
+    pub(super) content: Content,
+}
+
+#[derive(Clone)]
+pub(super) enum Content {
+    Directory,
+    File(Arc<Pages>),
+    Symlink(Vec<u8>),
+    /// Another name for the entry with this index.
+    HardLink(usize),
+}
+
+impl Image {
+    /// Returns whether the image has no files or directories.
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// Returns a hash of its names, modes and contents. A hole counts as zeros.
+    pub fn digest(&self) -> u64 {
+        let mut words = Vec::new();
+        self.encode_entries(&mut words, &mut |_, hash| hash);
+        words.into_iter().fold(0, mix)
+    }
+
+    /// Writes the image into an existing directory on the real file system.
+    ///
+    /// # Errors
+    /// If a file exists already, or cannot be written.
+    pub fn export(&self, root: &Path) -> io::Result<()> {
+        let mut paths: Vec<PathBuf> = Vec::new();
+        for Entry { parent, name, mode, content } in &self.entries {
+            let path = parent.map_or(root, |parent| &paths[parent]).join(OsStr::from_bytes(name));
+            match content {
+                Content::Directory => fs::create_dir(&path)?,
+                Content::Symlink(target) => symlink(OsStr::from_bytes(target), &path)?,
+                Content::HardLink(first) => fs::hard_link(&paths[*first], &path)?,
+                Content::File(pages) => {
+                    let file = fs::File::create_new(&path)?;
+                    file.set_len(pages.len())?;
+                    pages.stored().try_for_each(|(at, bytes)| file.write_all_at(bytes, at))?;
+                    file.set_permissions(fs::Permissions::from_mode(mode & 0o777))?;
+                }
+            }
+            paths.push(path);
+        }
+        Ok(())
+    }
+
+    /// Encodes images for another process of the same program. Equal pages are stored once.
+    ///
+    /// The format is the number of pages, their bytes, and then little-endian words.
+    pub fn encode(images: &[Self]) -> Vec<u8> {
+        let (mut bytes, mut numbers, mut words) = (vec![0; 8], BTreeMap::new(), Vec::new());
+        for image in images {
+            image.encode_entries(&mut words, &mut |page, hash| {
+                let next = numbers.len() as u64;
+                *numbers.entry(hash).or_insert_with(|| {
+                    bytes.extend_from_slice(&page.bytes);
+                    next
+                })
+            });
+        }
+        bytes[..8].copy_from_slice(&(numbers.len() as u64).to_le_bytes());
+        words.iter().for_each(|word| bytes.extend_from_slice(&word.to_le_bytes()));
+        bytes
+    }
+
+    /// Appends the image as words. `number` gets each page that is not all zeros, with its hash.
+    fn encode_entries(&self, words: &mut Vec<u64>, number: &mut dyn FnMut(&Page, u64) -> u64) {
+        fn text(words: &mut Vec<u64>, bytes: &[u8]) {
+            words.push(bytes.len() as u64);
+            words.extend(bytes.iter().map(|byte| u64::from(*byte)));
+        }
+        words.push(self.entries.len() as u64);
+        for Entry { parent, name, mode, content } in &self.entries {
+            words.extend([parent.map_or(0, |parent| parent as u64 + 1), u64::from(*mode)]);
+            text(words, name);
+            match content {
+                Content::Directory => words.push(0),
+                Content::HardLink(first) => words.extend([1, *first as u64]),
+                Content::Symlink(target) => {
+                    words.push(2);
+                    text(words, target);
+                }
+                Content::File(file) => {
+                    let pages = file.pages.iter();
+                    let pages =
+                        pages.filter_map(|(at, page)| Some([*at, number(page, page.hash()?)]));
+                    let pages: Vec<_> = pages.collect();
+                    words.extend([3, file.len(), pages.len() as u64]);
+                    words.extend_from_slice(pages.as_flattened());
+                }
+            }
+        }
+    }
+
+    /// Decodes the result of [`encode`](Self::encode). Returns `None` for other bytes.
+    pub fn decode(bytes: &[u8]) -> Option<Vec<Self>> {
+        let (count, rest) = bytes.split_first_chunk()?;
+        let len = u64::from_le_bytes(*count).checked_mul(PAGE)?;
+        let (pages, words) = rest.split_at_checked(len as usize)?;
+        let pages: Vec<_> = pages.chunks(PAGE as usize).map(|it| Page::new(it.to_vec())).collect();
+        let words = &mut words.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
+        let mut images = Vec::new();
+        while let Some(count) = words.next() {
+            let entries = (0..count).map(|_| decode_entry(words, &pages));
+            images.push(Self { entries: entries.collect::<Option<_>>()? });
+        }
+        Some(images)
+    }
+}
+
+fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Option<Entry> {
+    fn text(words: &mut dyn Iterator<Item = u64>) -> Option<Vec<u8>> {
+        (0..words.next()?).map(|_| words.next().map(|byte| byte as u8)).collect()
+    }
+    let (parent, mode) = ((words.next()? as usize).checked_sub(1), words.next()? as u32);
+    let name = text(words)?;
+    let content = match words.next()? {
+        0 => Content::Directory,
+        1 => Content::HardLink(words.next()? as usize),
+        2 => Content::Symlink(text(words)?),
+        _ => {
+            let (len, count) = (words.next()?, words.next()?);
+            let page = |_| Some((words.next()?, pages.get(words.next()? as usize)?.clone()));
+            let pages = (0..count).map(page).collect::<Option<_>>()?;
+            Content::File(Arc::new(Pages { len, pages }))
+        }
+    };
+    Some(Entry { parent, name, mode, content })
+}
+
+impl Kernel {
+    /// Fills a machine's empty disk with an image. All of it is durable.
+    pub(crate) fn restore(&mut self, machine: Id, image: &Image) {
+        let Some(root) = self.fs.disk_root(machine) else { return };
+        let mut inodes = Vec::new();
+        for Entry { parent, name, mode, content } in &image.entries {
+            let mut new = |body| self.fs.allocate(body, Mount::Disk(machine), *mode, LONG_AGO);
+            let inode = match content {
+                Content::Directory => new(Body::Directory(Directory::default())),
+                Content::Symlink(target) => new(Body::Symlink(target.clone())),
+                Content::HardLink(first) => inodes[*first],
+                Content::File(pages) => {
+                    let mut file = File::default();
+                    file.replace(Pages::clone(pages));
+                    let inode = new(Body::File(file));
+                    if let Some(disk) = self.fs.disk_of(inode) {
+                        disk.files.insert(inode, ContentLog::synced(pages.clone()));
+                    }
+                    inode
+                }
+            };
+            let slot = Slot { directory: parent.map_or(root, |it| inodes[it]), name: name.clone() };
+            self.change_names(Id::TEST, Change::create(slot, inode));
+            inodes.push(inode);
+        }
+    }
+}

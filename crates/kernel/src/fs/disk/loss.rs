@@ -1,0 +1,156 @@
+//! The terms in which a power loss is requested and reported.
+
+use std::fmt;
+use world::parts::Lost;
+
+/// The guarantees of a file system about unsynced data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Profile {
+    /// Appends and directory operations reach the disk in order, as on ext4 with `data=ordered`.
+    #[default]
+    Ordered,
+    /// They may reach it in any order, and a file's length may do so before its data.
+    Posix,
+}
+
+/// What a power loss does to unsynced data.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Loss {
+    /// A random part of each file's changes survives.
+    Part,
+    /// None of it survives.
+    Everything,
+    /// The result is one of the states that a sweep would try, chosen by this key.
+    Drawn(u64),
+    /// These writes are lost.
+    Listed(Vec<Lost>),
+}
+
+/// What a power loss has done to one unsynced write.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fate {
+    /// It is on the disk.
+    Kept,
+    /// None of it is on the disk.
+    Lost,
+    /// Only its start is on the disk.
+    Torn {
+        /// The number of sectors that were kept.
+        sectors: u32,
+        /// The number of its bytes in them.
+        bytes: u64,
+    },
+}
+
+/// The behavior of disks and file systems that allows a write to be lost.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Rule {
+    /// Overwritten pages are written back in any order.
+    PageOrder,
+    /// The last appends and changes of length are lost.
+    AppendSuffix,
+    /// The last directory operations are lost.
+    DirectorySuffix,
+    /// A write is torn between sectors.
+    TornWrite,
+    /// The pages of a failed sync are never written.
+    FailedSync,
+    /// A file's length reaches the disk before its data.
+    SizeBeforeData,
+    /// A later part of an append reaches the disk before an earlier one.
+    ReorderedAppend,
+    /// A later directory operation reaches the disk before an earlier one.
+    DirectoryOrder,
+}
+
+impl Rule {
+    /// Returns its name, and an explanation for reports.
+    pub fn describe(self) -> (&'static str, &'static str) {
+        match self {
+            Self::PageOrder => ("page-order", "overwritten pages reach the disk in any order"),
+            Self::AppendSuffix => {
+                ("append-suffix", "a file can lose its last appends and changes of length")
+            }
+            Self::DirectorySuffix => {
+                ("directory-suffix", "the last creations, renames and removals can be lost")
+            }
+            Self::TornWrite => ("torn-write", "a write can be torn between 512-byte sectors"),
+            Self::FailedSync => ("failed-sync", "no later sync writes the pages of a failed one"),
+            Self::SizeBeforeData => (
+                "size-before-data",
+                "POSIX lets a file grow without its data, which reads as zeros",
+            ),
+            Self::ReorderedAppend => {
+                ("reordered-append", "POSIX lets appended pages reach the disk in any order")
+            }
+            Self::DirectoryOrder => {
+                ("directory-order", "POSIX lets directory operations reach the disk in any order")
+            }
+        }
+    }
+}
+
+/// An unsynced write or directory operation, and its fate in a power loss.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Unsynced {
+    /// Its position among the disk's unsynced writes, as [`Lost::write`] counts them.
+    pub index: u32,
+    /// The number of the change, for [`call_site`](crate::call_site). Unknown after a failed sync.
+    pub change: Option<u64>,
+    /// The file's path, relative to the disk.
+    pub path: String,
+    /// A description, such as `4096 bytes at 8192` or `rename to b`.
+    pub what: String,
+    /// Whether it survived.
+    pub fate: Fate,
+    /// The rule that allows its loss, or `None` if it was kept.
+    pub rule: Option<Rule>,
+    /// Whether a sync that covers it was in progress.
+    pub is_syncing: bool,
+}
+
+/// The page of a failure parses this text.
+impl fmt::Display for Unsynced {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { index, path, what, .. } = self;
+        match self.fate {
+            Fate::Kept => write!(f, "kept #{index} {path} · {what}")?,
+            Fate::Lost => write!(f, "lost #{index} {path} · {what}")?,
+            Fate::Torn { bytes, .. } => write!(f, "torn #{index} {path} · {what}, {bytes} kept")?,
+        }
+        self.rule.map_or(Ok(()), |rule| write!(f, " · rule {}", rule.describe().0))
+    }
+}
+
+/// Decides a power loss for the steps of one file, or for the directory operations.
+pub(super) enum Choice<'a> {
+    /// Given a number of things, the function returns how many of them survive.
+    Random(&'a mut dyn FnMut(usize) -> usize),
+    /// For each step that is lost, the number of its sectors that survive.
+    Listed(&'a [Option<u32>]),
+}
+
+impl Choice<'_> {
+    /// Returns how many of these steps survive, which reach the disk in order.
+    pub(super) fn prefix(&mut self, steps: &[usize]) -> usize {
+        match self {
+            Self::Random(survivors) => survivors(steps.len()),
+            Self::Listed(lost) => steps.iter().take_while(|step| lost[**step].is_none()).count(),
+        }
+    }
+
+    pub(super) fn keeps(&mut self, step: usize) -> bool {
+        self.prefix(&[step]) == 1
+    }
+
+    /// Returns how many sectors of a lost step survive, up to `most`.
+    pub(super) fn sectors(&mut self, step: usize, most: u32) -> u32 {
+        match self {
+            Self::Random(survivors) => match most > 0 && survivors(1) == 1 {
+                true => 1 + survivors(most as usize - 1) as u32,
+                false => 0,
+            },
+            Self::Listed(lost) => lost[step].unwrap_or(0).min(most),
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! A disk at one moment, and what a crash or a power loss at that moment would leave of it.
+
+use super::contents::{Order, Step};
+use super::image::{Content, Entry, Image};
+use super::loss::{Choice, Fate, Loss, Profile, Rule, Unsynced};
+use super::{ContentLog, Disk, NameLog, states};
+use crate::fs::pages::Pages;
+use crate::fs::{Body, FileSystem, Ino, Mark, Mount, PAGE, Write};
+use crate::machine::Id;
+use node::{Dice, mix};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A disk with its unsynced changes. It shares their data with the simulation.
+#[derive(Clone)]
+pub struct Snapshot {
+    profile: Profile,
+    root: Ino,
+    names: NameLog,
+    files: BTreeMap<Ino, ContentLog>,
+    inodes: BTreeMap<Ino, Node>,
+    syncing: Vec<(Option<Ino>, Mark)>,
+}
+
+/// What a snapshot needs of an inode.
+#[derive(Clone)]
+struct Node {
+    number: u64,
+    mode: u32,
+    /// For a file, its cached contents if a sync of it has failed, and otherwise nothing.
+    content: Content,
+    /// Set for a file with unsynced writes.
+    path: String,
+}
+
+/// The unsynced changes of a snapshot, split into the units that a power loss keeps or discards.
+pub struct Writeback<'a> {
+    snapshot: &'a Snapshot,
+    steps: BTreeMap<Ino, Vec<Step>>,
+    /// All units, oldest first.
+    pub(super) units: Vec<Unit>,
+}
+
+/// A step of a file, or with no file a directory operation.
+pub(super) struct Unit {
+    pub(super) mark: Mark,
+    file: Option<Ino>,
+    /// Its position among the file's steps, or among the directory operations.
+    index: usize,
+    /// Units of one chain are lost from the end. `None` if the unit is in no chain.
+    pub(super) chain: Option<(Option<Ino>, Option<u64>)>,
+    /// The number of places at which it can tear.
+    pub(super) boundaries: u32,
+}
+
+/// The result of a power loss.
+pub(in crate::fs) struct Aftermath {
+    pub(in crate::fs) names: Vec<Fate>,
+    pub(in crate::fs) files: BTreeMap<Ino, (Arc<Pages>, Vec<Fate>)>,
+}
+
+impl FileSystem {
+    /// Returns a machine's disk as it is now.
+    pub(crate) fn snapshot(&self, machine: Id) -> Option<Snapshot> {
+        let Disk { profile, root, names, files, syncing, .. } = self.disks.get(&machine)?;
+        let all = (0..).map(Ino).zip(&self.inodes);
+        let own = all.filter(|(_, inode)| inode.mount == Mount::Disk(machine));
+        let inodes = own.filter_map(|(id, inode)| {
+            let log = files.get(&id);
+            let has_failed = log.is_some_and(|log| !log.forgotten.is_empty());
+            let content = match &inode.body {
+                Body::File(file) if has_failed => Content::File(Arc::new(file.pages.clone())),
+                Body::File(_) => Content::File(Arc::default()),
+                Body::Directory(_) => Content::Directory,
+                Body::Symlink(target) => Content::Symlink(target.clone()),
+                _ => return None,
+            };
+            let is_dirty = has_failed || log.is_some_and(|log| log.marks().next().is_some());
+            let path = if is_dirty { self.describe(id) } else { String::new() };
+            Some((id, Node { number: inode.number, mode: inode.mode, content, path }))
+        });
+        let (names, files, syncing) = (names.clone(), files.clone(), syncing.clone());
+        Some(Snapshot {
+            profile: *profile,
+            root: *root,
+            names,
+            files,
+            inodes: inodes.collect(),
+            syncing,
+        })
+    }
+}
+
+impl Snapshot {
+    /// Returns whether the change with this number is still waiting for a sync.
+    pub fn is_unsynced(&self, change: u64) -> bool {
+        let names = self.names.pending.iter().map(|(mark, _)| *mark);
+        names.chain(self.files.values().flat_map(ContentLog::marks)).any(|mark| mark.0 == change)
+    }
+
+    /// Splits the unsynced changes into units.
+    pub fn writeback(&self) -> Writeback<'_> {
+        let steps = self.files.iter().map(|(inode, log)| (*inode, log.steps(self.profile)));
+        let steps: BTreeMap<_, _> = steps.collect();
+        let chain = (self.profile == Profile::Ordered).then_some((None, None));
+        let names = self.names.pending.iter().enumerate();
+        let mut units: Vec<_> = names
+            .map(|(index, (mark, _))| Unit { mark: *mark, file: None, index, chain, boundaries: 0 })
+            .collect();
+        for (inode, steps) in &steps {
+            units.extend(steps.iter().enumerate().map(|(index, step)| {
+                let page = match (step.order, &*step.write) {
+                    (Order::Overwrite | Order::Fill, Write::Data { offset, .. }) => {
+                        Some(offset / PAGE)
+                    }
+                    _ => None,
+                };
+                let (file, boundaries) = (Some(*inode), step.boundaries());
+                Unit { mark: step.mark, file, index, chain: Some((file, page)), boundaries }
+            }));
+        }
+        units.sort_by_key(|unit| unit.mark);
+        Writeback { snapshot: self, steps, units }
+    }
+}
+
+impl Writeback<'_> {
+    /// Returns the files that a new process would see if only the old one had crashed.
+    pub fn after_crash(&self) -> Image {
+        let mut after = self.apply(&Loss::Listed(Vec::new()), 0);
+        for (inode, (pages, _)) in &mut after.files {
+            if !self.snapshot.files[inode].forgotten.is_empty()
+                && let Content::File(cache) = &self.snapshot.inodes[inode].content
+            {
+                *pages = cache.clone();
+            }
+        }
+        self.image(&after)
+    }
+
+    /// Returns the files after a power loss.
+    pub fn after_loss(&self, loss: &Loss) -> Image {
+        self.image(&self.apply(loss, 0))
+    }
+
+    /// Returns the fate of every unsynced write in a power loss, oldest first.
+    pub fn report(&self, loss: &Loss) -> Vec<Unsynced> {
+        self.describe(&self.apply(loss, 0))
+    }
+
+    /// Works out a power loss. `key` decides [`Loss::Part`].
+    pub(in crate::fs) fn apply(&self, loss: &Loss, key: u64) -> Aftermath {
+        let listed = match loss {
+            Loss::Drawn(key) => return self.apply(&Loss::Listed(states::draw(self, *key)), 0),
+            Loss::Listed(listed) => &listed[..],
+            Loss::Part | Loss::Everything => &[],
+        };
+        let Snapshot { profile, names, files, inodes, .. } = self.snapshot;
+        let mut lists = BTreeMap::from([(None, vec![None; names.pending.len()])]);
+        lists.extend(self.steps.iter().map(|(file, steps)| (Some(*file), vec![None; steps.len()])));
+        for lost in listed {
+            if let Some(unit) = self.units.get(lost.write as usize)
+                && let Some(list) = lists.get_mut(&unit.file)
+            {
+                list[unit.index] = Some(lost.sectors);
+            }
+        }
+        let mut after = Aftermath { names: Vec::new(), files: BTreeMap::new() };
+        for (file, list) in &lists {
+            // Each file has its own draws, so what happens to it does not depend on the others.
+            let mut dice = Dice::new(mix(key, file.map_or(0, |file| inodes[&file].number)));
+            let survivors = &mut |all: usize| match loss {
+                Loss::Part => dice.below(all as u64 + 1) as usize,
+                _ => 0,
+            };
+            let choice = match loss {
+                Loss::Listed(_) => Choice::Listed(list),
+                _ => Choice::Random(survivors),
+            };
+            match file {
+                None => after.names = names.fates(*profile, choice),
+                Some(file) => {
+                    after.files.insert(*file, files[file].survive(&self.steps[file], choice));
+                }
+            }
+        }
+        after
+    }
+
+    fn image(&self, after: &Aftermath) -> Image {
+        let names = self.snapshot.names.survive(&after.names);
+        let (mut entries, mut first_names) = (Vec::<Entry>::new(), BTreeMap::new());
+        let mut directories = vec![(self.snapshot.root, None)];
+        while let Some((directory, parent)) = directories.pop() {
+            for (slot, inode) in names.iter().filter(|(slot, _)| slot.directory == directory) {
+                let Some(Node { mode, content, .. }) = self.snapshot.inodes.get(inode) else {
+                    continue;
+                };
+                let first = *first_names.entry(*inode).or_insert(entries.len());
+                let content = match (content, after.files.get(inode)) {
+                    // A directory has one name, even if its renames were reordered.
+                    (Content::Directory, _) if first < entries.len() => continue,
+                    _ if first < entries.len() => Content::HardLink(first),
+                    (Content::File(_), Some((pages, _))) => Content::File(pages.clone()),
+                    (content, _) => content.clone(),
+                };
+                if matches!(content, Content::Directory) {
+                    directories.push((*inode, Some(entries.len())));
+                }
+                entries.push(Entry { parent, name: slot.name.clone(), mode: *mode, content });
+            }
+        }
+        Image { entries }
+    }
+
+    pub(in crate::fs) fn describe(&self, after: &Aftermath) -> Vec<Unsynced> {
+        let mut all: Vec<_> =
+            (0..).zip(&self.units).map(|(index, unit)| self.unsynced(index, unit, after)).collect();
+        for (inode, log) in &self.snapshot.files {
+            for page in &log.forgotten {
+                all.push(Unsynced {
+                    index: all.len() as u32,
+                    change: None,
+                    path: self.snapshot.inodes[inode].path.clone(),
+                    what: format!("the page at {}", page * PAGE),
+                    fate: Fate::Lost,
+                    rule: Some(Rule::FailedSync),
+                    is_syncing: false,
+                });
+            }
+        }
+        all
+    }
+
+    fn unsynced(&self, index: u32, unit: &Unit, after: &Aftermath) -> Unsynced {
+        let Snapshot { names, inodes, syncing, .. } = self.snapshot;
+        let covers = |synced: Ino| match unit.file {
+            Some(file) => file == synced,
+            None => names.pending[unit.index].1.concerns(synced),
+        };
+        let is_syncing =
+            syncing.iter().any(|(only, mark)| *mark >= unit.mark && only.is_none_or(covers));
+        let fates = unit.file.map_or(&after.names, |file| &after.files[&file].1);
+        let (fate, later) = (fates[unit.index], &fates[unit.index + 1..]);
+        let ((path, what), rule) = match unit.file {
+            None => {
+                let is_overtaken = later.contains(&Fate::Kept);
+                let rule = if is_overtaken { Rule::DirectoryOrder } else { Rule::DirectorySuffix };
+                (names.pending[unit.index].1.describe(), rule)
+            }
+            Some(file) => {
+                let steps = &self.steps[&file][unit.index..];
+                let rule = content_rule(steps, later, after.files[&file].0.len());
+                ((inodes[&file].path.clone(), steps[0].write.describe()), rule)
+            }
+        };
+        let rule = match fate {
+            Fate::Kept => None,
+            Fate::Lost => Some(rule),
+            Fate::Torn { .. } => Some(Rule::TornWrite),
+        };
+        Unsynced { index, change: Some(unit.mark.0), path, what, fate, rule, is_syncing }
+    }
+}
+
+/// Returns the rule that allows the loss of the first step. `later` has the fates of the others,
+/// and `len` is the file's length afterwards.
+fn content_rule(steps: &[Step], later: &[Fate], len: u64) -> Rule {
+    let is_overtaken = || {
+        steps[1..]
+            .iter()
+            .zip(later)
+            .any(|(it, fate)| it.order == Order::Fill && *fate == Fate::Kept)
+    };
+    match (steps[0].order, &*steps[0].write) {
+        (Order::Sequential, _) => Rule::AppendSuffix,
+        (_, Write::Data { offset, .. }) if *offset >= len => Rule::AppendSuffix,
+        (Order::Overwrite, _) => Rule::PageOrder,
+        (Order::Fill, _) if is_overtaken() => Rule::ReorderedAppend,
+        (Order::Fill, _) => Rule::SizeBeforeData,
+    }
+}

@@ -1,0 +1,105 @@
+//! Enumerates the disk states that a power loss can leave.
+//!
+//! There are exponentially many, so a sweep tries four families: each prefix of the unsynced
+//! writes, exactly one write lost, one write torn, and a few random subsets.
+
+use super::snapshot::Writeback;
+use node::Dice;
+use std::ops::Range;
+use world::parts::Lost;
+
+/// The most states of one family at one crash point.
+const MAX_STATES: usize = 64;
+/// The number of random subsets at one crash point.
+const SUBSETS: u64 = 3;
+
+/// The power losses to try at one crash point.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct States {
+    /// The lost writes of each state.
+    pub losses: Vec<Vec<Lost>>,
+    /// The number of states that were left out, because their family was too large.
+    pub skipped: usize,
+}
+
+impl Writeback<'_> {
+    /// Returns the states to try. Those that keep nothing after the change `since` are mostly left
+    /// out, because an earlier crash point has them. `key` decides the random subsets.
+    pub fn states(&self, since: u64, key: u64) -> States {
+        let mut states = States::default();
+        for family in families(self, since, key) {
+            states.skipped += family.len().saturating_sub(MAX_STATES);
+            states.losses.extend(spread(&family, MAX_STATES).map(|state| state.list(self)));
+        }
+        states
+    }
+}
+
+/// Picks a family, and then one of its states.
+pub(super) fn draw(writeback: &Writeback<'_>, key: u64) -> Vec<Lost> {
+    let (mut families, mut dice) = (Vec::from(families(writeback, 0, key)), Dice::new(key));
+    families.push(vec![State::Prefix { kept: 0, sectors: 0 }]);
+    families.retain(|family| !family.is_empty());
+    let family = &families[dice.below(families.len() as u64) as usize];
+    family[dice.below(family.len() as u64) as usize].list(writeback)
+}
+
+/// Iterates over at most `most` evenly spaced items, including the first and the last.
+pub fn spread<T>(items: &[T], most: usize) -> impl Iterator<Item = &T> {
+    let count = items.len().min(most);
+    (0..count).map(move |nth| &items[nth * (items.len() - 1) / (count - 1).max(1)])
+}
+
+enum State {
+    /// The first writes are kept, and some sectors of the next.
+    Prefix { kept: usize, sectors: u32 },
+    /// One write is lost.
+    Single(usize),
+    /// The writes are lost at random, with this key.
+    Subset(u64),
+}
+
+impl State {
+    fn list(&self, Writeback { units, .. }: &Writeback<'_>) -> Vec<Lost> {
+        let lost = |write: usize, sectors| Lost { write: write as u32, sectors };
+        match *self {
+            Self::Prefix { kept, sectors } => {
+                let sectors = |write| if write == kept { sectors } else { 0 };
+                (kept..units.len()).map(|write| lost(write, sectors(write))).collect()
+            }
+            Self::Single(write) => vec![lost(write, 0)],
+            Self::Subset(key) => {
+                let mut dice = Dice::new(key);
+                // Losing half of the writes would nearly always cut every chain at its start.
+                let one_in = [2, 4, units.len() as u64 / 2 + 1][dice.below(3) as usize];
+                let draw = |write: usize| {
+                    let tear = dice.below(u64::from(units[write].boundaries) + 1) * dice.below(2);
+                    (dice.below(one_in) == 0).then(|| lost(write, tear as u32))
+                };
+                (0..units.len()).filter_map(draw).collect()
+            }
+        }
+    }
+}
+
+fn families(Writeback { units, .. }: &Writeback<'_>, since: u64, key: u64) -> [Vec<State>; 4] {
+    let new: Range<usize> = units.partition_point(|unit| unit.mark.0 <= since)..units.len();
+    let prefixes = (new.start..=new.end).map(|kept| State::Prefix { kept, sectors: 0 });
+    let takes_all_new = |write: &usize| {
+        let chain = units[*write].chain;
+        *write < new.start
+            && chain.is_some()
+            && units[new.clone()].iter().all(|it| it.chain == chain)
+    };
+    let singles = (0..units.len()).filter(|write| !takes_all_new(write)).map(State::Single);
+    let tears = new.clone().flat_map(|kept| {
+        let last = units[kept].boundaries;
+        let mut places = vec![last.min(1), last.div_ceil(2), last];
+        places.dedup();
+        let places = places.into_iter().filter(|sectors| *sectors > 0);
+        places.map(move |sectors| State::Prefix { kept, sectors })
+    });
+    let subsets = if units.len() > 2 { SUBSETS } else { 0 };
+    let subsets = (0..subsets).map(|nth| State::Subset(node::mix(key, nth)));
+    [prefixes.collect(), singles.collect(), tears.collect(), subsets.collect()]
+}

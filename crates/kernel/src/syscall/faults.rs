@@ -1,0 +1,171 @@
+//! Faults that are placed at system calls.
+//!
+//! A handler announces its call with [`Call::enter`], which counts it for the armed triggers. A
+//! trigger either makes the call fail, or stops its thread until the harness has injected a fault.
+
+use super::Call;
+use crate::errno::{Stop, SysResult, fail};
+use crate::fs::Ino;
+use crate::log::Activity;
+use crate::machine::Id;
+use crate::scheduler::Channel;
+use std::collections::VecDeque;
+use world::Edge;
+use world::parts::{IoError, Syscall};
+
+/// A lasting error ends by itself after this many calls, so that a retry loop cannot last forever.
+const LASTING_CALLS: u32 = 1000;
+
+/// Waits for one of a machine's future calls.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Trigger {
+    /// The kinds of calls to count.
+    pub calls: Vec<Syscall>,
+    /// The call to act at, counted from 1.
+    pub nth: u32,
+    /// What happens then.
+    pub action: Action,
+}
+
+/// The effect of a [`Trigger`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Action {
+    /// The thread stops, and [`next_stop`](crate::next_stop) returns this number. During a write,
+    /// its first pages are written. During a sync, nothing is durable yet.
+    Stop(Edge, usize),
+    /// The call gets an error.
+    Fail(IoError),
+}
+
+#[derive(Default)]
+pub(crate) struct Triggers {
+    pub(crate) armed: Vec<(Id, Trigger)>,
+    /// The stops that the harness has not handled yet.
+    pub(crate) stops: VecDeque<usize>,
+}
+
+/// The faults of one call.
+#[derive(Default)]
+pub(super) struct Faulting {
+    /// The kind that it has last been counted as. A synchronous write is also a sync.
+    entered: Option<Syscall>,
+    stops: Vec<(Edge, usize)>,
+    pub(super) error: Option<IoError>,
+    /// The number of bytes that an interrupted write has stored.
+    pub(super) stored: usize,
+    /// The call's result, while its thread is stopped after it.
+    result: Option<SysResult>,
+}
+
+impl Faulting {
+    /// Returns whether a write is to be interrupted or cut short.
+    pub(super) fn splits_write(&self) -> bool {
+        self.error == Some(IoError::Short) || self.stops.iter().any(|it| it.0 == Edge::During)
+    }
+
+    /// Returns the number of the injected error.
+    pub(super) fn errno(&self) -> Option<i32> {
+        match self.error? {
+            IoError::Eio | IoError::LastingEio => Some(libc::EIO),
+            IoError::Enospc | IoError::LastingEnospc => Some(libc::ENOSPC),
+            IoError::Short => None,
+        }
+    }
+}
+
+/// Makes one attempt at a system call, with the faults that are placed at it.
+pub(crate) fn attempt(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -> SysResult {
+    let earlier = call.progress.faults.result.take();
+    let result = earlier.unwrap_or_else(|| super::table::dispatch(call, number, registers));
+    call.kernel.add_crash_point();
+    if !call.progress.faults.stops.is_empty() && matches!(result, Ok(_) | Err(Stop::Error(_))) {
+        call.progress.faults.result = Some(result);
+        return call.stop_at(&[Edge::During, Edge::After]).map(|()| 0);
+    }
+    result
+}
+
+impl Call<'_> {
+    /// Counts the call, and stops before it if a trigger says so. Later attempts do neither.
+    pub(super) fn enter(&mut self, kind: Syscall) -> SysResult<()> {
+        let faults = &mut self.progress.faults;
+        if faults.entered.replace(kind) != Some(kind) {
+            faults.error = None;
+            if self.kernel.watch.machine == Some(self.here) {
+                self.kernel.watch.history.calls.push(kind);
+            }
+            self.kernel.triggers.armed.retain_mut(|(machine, trigger)| {
+                if *machine != self.here || !trigger.calls.contains(&kind) {
+                    return true;
+                }
+                trigger.nth = trigger.nth.saturating_sub(1);
+                match trigger.action {
+                    _ if trigger.nth > 0 => return true,
+                    Action::Stop(edge, number) => faults.stops.push((edge, number)),
+                    Action::Fail(error) => faults.error = Some(error),
+                }
+                false
+            });
+            self.start_error(kind);
+        }
+        self.stop_at(&[Edge::Before])
+    }
+
+    /// Like [`enter`](Self::enter), if the inode is on the caller's disk. Fails with any injected
+    /// error.
+    pub(super) fn enter_disk(&mut self, kind: Syscall, inode: Ino) -> SysResult<()> {
+        if !self.kernel.fs.is_own(self.here, inode) {
+            return Ok(());
+        }
+        self.enter(kind)?;
+        let Some(errno) = self.progress.faults.errno() else { return Ok(()) };
+        self.report_error(kind, inode);
+        fail(errno)
+    }
+
+    /// Starts a lasting error, or gives this call the one that is in force.
+    fn start_error(&mut self, kind: Syscall) {
+        let Some(disk) = self.kernel.fs.faults(self.here).filter(|_| kind != Syscall::Send) else {
+            return;
+        };
+        match self.progress.faults.error {
+            Some(IoError::LastingEio) => disk.failing_calls = LASTING_CALLS,
+            Some(IoError::LastingEnospc) => disk.failing_writes = LASTING_CALLS,
+            None if disk.failing_calls > 0 => {
+                disk.failing_calls -= 1;
+                self.progress.faults.error = Some(IoError::Eio);
+            }
+            _ => {}
+        }
+    }
+
+    /// Logs that the call's injected error takes effect. `inode` is its file or directory.
+    pub(super) fn report_error(&mut self, kind: Syscall, inode: Ino) {
+        let (Some(error), kernel) = (self.progress.faults.error, &mut *self.kernel) else { return };
+        if let Some(disk) = kernel.fs.faults(self.here) {
+            disk.returned_error = true;
+        }
+        let is_name = matches!(kind, Syscall::Create | Syscall::Rename | Syscall::Unlink);
+        let (relation, name) = (if is_name { "in" } else { "of" }, kernel.fs.describe(inode));
+        let (text, mark) = (format!("{kind} {relation} {name} {error}"), kernel.fs.next_mark());
+        if kernel.watch.machine == Some(self.here) {
+            let history = &mut kernel.watch.history;
+            history.error.get_or_insert((text.clone(), mark.0, history.points.len()));
+        }
+        kernel.record(self.here, Activity::Error, None, text, &[]);
+    }
+
+    /// Blocks until the harness has handled the call's stops at these edges, if it has any.
+    pub(super) fn stop_at(&mut self, edges: &[Edge]) -> SysResult<()> {
+        let stops = &mut self.progress.faults.stops;
+        if !stops.iter().any(|(edge, _)| edges.contains(edge)) {
+            return Ok(());
+        }
+        let due = stops.extract_if(.., |(edge, _)| edges.contains(edge));
+        self.kernel.triggers.stops.extend(due.map(|(_, number)| number));
+        self.kernel.wake_all(Channel::Stop);
+        self.progress.restarted = true;
+        self.kernel.block(self.thread, &[Channel::Resume], None);
+        Err(Stop::Block)
+    }
+}

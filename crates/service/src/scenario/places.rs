@@ -1,0 +1,98 @@
+//! Places faults at system calls.
+//!
+//! A fault at a random time rarely falls between two calls, such as an unlink and a rename. A place
+//! names the call instead: a node's nth write, sync, creation, rename, unlink or send since a
+//! client's call began, or since the restart that another fault caused.
+
+use super::ServiceCase;
+use node::{Dice, mix};
+use std::time::Duration;
+use world::parts::Syscall;
+use world::{Edge, EffectPattern, Fault, Happening, Kind, Origin, Place, TraceEvent};
+
+/// Separates the choices in this module from other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"syscalls");
+
+/// Moves half of a generated case's faults from times to system calls. Some crashes also get a
+/// second one, during the recovery.
+pub(super) fn draw(case: &mut ServiceCase) {
+    let dice = &mut Dice::new(mix(case.seed.0, KEY));
+    let mut free_id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
+    let mut second_crashes = Vec::new();
+    for fault in &mut case.faults {
+        let Place::At(at) = fault.place else { continue };
+        let calls = || case.calls.iter().filter(|call| call.at < case.heal_at);
+        let next = calls().find(|call| call.at >= at).or(calls().next_back());
+        // Without an origin, the count starts at the first boot.
+        let origin = next.filter(|_| dice.below(8) > 0).map(|call| Origin::Call(call.id));
+        if dice.below(2) == 0
+            && let Some(place) = draw_place(&fault.kind, origin, dice)
+        {
+            fault.place = place;
+        }
+        let kind = match fault.kind.clone() {
+            Kind::Crash { node, .. } => Kind::Crash { node, down: Duration::ZERO },
+            Kind::PowerLoss { nodes, .. } => Kind::PowerLoss { nodes, down: Duration::ZERO },
+            restart @ Kind::Restart { .. } => restart,
+            _ => continue,
+        };
+        if dice.below(6) == 0
+            && let Some(place) = draw_place(&kind, Some(Origin::Fault(fault.id)), dice)
+        {
+            second_crashes.push(Fault { id: free_id, place, kind });
+            free_id += 1;
+        }
+    }
+    case.faults.extend(second_crashes);
+}
+
+/// Returns a random place for a fault, or `None` if its kind gains nothing from one.
+fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Place> {
+    use Edge::{After, Before, During};
+    let (effect, edges): (_, &[_]) = match kind {
+        Kind::FailedSync { .. } => (Syscall::Sync.pattern(), &[Before]),
+        Kind::FullDisk { .. } => (Syscall::Write.pattern(), &[Before, During, During]),
+        Kind::Crash { .. }
+        | Kind::Restart { .. }
+        | Kind::CrashLoop { .. }
+        | Kind::PowerLoss { .. }
+        | Kind::Reboot { .. }
+        | Kind::Pause { .. } => (EffectPattern::default(), &[Before, During, After]),
+        _ => return None,
+    };
+    let node = **kind.clone().nodes_mut().first()?;
+    let reach = [2, 4, 8, 8, 32][dice.below(if effect.kind.is_some() { 3 } else { 5 }) as usize];
+    let (edge, nth) =
+        (edges[dice.below(edges.len() as u64) as usize], 1 + dice.below(reach) as u32);
+    Some(Place::Effect { edge, node, effect, origin, nth })
+}
+
+/// Returns the places at the system calls just before and after an event of the same node. A trace
+/// lacks the calls that failed, so a count can be off; the shrinker checks each place.
+pub(crate) fn near(events: &[TraceEvent], index: usize) -> Vec<Place> {
+    let node = events[index].node;
+    let call = |at: usize| syscall(&events[at]).filter(|_| events[at].node == node);
+    let place = |at: usize, edge| {
+        let invoked = events[..at].iter().rposition(|event| event.what == Happening::Invoke);
+        let nth = (invoked.unwrap_or(0)..=at).filter(|other| call(*other) == call(at)).count();
+        let origin = invoked.and_then(|invoked| events[invoked].origin);
+        Some(Place::Effect { edge, node, effect: call(at)?.pattern(), origin, nth: nth as u32 })
+    };
+    let before = (0..index).rfind(|at| call(*at).is_some());
+    let after = (index..events.len()).find(|at| call(*at).is_some());
+    let places = [(before, Edge::After), (before, Edge::During), (after, Edge::Before)];
+    places.into_iter().filter_map(|(at, edge)| place(at?, edge)).collect()
+}
+
+/// Returns the system call that an event shows.
+fn syscall(event: &TraceEvent) -> Option<Syscall> {
+    match (event.what, event.text.split(' ').next()?) {
+        (Happening::Persist, _) => Some(Syscall::Write),
+        (Happening::Force, _) => Some(Syscall::Sync),
+        (Happening::Send, _) => Some(Syscall::Send),
+        (Happening::Mark, "renames" | "swaps") => Some(Syscall::Rename),
+        (Happening::Mark, "removes") => Some(Syscall::Unlink),
+        (Happening::Mark, "makes" | "links") => Some(Syscall::Create),
+        _ => None,
+    }
+}

@@ -1,0 +1,100 @@
+//! Passes a case's faults at system calls to the kernel, and carries out its power losses.
+
+use super::state::State;
+use crate::scenario::config::PlacedError;
+use kernel::{Action, Fate, Loss, Profile, Trigger, Unsynced, control};
+use node::{NodeId, mix};
+use world::parts::{Lost, Syscall};
+use world::{Happening, Origin, Place, TraceEvent};
+
+/// An event that shows a lost write.
+pub(super) struct LostEvent {
+    /// Its index in the trace.
+    index: usize,
+    write: Unsynced,
+}
+
+impl State {
+    /// Sets up the disks, and arms the faults that count from the first boot.
+    pub(super) fn set_disks(&self) {
+        let nodes = self.case.iter().flat_map(|case| &case.nodes);
+        for (machine, _) in self.machines.iter().zip(nodes).filter(|(_, it)| it.choices.posix) {
+            control::set_profile(machine.id, Profile::Posix);
+        }
+        self.arm(None, None);
+    }
+
+    /// Arms the faults whose count starts at `origin`: on one node, or on all.
+    pub(super) fn arm(&self, origin: Option<Origin>, only: Option<NodeId>) {
+        let Some(case) = self.case.as_ref().filter(|_| !self.healed) else { return };
+        for (index, fault) in case.faults.iter().enumerate() {
+            if let Place::Effect { edge, node, effect, origin: start, nth } = &fault.place
+                && start.filter(|start| !matches!(start, Origin::Boot(_))) == origin
+                && only.is_none_or(|only| only == *node)
+                && let Some(machine) = self.machines.get(node.index())
+            {
+                let (calls, action) = (Syscall::matching(effect), Action::Stop(*edge, index));
+                control::arm(machine.id, Trigger { calls, nth: *nth, action });
+            }
+        }
+        for (machine, node) in self.machines.iter().zip(&case.nodes) {
+            for &PlacedError { since_call, syscall, nth, error } in &node.choices.io_errors {
+                if since_call.map(Origin::Call) == origin {
+                    let (calls, action) = (vec![syscall], Action::Fail(error));
+                    control::arm(machine.id, Trigger { calls, nth, action });
+                }
+            }
+        }
+    }
+
+    /// Returns what a node's power loss discards. `usual` applies unless the case says otherwise.
+    pub(super) fn loss(&self, node: NodeId, usual: Loss) -> Loss {
+        let Some(case) = &self.case else { return usual };
+        let choices = &case.nodes[node.index()].choices;
+        match (&choices.lost, choices.loss_seed, usual) {
+            (Some(lost), ..) => {
+                let now = lost
+                    .iter()
+                    .filter(|it| it.incarnation == self.machines[node.index()].incarnation);
+                Loss::Listed(now.map(|it| Lost { write: it.write, sectors: it.sectors }).collect())
+            }
+            (None, Some(seed), Loss::Part) => Loss::Drawn(mix(case.seed.0, seed.into())),
+            (None, _, usual) => usual,
+        }
+    }
+
+    /// Adds the fate of each unsynced write to the trace, unless all were kept.
+    pub(super) fn note_losses(&mut self, node: NodeId, writes: Vec<Unsynced>) {
+        if writes.iter().all(|write| write.fate == Fate::Kept) {
+            return;
+        }
+        self.catch_up();
+        for write in writes {
+            let (index, text) = (self.trace.events.as_ref().map_or(0, Vec::len), write.to_string());
+            self.note(Happening::Mark, node, None, &text, || text.clone());
+            if write.fate != Fate::Kept {
+                self.lost.push(LostEvent { index, write });
+            }
+        }
+    }
+
+    /// Completes the events of lost writes. Call this after the run.
+    pub(super) fn describe_losses(&self, events: &mut [TraceEvent], with_sources: bool) {
+        let Some(case) = &self.case else { return };
+        for LostEvent { index, write } in &self.lost {
+            let event = &mut events[*index];
+            // A story shows every fault, so only the few that a shrunk case lists are faults.
+            if case.nodes[event.node.index()].choices.lost.is_some() {
+                event.what = Happening::Fault;
+            }
+            if let Fate::Torn { sectors, .. } = write.fate {
+                event.nth = sectors;
+            }
+            let Some(change) = write.change else { continue };
+            event.text += if write.is_syncing { " · sync unfinished" } else { " · not synced" };
+            if with_sources && let [line] = &kernel::call_site(change, 1)[..] {
+                event.text += &format!(" · {line}");
+            }
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Faults at system calls and in unsynced data, as the cases of services and stores name them.
+
+use super::place::EffectPattern;
+use node::EffectKind;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// A kind of system call at which a fault can be placed. All but `Send` are calls on a disk.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Syscall {
+    /// Opens an existing file or directory.
+    Open,
+    /// Reads from a file.
+    Read,
+    /// Changes a file's contents or length.
+    Write,
+    /// Syncs a file, a directory or a disk.
+    Sync,
+    /// Creates a file, a directory or a link.
+    Create,
+    /// Renames a file or directory.
+    Rename,
+    /// Removes a file or directory.
+    Unlink,
+    /// Sends on a TCP or UDP socket.
+    Send,
+}
+
+impl Syscall {
+    /// The calls that change something. The pattern `any` matches these.
+    pub const EFFECTS: [Self; 6] =
+        [Self::Write, Self::Sync, Self::Create, Self::Rename, Self::Unlink, Self::Send];
+
+    /// Returns the errors that this call can be given.
+    pub fn errors(self) -> &'static [IoError] {
+        use IoError::*;
+        match self {
+            Self::Send => &[],
+            Self::Open | Self::Unlink => &[Eio, LastingEio],
+            Self::Read => &[Eio, LastingEio, Short],
+            Self::Write => &[Eio, LastingEio, Enospc, LastingEnospc, Short],
+            Self::Sync | Self::Create | Self::Rename => &[Eio, LastingEio, Enospc, LastingEnospc],
+        }
+    }
+
+    /// Returns the pattern that places a fault at this call, such as `Persist(rename)`.
+    pub fn pattern(self) -> EffectPattern {
+        let kind = match self {
+            Self::Sync => EffectKind::Force,
+            Self::Send => EffectKind::Send,
+            _ => EffectKind::Persist,
+        };
+        EffectPattern { kind: Some(kind), variant: Some(self.to_string()) }
+    }
+
+    /// Returns the calls that a pattern matches.
+    pub fn matching(pattern: &EffectPattern) -> Vec<Self> {
+        let matches = |call: &Self| {
+            let EffectPattern { kind, variant } = call.pattern();
+            (pattern.kind.is_none() || pattern.kind == kind)
+                && (pattern.variant.is_none() || pattern.variant == variant)
+        };
+        Self::EFFECTS.into_iter().filter(matches).collect()
+    }
+}
+
+impl fmt::Display for Syscall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format!("{self:?}").to_lowercase())
+    }
+}
+
+/// An error that is injected into a call on a disk.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum IoError {
+    /// This call fails with `EIO`.
+    Eio,
+    /// This call and all later ones fail with `EIO`, until the disk is repaired.
+    LastingEio,
+    /// This call fails with `ENOSPC`.
+    Enospc,
+    /// This call and all later writes fail with `ENOSPC`, until the disk is repaired.
+    LastingEnospc,
+    /// A read returns half of its bytes. A write stops at a page boundary, if it crosses one.
+    Short,
+}
+
+impl fmt::Display for IoError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Eio => "fails with EIO",
+            Self::LastingEio => "fails with EIO, as do later calls",
+            Self::Enospc => "fails with ENOSPC",
+            Self::LastingEnospc => "fails with ENOSPC, as do later writes",
+            Self::Short => "is short",
+        })
+    }
+}
+
+/// An unsynced write that a power loss discards, along with those that cannot survive without it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Lost {
+    /// Its position among the disk's unsynced writes, from 0. An overwrite counts once per page.
+    pub write: u32,
+    /// The number of its first sectors that survive.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub sectors: u32,
+}
+
+fn is_zero(n: &u32) -> bool {
+    *n == 0
+}
