@@ -16,7 +16,7 @@ cp Cargo.lock "$room/my-protocol" # the versions that are built here
 
 # The examples share one target folder, so that dependencies are built once.
 export CARGO_TARGET_DIR="$room/target"
-for service in own-service own-service-axum payments bore sqlite tonic; do
+for service in own-service own-store own-service-axum payments bore sqlite tonic; do
   (cd "examples/$service" && time cargo test)
 done
 unset CARGO_TARGET_DIR

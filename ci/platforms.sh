@@ -23,7 +23,7 @@ for target in "${targets[@]}"; do
   [[ $target == *windows* ]] ||
     features=(--features cli/real --config "target.$target.$ring.rustc-link-lib=[]")
   cargo check --locked --target "$target" "${features[@]}"
-  for template in own-protocol own-service; do
+  for template in own-protocol own-service own-store; do
     cargo check --target "$target" --all-targets --manifest-path "examples/$template/Cargo.toml"
   done
 done

@@ -33,7 +33,7 @@ done
 sed -n '/^\[profile\.release\]$/,/^$/p' Cargo.toml >> crates/cli/Cargo.toml
 
 # Cargo leaves out folders that have their own Cargo.toml, so the templates are copied as .txt.
-for example in own-protocol own-service workflows; do
+for example in own-protocol own-service own-store workflows; do
   find "examples/$example" -type f | while read -r file; do
     mkdir -p "crates/cli/templates/$(dirname "${file#examples/}")"
     cp "$file" "crates/cli/templates/${file#examples/}.txt"

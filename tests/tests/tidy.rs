@@ -15,7 +15,7 @@ const ROWS: [&[&str]; 10] = [
     &["explorer", "observe"],
     &["scenarios", "worker"],
     &["registry"],
-    &["engine-madsim", "service"],
+    &["engine-madsim", "service", "store"],
     &["benches", "cli"],
     &["tribunal"],
 ];

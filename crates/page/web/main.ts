@@ -4,6 +4,7 @@ import { campaign } from "./campaign";
 import { type Campaign, type Data, type Run, unpack } from "./data";
 import { decisiveEvent } from "./decisive";
 import { Detail } from "./detail";
+import { diskSections } from "./disk";
 import { by, count, list } from "./dom";
 import { evidence } from "./evidence";
 import { showHeadline, summarize } from "./headline";
@@ -93,6 +94,7 @@ function showRun(run: Run): void {
   };
 
   if (run.evidence) by("why").append(...evidence(run, go));
+  by("why").append(...diskSections(run, go));
   if (run.why) by("why").append(...reasons.why(run, { go, beside }));
   by("why").hidden = by("why").childElementCount === 0;
 

@@ -168,7 +168,7 @@ pub(crate) fn root() -> PathBuf {
 }
 
 /// Returns cargo's target directory.
-fn target() -> PathBuf {
+pub(crate) fn target() -> PathBuf {
     let test = std::env::current_exe().unwrap_or_default();
     let target = test.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
     target.map_or_else(|| package().join("target"), Path::to_owned)

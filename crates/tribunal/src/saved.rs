@@ -112,7 +112,7 @@ pub fn replay_all<S: Scenario>(scenario: &S) -> usize {
 /// Replays every saved case in the package's `tests/repros`, each with the scenario that it names,
 /// and returns their number. Pass the list that your `main` passes to `tribunal::main`.
 ///
-/// Cases of services are left to their own tests, and cases of planted bugs are skipped.
+/// Cases of services and stores are left to their own tests, and those of planted bugs are skipped.
 ///
 /// # Panics
 /// See [`replay`]. Also if a case names none of the scenarios, as after a rename.
@@ -127,7 +127,7 @@ pub fn replay_saved(scenarios: &[Box<dyn AnyScenario>]) -> usize {
         let name = &header.case.scenario;
         match scenarios.iter().find(|scenario| scenario.name() == *name) {
             Some(scenario) => check_saved(&**scenario, None, path).map(|()| 1),
-            None if header.engine.as_deref() == Some("service") => Ok(0),
+            None if matches!(header.engine.as_deref(), Some("service" | "store")) => Ok(0),
             None => Err(unclaimed::describe(shown(path).as_ref(), name)),
         }
     };

@@ -26,6 +26,8 @@ mod limits;
 mod probes;
 #[path = "service/schedules.rs"]
 mod schedules;
+#[path = "service/syscalls.rs"]
+mod syscalls;
 
 use std::collections::BTreeSet;
 use std::fs::File;

@@ -21,7 +21,7 @@ const DEBUGGERS: [(&str, &str); 2] = [("gdb", "rust-gdb"), ("lldb", "rust-lldb")
     tribunal debug 4f1c --with raft -- -ex 'break lib.rs:42' -ex run")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
-    repro: String,
+    pub(crate) repro: String,
     /// The debugger to start [default: gdb, or else lldb]
     #[arg(long, value_name = "PROGRAM")]
     debugger: Option<String>,

@@ -1,4 +1,4 @@
-//! `tribunal init`: creates a package with a first test of a protocol or a service.
+//! `tribunal init`: creates a package with a first test of a protocol, a service or a store.
 
 use crate::exit::{self, Failure};
 use crate::terminal::paste::quote;
@@ -7,11 +7,12 @@ use clap::Args;
 use std::path::{Path, PathBuf};
 use worker::build::Source;
 
-/// Create a package with a first test of your own protocol or async service
+/// Create a package with a first test of your own protocol, async service or storage engine
 #[derive(Args)]
 #[command(
     after_help = "Examples:\n  tribunal init my-protocol && cd my-protocol && cargo test\n  \
-    tribunal init --service my-service && cd my-service && cargo test"
+    tribunal init --service my-service && cd my-service && cargo test\n  \
+    tribunal init --store my-store && cd my-store && cargo test"
 )]
 pub(crate) struct Arguments {
     /// The directory to create; if it exists, it must be empty
@@ -20,6 +21,9 @@ pub(crate) struct Arguments {
     /// Start from a tokio service instead of a state machine
     #[arg(long)]
     service: bool,
+    /// Start from a storage engine, with a crash test at every system call
+    #[arg(long, conflicts_with = "service")]
+    store: bool,
     /// Where the package gets Tribunal: a clone's path, a git URL or a version [default: the source
     /// of this program]
     #[arg(long, value_name = "SOURCE")]
@@ -74,6 +78,13 @@ const SERVICE: Template = Template {
     files: files!("own-service": "Cargo.toml" "README.md" "src/lib.rs" "tests/trial.rs"),
 };
 
+const STORE: Template = Template {
+    name: "own-store",
+    about: "a log on disk, and its first sweep",
+    ignored: "/target\n",
+    files: files!("own-store": "Cargo.toml" "README.md" "src/lib.rs" "tests/crashes.rs"),
+};
+
 /// The workflows of every new package. Their sources are not in a hidden directory, which
 /// `cargo package` would leave out.
 const WORKFLOWS: Files = &[
@@ -98,7 +109,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
             "{missing}: Tribunal's sources are no longer here: pass --tribunal SOURCE"
         ))
     })?;
-    let template = if arguments.service { SERVICE } else { PROTOCOL };
+    let template = match (arguments.service, arguments.store) {
+        (true, _) => SERVICE,
+        (_, true) => STORE,
+        _ => PROTOCOL,
+    };
     write(&directory.join(".gitignore"), template.ignored)?;
     let names = [template.name, &package_name(directory)].map(|name| format!("\"{name}\""));
     for (name, text) in template.files.iter().chain(WORKFLOWS) {
@@ -120,9 +135,11 @@ fn manifest(template: &str, tribunal: &Source) -> String {
     let text =
         TEMPLATE_SOURCES.iter().fold(template.to_owned(), |it, old| it.replace(old, &source));
     match tribunal {
-        Source::Version(..) => ["cli", "kernel", "service"].iter().fold(text, |text, name| {
-            text.replace(&format!("\n{name} = "), &format!("\ntribunal-{name} = "))
-        }),
+        Source::Version(..) => {
+            ["cli", "kernel", "service", "store"].iter().fold(text, |text, name| {
+                text.replace(&format!("\n{name} = "), &format!("\ntribunal-{name} = "))
+            })
+        }
         Source::Path(_) | Source::Git(..) => text,
     }
 }

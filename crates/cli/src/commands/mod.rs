@@ -5,6 +5,7 @@ mod check;
 mod debug;
 mod doctor;
 mod explore;
+mod export;
 mod init;
 mod keys;
 mod list;
@@ -23,6 +24,7 @@ mod why;
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
 use crate::resolve::services;
+use crate::resolve::stores::StoreCase;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use std::ffi::OsString;
 
@@ -50,6 +52,7 @@ pub(crate) enum Command {
     View(view::Arguments),
     Why(why::Arguments),
     Debug(debug::Arguments),
+    Export(export::Arguments),
     Check(check::Arguments),
     Power(power::Arguments),
     #[cfg(feature = "built-in")]
@@ -86,7 +89,23 @@ impl Command {
         }
     }
 
+    /// Runs this command if it names the saved case of a store.
+    fn run_on_store(&self) -> Option<Result<u8, Failure>> {
+        let refuse = |repro, verb| Some(Err(StoreCase::find(repro)?.unsupported(verb)));
+        match self {
+            Self::Replay(it) => Some(replay::run_on_store(&StoreCase::find(&it.repro)?, it)),
+            Self::View(it) => Some(view::run_on_store(&StoreCase::find(&it.input)?, it)),
+            Self::Shrink(it) => refuse(&it.repro, "`shrink`"),
+            Self::Why(it) => refuse(&it.repro, "`why`"),
+            Self::Debug(it) => refuse(&it.repro, "`debug`"),
+            _ => None,
+        }
+    }
+
     pub(crate) fn run(&self, registry: &Registry) -> Result<u8, Failure> {
+        if let Some(result) = self.run_on_store() {
+            return result;
+        }
         if let Some(repro) = self.repro() {
             services::delegate(registry, repro)?;
         }
@@ -98,6 +117,7 @@ impl Command {
             Self::View(arguments) => view::run(registry, arguments),
             Self::Why(arguments) => why::run(registry, arguments),
             Self::Debug(arguments) => debug::run(registry, arguments),
+            Self::Export(arguments) => export::run(arguments),
             Self::Check(arguments) => check::run(arguments),
             Self::Power(arguments) => power::run(registry, arguments),
             #[cfg(feature = "built-in")]

@@ -2,6 +2,7 @@
 
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
+use crate::resolve::stores::StoreCase;
 use crate::resolve::{engines, repros};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
@@ -71,6 +72,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         }
     };
     Ok(code)
+}
+
+pub(crate) fn run_on_store(case: &StoreCase, arguments: &Arguments) -> Result<u8, Failure> {
+    match arguments.trace || arguments.until.is_some() || arguments.diff.is_some() {
+        true => Err(case.unsupported("a trace")),
+        false => case.run("replay", None),
+    }
 }
 
 /// Reads a saved case and replays it on its engine.

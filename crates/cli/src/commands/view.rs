@@ -13,6 +13,7 @@ use super::replay::load;
 use crate::exit::{self, Failure};
 use crate::resolve::repros;
 use crate::resolve::scenarios::{Registry, find};
+use crate::resolve::stores::StoreCase;
 use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use clap::{Args, ValueEnum};
@@ -82,6 +83,22 @@ impl Format {
     }
 }
 
+impl Arguments {
+    /// Returns the output file for this input.
+    fn output(&self, input: &Path) -> PathBuf {
+        let name = input.file_stem().unwrap_or_default().to_string_lossy();
+        let name = format!("{name}.{}", self.output_format.extension());
+        self.out.clone().unwrap_or_else(|| paste::target().join(DIRECTORY).join(name))
+    }
+}
+
+pub(crate) fn run_on_store(case: &StoreCase, arguments: &Arguments) -> Result<u8, Failure> {
+    match arguments.output_format != Format::Html || arguments.against.is_named() {
+        true => Err(case.unsupported("anything but the HTML page")),
+        false => case.run("view", Some(&arguments.output(&case.path))),
+    }
+}
+
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let (path, text) = if is_history(&arguments.input) {
         (PathBuf::from(&arguments.input), render_history(arguments)?)
@@ -97,13 +114,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         let text = render_case(registry, arguments, &path)?;
         (path, text)
     };
-    let default = || {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        paste::target()
-            .join(DIRECTORY)
-            .join(format!("{name}.{}", arguments.output_format.extension()))
-    };
-    let out = arguments.out.clone().unwrap_or_else(default);
+    let out = arguments.output(&path);
     page::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
     print_line(out.display().to_string())?;
     Ok(exit::HOLDS)

@@ -16,7 +16,7 @@ use explorer::{repro, story};
     tribunal why tests/repros/bank/4f1c2a90.toml")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
-    repro: String,
+    pub(crate) repro: String,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {

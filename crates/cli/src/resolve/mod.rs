@@ -5,3 +5,4 @@ pub(crate) mod rebuild;
 pub(crate) mod repros;
 pub(crate) mod scenarios;
 pub(crate) mod services;
+pub(crate) mod stores;

@@ -25,9 +25,9 @@ use std::sync::OnceLock;
 
 const EXHIBIT: &str = "naive::register_without_write_back";
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden.toml");
-const COMMANDS: [&str; 14] = [
+const COMMANDS: [&str; 15] = [
     "explore", "replay", "shrink", "view", "why", "check", "list", "init", "doctor", "serve",
-    "ask", "keys", "power", "debug",
+    "ask", "keys", "export", "power", "debug",
 ];
 
 fn tribunal(arguments: &[&str]) -> Command {

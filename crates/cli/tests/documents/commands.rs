@@ -216,7 +216,7 @@ fn every_command_runs() {
             unused.retain(|verb| verb != words[0]);
             let needs_engine = matches!(words[0], "serve" | "ask" | "keys")
                 || words.contains(&"--engine") && !words.contains(&"heap");
-            if needs_engine && !cfg!(feature = "real") || words[0] == "debug" {
+            if needs_engine && !cfg!(feature = "real") || matches!(words[0], "debug" | "export") {
                 // These need another build, so only check the flags.
                 words.push("--help");
             }

@@ -44,6 +44,7 @@ const ELSEWHERE: &[&str] = &[
     "~/",
     "DIR/",
     "cluster.toml",
+    "keys/",
     "tests/repros/yrs",
     // These belong to Jepsen and to redb.
     "checker/linearizable",

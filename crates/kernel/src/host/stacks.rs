@@ -255,7 +255,8 @@ pub fn source_lines(package: &Path) -> BTreeMap<u64, String> {
 /// Each is a line such as `redb-4.1.0/src/db.rs:73`, or without debug information a function. That
 /// needs [`Config::backtraces`](crate::Config::backtraces).
 pub fn call_site(change: u64, depth: usize) -> Vec<String> {
-    const WRAPPERS: [&str; 4] = ["std::", "rustix::", "store::", "tribunal::"];
+    const WRAPPERS: [&str; 5] =
+        ["std::", "rustix::", "store::run::", "store::adapter::", "store::options::"];
     let stack = lock(&CHANGED).iter().find(|(changes, _)| changes.contains(&change)).map(|it| it.1);
     let package = std::env::current_dir().unwrap_or_default();
     let is_program = |address: &usize| {
@@ -281,7 +282,7 @@ pub fn call_site(change: u64, depth: usize) -> Vec<String> {
 /// Returns a source file's path from its package, or `None` for one of std or the harness.
 fn program_file(package: &Path, file: &Path) -> Option<String> {
     const FOREIGN: [&str; 5] =
-        ["/rustc/", "/library/", "/rustix-", "kernel/src/", "store/src/run/"];
+        ["/rustc/", "/library/", "/rustix-", "crates/kernel/src/", "crates/store/src/"];
     let path = file.to_string_lossy();
     if let Ok(own) = file.strip_prefix(package) {
         return Some(own.display().to_string());

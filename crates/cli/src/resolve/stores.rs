@@ -1,0 +1,71 @@
+//! Saved cases of stores. Only the package's test program can run them.
+
+use super::{repros, services};
+use crate::exit::{self, Failure};
+use crate::terminal::print::print_line;
+use explorer::repro;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The engine's name in a store's repro.
+const ENGINE: &str = "store";
+
+/// A store's saved case.
+pub(crate) struct StoreCase {
+    pub(crate) path: PathBuf,
+    scenario: String,
+}
+
+impl StoreCase {
+    /// Returns the case that `repro` names, if it is a store's. The command itself reports a
+    /// missing or malformed file.
+    pub(crate) fn find(repro: &str) -> Option<Self> {
+        let path = repros::resolve(repro).ok()?;
+        let header = repro::header(&path, &repro::read(&path).ok()?).ok()?;
+        (header.engine.as_deref() == Some(ENGINE))
+            .then_some(Self { path, scenario: header.case.scenario })
+    }
+
+    /// Returns the error for a command or flag that stores lack.
+    pub(crate) fn unsupported(&self, what: &str) -> Failure {
+        Failure::usage(format!(
+            "{}: {what} is not available for a store's case, which has `replay`, `view` and `export`",
+            self.path.display()
+        ))
+    }
+
+    /// Has the test program run `verb`, prints its output, and returns its exit code.
+    pub(crate) fn run(&self, verb: &str, out: Option<&Path>) -> Result<u8, Failure> {
+        let package = &services::package_of(&self.path, &self.scenario)?;
+        let (target, test) = self.scenario.split_once("::").unwrap_or((&self.scenario, ""));
+        let absolute = |path| std::path::absolute(path).map_err(|e| Failure::unreadable(path, &e));
+        let (path, out) = (absolute(&self.path)?, out.map(absolute).transpose()?);
+        let out = out.as_deref().map(Path::to_string_lossy);
+        let command = serde_json::json!({ verb: { "path": path.to_string_lossy(), "out": out } });
+        let program = services::build_test(package, target, &[])?;
+        let output = Command::new(&program)
+            .args([test, "--exact", "--include-ignored", "--nocapture"])
+            .current_dir(package)
+            .env("CARGO_MANIFEST_DIR", package)
+            .env("TRIBUNAL_ROLE", "command")
+            .env("TRIBUNAL_ARGUMENTS", command.to_string())
+            .output()
+            .map_err(|error| Failure::unreadable(&program, &error))?;
+        let text = String::from_utf8_lossy(&output.stderr).trim_end().to_owned();
+        match output.status.code().and_then(|code| u8::try_from(code).ok()) {
+            Some(exit::HOLDS) if text.is_empty() => Err(Failure::bad_input(format!(
+                "{}: the package has no sweep {:?}",
+                self.path.display(),
+                self.scenario
+            ))),
+            Some(code @ ..=exit::UNKNOWN) => print_line(text).map(|()| code),
+            Some(code @ (exit::USAGE | exit::BAD_INPUT | exit::FILE)) => {
+                Err(Failure { code, message: text })
+            }
+            _ => Err(Failure::internal(format!(
+                "the test program failed ({}): {text}",
+                output.status
+            ))),
+        }
+    }
+}

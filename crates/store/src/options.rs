@@ -1,0 +1,125 @@
+//! The settings of a sweep.
+
+use crate::adapter::{KEYS, KeyValue, Keyed, Log, Logged, Open};
+use std::time::Duration;
+
+/// The size of the smallest value, which has room to name its batch.
+pub(crate) const MIN_VALUE: u32 = 16;
+/// The size of the largest value.
+pub(crate) const MAX_VALUE: u32 = 16 << 20;
+
+/// A crash test of one store. Return it from a function with `#[tribunal::test]`.
+#[derive(Clone, Debug)]
+#[must_use = "a sweep runs only if its test returns it"]
+pub struct Sweep {
+    pub(crate) open: Open,
+    pub(crate) is_log: bool,
+    pub(crate) workloads: u32,
+    pub(crate) batches: u32,
+    pub(crate) max_batch: u8,
+    pub(crate) max_value: u32,
+    pub(crate) posix: bool,
+    pub(crate) io_errors: bool,
+    pub(crate) set_aside: Vec<String>,
+    pub(crate) expected: Option<String>,
+    pub(crate) deadline: Duration,
+}
+
+impl Sweep {
+    /// Creates a sweep of a key-value store.
+    pub fn key_value<S: KeyValue>() -> Self {
+        Self::new(|directory| Ok(Box::new(Keyed(S::open(directory)?))), false)
+    }
+
+    /// Creates a sweep of a log.
+    pub fn log<L: Log>() -> Self {
+        Self::new(|directory| Ok(Box::new(Logged(L::open(directory)?))), true)
+    }
+
+    fn new(open: Open, is_log: bool) -> Self {
+        Self {
+            open,
+            is_log,
+            workloads: 2,
+            batches: 6,
+            max_batch: 3,
+            max_value: 12_000,
+            posix: false,
+            io_errors: true,
+            set_aside: Vec::new(),
+            expected: None,
+            deadline: Duration::from_secs(20),
+        }
+    }
+
+    /// Sets the number of workloads. The default is 2.
+    ///
+    /// # Panics
+    /// If it is 0.
+    #[track_caller]
+    pub fn workloads(self, workloads: u32) -> Self {
+        assert!(workloads > 0, "workloads: expected at least 1");
+        Self { workloads, ..self }
+    }
+
+    /// Sets the number of batches in a workload. The default is 6.
+    ///
+    /// # Panics
+    /// If it is not from 1 to 500.
+    #[track_caller]
+    pub fn batches(self, batches: u32) -> Self {
+        assert!((1..=500).contains(&batches), "batches: expected 1 to 500");
+        Self { batches, ..self }
+    }
+
+    /// Sets the most keys or entries in a batch. The default is 3. Use 1 for a store without atomic
+    /// batches.
+    ///
+    /// # Panics
+    /// If it is not from 1 to 6.
+    #[track_caller]
+    pub fn max_batch(self, max_batch: u8) -> Self {
+        assert!((1..=KEYS).contains(&max_batch), "max_batch: expected 1 to {KEYS}");
+        Self { max_batch, ..self }
+    }
+
+    /// Sets the size of the largest value or entry, in bytes. The default is 12,000.
+    ///
+    /// # Panics
+    /// If it is not from 16 bytes to 16 MiB.
+    #[track_caller]
+    pub fn max_value(self, max_value: u32) -> Self {
+        let valid = MIN_VALUE..=MAX_VALUE;
+        assert!(valid.contains(&max_value), "max_value: expected {MIN_VALUE} to {MAX_VALUE}");
+        Self { max_value, ..self }
+    }
+
+    /// Assumes only what POSIX guarantees. A power loss may then also reorder appends and directory
+    /// operations, and extend a file without its data.
+    pub fn posix(self) -> Self {
+        Self { posix: true, ..self }
+    }
+
+    /// Sets whether to inject `EIO`, `ENOSPC` and short reads and writes. The default is `true`.
+    pub fn io_errors(self, io_errors: bool) -> Self {
+        Self { io_errors, ..self }
+    }
+
+    /// Sets aside the failures whose signature contains `text`, such as `"cannot create"`. The
+    /// report still counts them. Call this once for each known failure.
+    #[doc(alias("except", "ignore"))]
+    pub fn set_aside(mut self, text: &str) -> Self {
+        self.set_aside.push(text.to_owned());
+        self
+    }
+
+    /// Makes the test pass only if it finds a failure whose signature contains `text`.
+    pub fn expect_failure(self, text: &str) -> Self {
+        Self { expected: Some(text.to_owned()), ..self }
+    }
+
+    /// Limits the real time of one process of the store. The default is 20 seconds.
+    pub fn deadline(self, deadline: Duration) -> Self {
+        Self { deadline, ..self }
+    }
+}

@@ -1,0 +1,181 @@
+//! Derives from a recording the images that a crash or a power loss can leave.
+
+use super::case::{End, Op};
+use super::protocol::{Change, ChangeKind, Ending, Reply, Request, Step, Story, Want, Write};
+use super::record::{Recorded, Recording};
+use kernel::{CrashPoint, Fate, Image, Loss, Snapshot, Unsynced, call_site};
+use node::mix;
+use std::collections::BTreeMap;
+use world::parts::Lost;
+
+/// The number of the store's frames to show for a call. The innermost is often a mere wrapper.
+const FRAMES: usize = 3;
+
+/// Returns the reply to a request, and its images.
+pub(super) fn reply(request: &Request, recording: &Recording) -> (Reply, Vec<Image>) {
+    let steps = &recording.steps;
+    let mut builder = Builder::default();
+    let last = End { step: steps.len() - 1, changes: None, lost: None };
+    match request.want {
+        Want::Own | Want::Story => {
+            let end = request.process.end.clone().unwrap_or(last);
+            if let Some(disk) = disk_at(steps, &end) {
+                builder.add_one(disk, end.clone());
+                if request.want == Want::Story {
+                    builder.reply.story = story(recording, disk, &end);
+                }
+            }
+        }
+        Want::Last => {
+            let disk = &steps[last.step].disk;
+            let all = disk.writeback().report(&Loss::Everything);
+            let lost = all.iter().filter(|it| it.change.is_some());
+            let lost = lost.map(|it| Lost { write: it.index, sectors: 0 }).collect();
+            builder.add_one(disk, last.clone());
+            builder.add_one(disk, End { lost: Some(lost), ..last });
+        }
+        Want::Step(step) => builder.add_step(request, steps, step),
+        Want::All => (0..steps.len()).for_each(|step| builder.add_step(request, steps, step)),
+    }
+    let Builder { mut reply, images, .. } = builder;
+    reply.has_error = steps.iter().any(|step| step.history.error.is_some());
+    let summarize = |Recorded { outcome, history, .. }: &Recorded| Step {
+        outcome: outcome.clone(),
+        calls: history.calls.clone(),
+        changes: history.points.len(),
+    };
+    reply.steps = steps.iter().map(summarize).collect();
+    (reply, images)
+}
+
+/// Returns the disk at an end, unless the run has no such moment.
+fn disk_at<'a>(steps: &'a [Recorded], end: &End) -> Option<&'a Snapshot> {
+    let step = steps.get(end.step)?;
+    match end.changes {
+        None => Some(&step.disk),
+        Some(count) => Some(&step.history.points.get(count.checked_sub(1)?)?.disk),
+    }
+}
+
+#[derive(Default)]
+struct Builder {
+    reply: Reply,
+    images: Vec<Image>,
+    /// The index of the image with each digest.
+    indices: BTreeMap<u64, usize>,
+}
+
+impl Builder {
+    fn add(&mut self, end: End, image: Image) {
+        let digest = image.digest();
+        let image = *self.indices.entry(digest).or_insert_with(|| {
+            self.reply.digests.push(digest);
+            self.images.push(image);
+            self.images.len() - 1
+        });
+        // Another state with the same image at the same moment would get the same verdict.
+        let moment = self.reply.ends.iter().rev();
+        let mut moment =
+            moment.take_while(|it| (it.end.step, it.end.changes) == (end.step, end.changes));
+        if !moment.any(|other| other.image == image) {
+            self.reply.ends.push(Ending { end, image });
+        }
+    }
+
+    fn add_one(&mut self, disk: &Snapshot, end: End) {
+        let image = match &end.lost {
+            None => disk.writeback().after_crash(),
+            Some(lost) => disk.writeback().after_loss(&Loss::Listed(lost.clone())),
+        };
+        self.add(end, image);
+    }
+
+    /// Adds the ends after each change of a step, and after the step itself.
+    fn add_step(&mut self, request: &Request, steps: &[Recorded], step: usize) {
+        let Some(recorded) = steps.get(step) else { return };
+        let key = |changes| mix(mix(request.seed, step as u64), changes as u64);
+        let mut since = 0;
+        for (changes, point) in (1..).zip(&recorded.history.points) {
+            let end = End { step, changes: Some(changes), lost: None };
+            self.add_states(&point.disk, end, if point.is_sync { 0 } else { since }, key(changes));
+            since = since.max(point.change);
+        }
+        let end = End { step, changes: None, lost: None };
+        // The disk is as after the last change, but a sync has now promised more.
+        match request.process.op(step) {
+            Some(Op::Sync) => self.add_states(&recorded.disk, end, 0, key(0)),
+            _ => self.add_one(&recorded.disk, end),
+        }
+    }
+
+    fn add_states(&mut self, disk: &Snapshot, crash: End, since: u64, key: u64) {
+        let writeback = disk.writeback();
+        self.add(crash.clone(), writeback.after_crash());
+        let states = writeback.states(since, key);
+        self.reply.skipped += states.skipped;
+        for lost in states.losses {
+            let image = writeback.after_loss(&Loss::Listed(lost.clone()));
+            self.add(End { lost: Some(lost), ..crash.clone() }, image);
+        }
+    }
+}
+
+/// Describes a run up to its end, at which it has this disk.
+fn story(recording: &Recording, disk: &Snapshot, end: &End) -> Story {
+    let steps = recording.steps[..=end.step].iter().enumerate().map(|(index, step)| {
+        let count = end.changes.filter(|_| index == end.step);
+        let changes = changes(step, count.unwrap_or(usize::MAX));
+        (count.and(changes.last()).map_or(step.at, |last| last.at), changes)
+    });
+    let rest = recording.steps[end.step..].iter().flat_map(|step| &step.history.points);
+    let later: Vec<_> =
+        rest.skip(end.changes.unwrap_or(recording.steps[end.step].history.points.len())).collect();
+    let writes =
+        end.lost.iter().flat_map(|lost| disk.writeback().report(&Loss::Listed(lost.clone())));
+    Story {
+        steps: steps.collect(),
+        writes: writes.map(|write| explain(&write, &later)).collect(),
+        stacks: recording.stacks.clone(),
+    }
+}
+
+/// Describes the first `count` changes of a step, and its I/O error if that is among them.
+fn changes(step: &Recorded, count: usize) -> Vec<Change> {
+    let points = &step.history.points[..count.min(step.history.points.len())];
+    let describe = |(index, point): (usize, &CrashPoint)| Change {
+        at: point.at,
+        kind: if point.is_sync { ChangeKind::Sync } else { ChangeKind::Write },
+        text: point.label.clone(),
+        // Symbols are slow to resolve, and only the last change is shown with its source.
+        site: if index + 1 == count { call_site(point.change, FRAMES) } else { Vec::new() },
+    };
+    let mut changes: Vec<_> = points.iter().enumerate().map(describe).collect();
+    if let Some((text, change, before)) =
+        step.history.error.clone().filter(|it| it.2 <= points.len())
+    {
+        let (at, site) =
+            (points.get(before).map_or(step.at, |next| next.at), call_site(change, FRAMES));
+        changes.insert(before, Change { at, kind: ChangeKind::Error, text, site });
+    }
+    changes
+}
+
+/// Explains the fate of a write. `later` has the crash points that the run would have reached.
+fn explain(write: &Unsynced, later: &[&CrashPoint]) -> Write {
+    let (text, rule) = (write.to_string(), write.rule.map(kernel::Rule::describe));
+    let rule = rule.map(|(name, meaning)| (name.to_owned(), meaning.to_owned()));
+    let (site, sync) = match write.change {
+        _ if write.fate == Fate::Kept => Default::default(),
+        None => (Vec::new(), "its sync failed, and the page was not written again".to_owned()),
+        Some(change) => {
+            let sync = later.iter().find(|point| point.is_sync && !point.disk.is_unsynced(change));
+            let sync = sync.map_or("the sync is missing: none follows".to_owned(), |sync| {
+                let site = call_site(sync.change, FRAMES).join(" ← ");
+                let at = if site.is_empty() { "" } else { " at " };
+                format!("the sync is late: {} follows{at}{site}", sync.label)
+            });
+            (call_site(change, FRAMES), sync)
+        }
+    };
+    Write { text, rule, site, sync }
+}

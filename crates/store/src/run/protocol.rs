@@ -1,0 +1,156 @@
+//! The messages between a test and the processes that run its store.
+//!
+//! A message is two frames, each behind its length: JSON, and then disk images.
+
+use super::case::{End, Process};
+use kernel::Image;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use world::parts::Syscall;
+
+/// The contents of a store: for each key or entry in order, its key's number and its batch.
+pub(crate) type State = Vec<(u8, u32)>;
+
+/// A process to run, on the image that comes with it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Request {
+    pub(crate) seed: u64,
+    pub(crate) posix: bool,
+    /// The number of processes before it.
+    pub(crate) depth: usize,
+    pub(crate) process: Process,
+    pub(crate) want: Want,
+}
+
+/// The ends for which to return images. The run itself is the same for all.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Want {
+    /// The process's own end.
+    Own,
+    /// The same, with a [`Story`].
+    Story,
+    /// A crash and a complete power loss after the last step.
+    Last,
+    /// Every end within this step, and right after it.
+    Step(usize),
+    /// Every end.
+    All,
+}
+
+/// How a step has ended.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Outcome {
+    Ok,
+    Read(State),
+    /// The store returned bytes that were never written.
+    Corrupt(String),
+    Error(String),
+    /// A panic, with its `file:line` and its message.
+    Panic(String, String),
+    Exit,
+    Hang,
+    /// The process was killed by this signal. The step is unknown.
+    Killed(String),
+    /// The simulation could not go on. The step is unknown.
+    Unknown(String),
+}
+
+/// The result of a process.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Reply {
+    pub(crate) steps: Vec<Step>,
+    /// Whether the process's I/O error has hit a call.
+    pub(crate) has_error: bool,
+    pub(crate) ends: Vec<Ending>,
+    /// The digest of each image that comes with the reply.
+    pub(crate) digests: Vec<u64>,
+    /// The number of disk states that were left out.
+    pub(crate) skipped: usize,
+    pub(crate) story: Story,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Step {
+    pub(crate) outcome: Outcome,
+    /// Its calls on the disk.
+    pub(crate) calls: Vec<Syscall>,
+    /// The number of its changes to the disk.
+    pub(crate) changes: usize,
+}
+
+/// One way in which the process can end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Ending {
+    pub(crate) end: End,
+    /// The index of the image that it leaves.
+    pub(crate) image: usize,
+}
+
+/// The details of a process that only people read.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Story {
+    /// For each step up to the end: when it returned, and what it did to the disk.
+    pub(crate) steps: Vec<(u64, Vec<Change>)>,
+    /// The unsynced writes at a power loss.
+    pub(crate) writes: Vec<Write>,
+    /// The threads' stacks, after a hang.
+    pub(crate) stacks: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Change {
+    pub(crate) at: u64,
+    pub(crate) kind: ChangeKind,
+    pub(crate) text: String,
+    /// The store's frames, innermost first.
+    pub(crate) site: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum ChangeKind {
+    Write,
+    Sync,
+    Error,
+}
+
+/// An unsynced write at a power loss.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Write {
+    /// Its fate, file, place and rule.
+    pub(crate) text: String,
+    /// If it was lost: the name of the rule that allows that, and an explanation.
+    pub(crate) rule: Option<(String, String)>,
+    pub(crate) site: Vec<String>,
+    /// What should have made it durable.
+    pub(crate) sync: String,
+}
+
+impl Reply {
+    /// Returns the reply for a process that could not report its steps.
+    pub(crate) fn only(outcome: Outcome) -> Self {
+        Self { steps: vec![Step { outcome, calls: Vec::new(), changes: 0 }], ..Self::default() }
+    }
+}
+
+pub(crate) fn send(
+    mut to: &UnixStream,
+    message: &impl Serialize,
+    images: &[Image],
+) -> io::Result<()> {
+    let frames = [serde_json::to_vec(message)?, Image::encode(images)];
+    let lengths = frames.each_ref().map(|frame| (frame.len() as u64).to_le_bytes());
+    to.write_all(&[&lengths[0][..], &frames[0], &lengths[1], &frames[1]].concat())
+}
+
+pub(crate) fn receive<T: DeserializeOwned>(mut from: &UnixStream) -> io::Result<(T, Vec<Image>)> {
+    let mut frame = || {
+        let mut length = [0; 8];
+        from.read_exact(&mut length)?;
+        let mut frame = Vec::new();
+        from.take(u64::from_le_bytes(length)).read_to_end(&mut frame).map(|_| frame)
+    };
+    let message = serde_json::from_slice(&frame()?)?;
+    Ok((message, Image::decode(&frame()?).ok_or(io::ErrorKind::InvalidData)?))
+}

@@ -1,0 +1,56 @@
+//! Says what a sweep has covered, and what it has not.
+
+use super::search::Search;
+use crate::Sweep;
+use explorer::story::plural;
+
+/// What no sweep tests.
+const NOT_EXERCISED: [&str; 3] = [
+    "concurrent callers: one thread uses the store, and its own threads run in one order",
+    "unsynced data that outlives a restart: a new process finds all its files durable",
+    "bad bits, and errors in mapped reads: the disk returns what was written",
+];
+
+/// Returns the lines that end every report.
+pub(super) fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
+    let it = &search.coverage;
+    let extent = if search.is_over() { " until it stopped early" } else { "" };
+    let profile = if sweep.posix { "POSIX" } else { "default" };
+    let mut lines = vec![
+        format!(
+            "  covered  {} of {} batches{extent}: {} crash points, {} disk states ({profile} \
+             profile), {} distinct images",
+            plural(it.workloads as usize, "workload"),
+            sweep.batches,
+            it.crash_points,
+            it.states,
+            it.images.len(),
+        ),
+        format!(
+            "           a second crash at {} points, in {} of the {} recoveries that write",
+            it.second_crash_points, it.recoveries.1, it.recoveries.0
+        ),
+        match sweep.io_errors {
+            true => format!("           {} I/O errors at {} calls", it.errors, it.error_calls.0),
+            false => "           no I/O errors".to_owned(),
+        },
+    ];
+    if it.skipped_states + it.error_calls.1 > 0 {
+        lines.push(format!(
+            "  skipped  {} disk states and I/O errors at {} calls, within long runs of calls",
+            it.skipped_states, it.error_calls.1
+        ));
+    }
+    for (what, (count, example)) in &it.reactions {
+        lines.push(format!("  note     {count} {what}, which loses nothing; it {example}"));
+    }
+    for text in &sweep.set_aside {
+        let matching =
+            search.findings.iter().filter(|(it, _)| it.anomaly.signature().contains(text));
+        let count: usize = matching.map(|(_, count)| count).sum();
+        lines.push(format!("  aside    {text:?}: {}", plural(count, "failure")));
+    }
+    lines.extend(NOT_EXERCISED.map(|what| format!("  not exercised   {what}")));
+    lines.extend(kernel::gaps().into_iter().map(|gap| format!("  not on this host   {gap}")));
+    lines
+}

@@ -1,0 +1,172 @@
+//! Shrinks a finding while its signature stays the same.
+//!
+//! Removing an operation can move the call at which a fault must strike. So a candidate that
+//! passes gets its fault at every other place in the same step, before it is rejected.
+
+use super::pool::Pool;
+use super::replay::{Finding, Start, Stop};
+use crate::options::MIN_VALUE;
+use crate::run::case::{Case, Entries, Op, Process};
+
+/// The most candidates to run, including other places of their faults.
+const MAX_CANDIDATES: usize = 1500;
+/// The most places to try for one candidate.
+const MAX_PLACES: usize = 128;
+
+struct Shrinker<'a> {
+    pool: &'a Pool,
+    is_log: bool,
+    best: Finding,
+    budget: usize,
+}
+
+/// Returns a smaller case with the same signature, and with the fewest lost writes.
+pub(super) fn shrink(pool: &Pool, is_log: bool, finding: Finding) -> Finding {
+    let mut shrinker = Shrinker { pool, is_log, best: finding, budget: MAX_CANDIDATES };
+    loop {
+        let before = shrinker.best.case.clone();
+        shrinker.drop_processes();
+        shrinker.drop_ops();
+        shrinker.simplify_batches();
+        if shrinker.best.case == before || shrinker.budget == 0 {
+            break;
+        }
+    }
+    shrinker.keep_more_writes();
+    shrinker.best
+}
+
+impl Shrinker<'_> {
+    fn processes(&self) -> &[Process] {
+        &self.best.case.processes
+    }
+
+    /// Keeps a case if it fails with the signature as it is.
+    fn offer_exactly(&mut self, case: &Case) -> bool {
+        match Start::first(case, self.is_log).follow(self.pool, &case.processes) {
+            Err(Stop::Failed(finding))
+                if finding.anomaly.signature() == self.best.anomaly.signature() =>
+            {
+                self.best = *finding;
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Keeps an edit of the processes from `index` on if the case still fails, if necessary with
+    /// the next fault at another place.
+    fn offer(&mut self, index: usize, edit: impl FnOnce(&mut Vec<Process>)) -> bool {
+        let mut case = self.best.case.clone();
+        edit(&mut case.processes);
+        if self.budget == 0 || case == self.best.case || case.check().is_err() {
+            return false;
+        }
+        self.budget -= 1;
+        if self.offer_exactly(&case) {
+            return true;
+        }
+        let is_faulty =
+            |it: &usize| case.processes[*it].error.is_some() || case.processes[*it].end.is_some();
+        let Some(faulty) = (index..case.processes.len()).find(is_faulty) else { return false };
+        let (earlier, rest) = case.processes.split_at(faulty);
+        let Ok(start) = Start::first(&case, self.is_log).follow(self.pool, earlier) else {
+            return false;
+        };
+        let signature = self.best.anomaly.signature();
+        let allowed = self.budget.min(MAX_PLACES);
+        let mut left = allowed;
+        let found =
+            start.refit(self.pool, rest, &|it| it.anomaly.signature() == signature, &mut left);
+        self.budget -= allowed - left;
+        found.map(|found| self.best = found).is_some()
+    }
+
+    fn drop_processes(&mut self) {
+        for index in (0..self.processes().len() - 1).rev() {
+            if index + 1 < self.processes().len() {
+                self.offer(index, |all| drop(all.remove(index)));
+            }
+        }
+    }
+
+    fn drop_ops(&mut self) {
+        for index in 0..self.processes().len() {
+            for step in (1..=self.processes().get(index).map_or(0, |it| it.ops.len())).rev() {
+                if self.processes().get(index).is_some_and(|it| step <= it.ops.len()) {
+                    self.offer(index, |all| drop_step(&mut all[index], step));
+                }
+            }
+        }
+    }
+
+    /// Removes entries from batches, and makes values smaller.
+    fn simplify_batches(&mut self) {
+        let all = self.processes().iter().enumerate();
+        let places = all.flat_map(|(index, it)| (0..it.ops.len()).map(move |op| (index, op)));
+        for (index, op) in places.collect::<Vec<_>>() {
+            let edit = |this: &mut Self, edit: &dyn Fn(&mut Entries)| {
+                this.offer(index, |all| {
+                    if let Some(Op::Apply { entries, .. }) =
+                        all.get_mut(index).and_then(|it| it.ops.get_mut(op))
+                    {
+                        edit(entries);
+                    }
+                })
+            };
+            for entry in (0..crate::adapter::KEYS.into()).rev() {
+                edit(self, &|entries| {
+                    if entry < entries.len() && entries.len() > 1 {
+                        entries.remove(entry);
+                    }
+                });
+            }
+            edit(self, &|entries| {
+                entries.iter_mut().for_each(|(_, size)| *size = MIN_VALUE.min(*size))
+            });
+        }
+    }
+
+    /// Removes chunks of each list of lost writes, and then tries to do without tears.
+    fn keep_more_writes(&mut self) {
+        for index in 0..self.processes().len() {
+            let lost = |this: &Self| this.processes().get(index)?.end.as_ref()?.lost.clone();
+            let offer = |this: &mut Self, lost| {
+                let mut case = this.best.case.clone();
+                case.processes[index]
+                    .end
+                    .iter_mut()
+                    .for_each(|end| end.lost = Some(Vec::clone(&lost)));
+                case != this.best.case && this.offer_exactly(&case)
+            };
+            let Some(mut list) = lost(self) else { continue };
+            let mut size = list.len();
+            while size > 0 {
+                let mut start = 0;
+                while start < list.len() {
+                    let rest = [&list[..start], &list[list.len().min(start + size)..]].concat();
+                    match offer(self, rest.clone()) {
+                        true => list = rest,
+                        false => start += size,
+                    }
+                }
+                size /= 2;
+            }
+            list.iter_mut().for_each(|lost| lost.sectors = 0);
+            if lost(self).is_some() {
+                offer(self, list);
+            }
+        }
+    }
+}
+
+/// Removes a step. A fault within it moves to the step before.
+fn drop_step(process: &mut Process, step: usize) {
+    process.ops.remove(step - 1);
+    let places = process
+        .error
+        .iter_mut()
+        .map(|it| &mut it.step)
+        .chain(process.end.iter_mut().map(|it| &mut it.step));
+    places.filter(|at| **at >= step).for_each(|at| *at -= 1);
+}

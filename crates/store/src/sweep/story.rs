@@ -1,0 +1,175 @@
+//! Explains a case: as text, and as the events of a page.
+
+use super::model::describe;
+use super::pool::Pool;
+use super::replay::Start;
+use crate::run::case::{Case, Op, Process};
+use crate::run::protocol::{Change, ChangeKind, Outcome, Reply, Want, Write};
+use kernel::Image;
+use node::NodeId;
+use std::collections::BTreeMap;
+use world::{Happening, Origin, TraceEvent};
+
+/// The most changes to show before a crash.
+const MAX_CHANGES: usize = 6;
+/// The most lost writes to explain.
+const MAX_LOST: usize = 8;
+
+/// The names of the page's lanes.
+pub(super) const LANES: [&str; 2] = ["store", "client 0"];
+
+/// A case, run once more with all details.
+pub(super) struct Story {
+    processes: Vec<(Process, Reply)>,
+    /// The image on which the last process started.
+    pub(super) image: Image,
+}
+
+impl Story {
+    pub(super) fn of(pool: &Pool, is_log: bool, case: &Case) -> Self {
+        let (mut start, mut processes) = (Start::first(case, is_log), Vec::new());
+        for (nth, process) in (1..).zip(&case.processes) {
+            let ran = start.run(pool, process, Want::Story);
+            let next = ran.reply.ends.first().and_then(|end| start.after(process, &ran, end).ok());
+            processes.push((process.clone(), ran.reply));
+            match next.filter(|_| nth < case.processes.len()) {
+                Some(next) => start = next,
+                None => break,
+            }
+        }
+        Self { processes, image: start.image }
+    }
+
+    /// Returns the story as lines of text.
+    pub(super) fn lines(&self) -> Vec<String> {
+        let (mut lines, mut rules) = (Vec::new(), BTreeMap::new());
+        for (nth, (process, reply)) in (1..).zip(&self.processes) {
+            lines.push(format!("  process {nth}"));
+            for (step, outcome, changes) in steps(process, reply) {
+                let result = outcome.map_or("is interrupted".to_owned(), describe);
+                lines.push(format!("    {} {result}", process.describe(step)));
+                let hidden =
+                    changes.len().saturating_sub(if outcome.is_none() { MAX_CHANGES } else { 0 });
+                if hidden > 0 && outcome.is_none() {
+                    lines.push(format!("      ⋯ {hidden} earlier changes"));
+                }
+                for (index, Change { kind, text, site, .. }) in changes.iter().enumerate() {
+                    let is_error = *kind == ChangeKind::Error;
+                    if is_error || index >= hidden {
+                        lines.push(format!(
+                            "      {}{text}",
+                            if is_error { "I/O ERROR " } else { "" }
+                        ));
+                        lines.extend(site_line("at", site));
+                    }
+                }
+            }
+            lines.extend(reply.story.stacks.lines().skip(1).map(|line| format!("    {line}")));
+            lines
+                .extend(self.ending(nth, process).map(|end| format!("    {}", end.to_uppercase())));
+            lines.extend(losses(&reply.story.writes));
+            rules.extend(reply.story.writes.iter().filter_map(|write| write.rule.clone()));
+        }
+        lines.extend(rules.iter().map(|(name, meaning)| format!("  rule     {name}: {meaning}")));
+        lines
+    }
+
+    /// Names the fault that ends the `nth` process, unless it is the last or shuts down cleanly.
+    fn ending(&self, nth: usize, process: &Process) -> Option<&'static str> {
+        match &process.end {
+            _ if nth == self.processes.len() => None,
+            Some(end) if end.lost.is_some() => Some("power loss"),
+            None if process.ops.last() == Some(&Op::Close) => None,
+            _ => Some("crash"),
+        }
+    }
+
+    /// Returns the story as events, in the lanes [`LANES`].
+    pub(super) fn events(&self) -> Vec<TraceEvent> {
+        let (mut events, mut calls) = (Vec::<TraceEvent>::new(), 0);
+        for (nth, (process, reply)) in (1..).zip(&self.processes) {
+            let boot = events.last().map_or(0, |last| last.at + 1_000_000);
+            let mut push = |at: u64, what, call, text: String| {
+                let is_client = matches!(what, Happening::Invoke | Happening::Ok | Happening::Info);
+                let (node, incarnation) =
+                    if is_client { (NodeId(1), 0) } else { (NodeId(0), nth as u32) };
+                let (at, origin) = (boot + at, Some(Origin::Call(call)));
+                let (peer, nth, digest, source) = (None, 0, 0, None);
+                events.push(TraceEvent {
+                    at,
+                    node,
+                    incarnation,
+                    origin,
+                    what,
+                    peer,
+                    nth,
+                    text,
+                    digest,
+                    source,
+                });
+            };
+            push(0, Happening::Boot, calls, format!("process {nth}"));
+            let mut now = 0;
+            for (step, outcome, changes) in steps(process, reply) {
+                calls += 1;
+                push(now, Happening::Invoke, calls, process.describe(step));
+                for Change { at, kind, text, .. } in changes {
+                    let what = match kind {
+                        ChangeKind::Write => Happening::Persist,
+                        ChangeKind::Sync => Happening::Force,
+                        ChangeKind::Error => Happening::Fault,
+                    };
+                    push(*at, what, calls, text.clone());
+                }
+                now = reply.story.steps.get(step).map_or(now, |(end, _)| *end);
+                let is_ok = matches!(outcome, Some(Outcome::Ok | Outcome::Read(_)));
+                let text = outcome.map_or("interrupted".to_owned(), describe);
+                push(now, if is_ok { Happening::Ok } else { Happening::Info }, calls, text);
+            }
+            if let Some(end) = self.ending(nth, process) {
+                push(now, Happening::Fault, calls, end.to_owned());
+            }
+            for Write { text, rule, site, sync } in &reply.story.writes {
+                let what = if rule.is_some() { Happening::Fault } else { Happening::Mark };
+                let parts =
+                    [text, sync].into_iter().chain(site.first()).filter(|it| !it.is_empty());
+                push(now, what, calls, parts.cloned().collect::<Vec<_>>().join(" · "));
+            }
+        }
+        events
+    }
+}
+
+/// Iterates over a process's steps, with their changes. An interrupted step has no outcome.
+fn steps<'a>(
+    process: &'a Process,
+    reply: &'a Reply,
+) -> impl Iterator<Item = (usize, Option<&'a Outcome>, &'a [Change])> {
+    let cut = process.end.as_ref().filter(|end| end.changes.is_some()).map(|end| end.step);
+    reply.steps.iter().enumerate().map(move |(step, result)| {
+        let changes = reply.story.steps.get(step).map_or(&[][..], |(_, changes)| changes);
+        (step, Some(&result.outcome).filter(|_| cut != Some(step)), changes)
+    })
+}
+
+fn site_line(label: &str, site: &[String]) -> Option<String> {
+    (!site.is_empty()).then(|| format!("        {label} {}", site.join(" ← ")))
+}
+
+/// Describes what a power loss has discarded.
+fn losses(writes: &[Write]) -> Vec<String> {
+    let (lost, kept): (Vec<_>, Vec<_>) = writes.iter().partition(|write| write.rule.is_some());
+    let mut lines = Vec::new();
+    for Write { text, site, sync, .. } in lost.iter().take(MAX_LOST) {
+        lines.push(format!("      {text}"));
+        lines.extend(site_line("written at", site));
+        lines.push(format!("        {sync}"));
+    }
+    if lost.len() > MAX_LOST {
+        lines.push(format!("      ⋯ {} more lost writes", lost.len() - MAX_LOST));
+    }
+    if !kept.is_empty() {
+        lines.push(format!("      other unsynced writes that were kept: {}", kept.len()));
+    }
+    lines
+}

@@ -1,0 +1,89 @@
+//! Known failures, saved cases, pages and exported directories.
+
+use crate::blobs::{Right, SyncedAfterRename, TruncatedInPlace, Way, sweep};
+use crate::{package, reports, run};
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::process::{Command, Output};
+
+reports!(
+    one_failure_does_not_hide_the_next,
+    false,
+    sweep::<TruncatedInPlace>(),
+    ["VIOLATED   lost write after a crash", "also     store / cannot open after a power loss"]
+);
+
+reports!(
+    a_known_failure_can_be_set_aside,
+    false,
+    sweep::<TruncatedInPlace>().set_aside("lost write"),
+    ["VIOLATED   cannot ", "aside    \"lost write\": "]
+);
+
+reports!(
+    an_expected_failure_must_occur,
+    false,
+    sweep::<Right>().expect_failure("lost write"),
+    ["no failure matches \"lost write\""]
+);
+
+/// Has a bug unless the variable `FIXED` is set.
+struct Fixable;
+
+impl Way for Fixable {
+    fn save(path: &Path, new: &Path, bytes: &[u8]) -> io::Result<()> {
+        match std::env::var_os("FIXED") {
+            Some(_) => Right::save(path, new, bytes),
+            None => SyncedAfterRename::save(path, new, bytes),
+        }
+    }
+}
+
+const NAME: &str = "store::findings::a_case_is_saved_replayed_exported_and_fixed";
+
+/// Runs the test above again as a user's test, with these variables.
+fn again(variables: &[(&str, &str)]) -> (Option<i32>, String) {
+    let mut command = Command::new(std::env::current_exe().expect("a path"));
+    command.args([&NAME["store::".len()..], "--exact", "--nocapture"]).env_remove("CI");
+    let Output { status, stderr, .. } =
+        command.env("AS_USER", "1").envs(variables.iter().copied()).output().expect("it runs");
+    (status.code(), String::from_utf8_lossy(&stderr).into_owned())
+}
+
+#[test]
+fn a_case_is_saved_replayed_exported_and_fixed() {
+    if std::env::var_os("AS_USER").is_some() {
+        let (passes, text) =
+            run(NAME, &sweep::<Fixable>().workloads(1).batches(2).io_errors(false));
+        return assert!(passes, "{text}");
+    }
+    let package = package(NAME);
+    let _absent = fs::remove_dir_all(&package);
+    let crashed = package.join("crashed").display().to_string();
+    let (_, report) = again(&[("TRIBUNAL_EXPORT", &crashed)]);
+    let line = |label| report.lines().find_map(|line| line.strip_prefix(label)).expect(&report);
+    let (saved, page) = (Path::new(line("  saved    ")), line("  view     "));
+    let text = fs::read_to_string(saved).expect("a repro");
+    assert_eq!(text.matches("write = ").count(), 1, "only one write is lost:\n{text}");
+    assert!(fs::read_to_string(page).expect("a page").contains(" data · "));
+    let exported = fs::read(package.join("crashed/data")).expect("the rename has survived");
+
+    let command = |verb: &str, out: &str| {
+        let arguments = format!(r#"{{"{verb}": {{"path": {saved:?}, "out": {out:?}}}}}"#);
+        again(&[("TRIBUNAL_ROLE", "command"), ("TRIBUNAL_ARGUMENTS", &arguments)])
+    };
+    let (code, story) = command("replay", "");
+    assert!(code == Some(1) && story.contains("reproduces"), "{story}");
+    assert_eq!(command("export", &crashed).0, Some(74), "an export overwrites nothing");
+    assert_eq!(command("export", &format!("{crashed}-2")).0, Some(0));
+    assert_eq!(fs::read(package.join("crashed-2/data")).expect("a file"), exported);
+
+    let fixed = [("FIXED", "1")];
+    assert!(again(&fixed).1.contains("this open case passes now"));
+    fs::write(saved, text.replace("\"open\"", "\"fixed\"")).expect("a repro");
+    assert_eq!(again(&fixed).0, Some(0));
+    assert!(again(&[]).1.contains("this fixed case fails"));
+    fs::write(saved, text.replace("step = ", "step = 9")).expect("a repro");
+    assert_eq!(command("replay", "").0, Some(65));
+}

@@ -1,0 +1,197 @@
+//! A log with one planted bug at a time, each of which needs another kind of fault.
+
+use crate::{decode, encode, reports};
+use std::fs::{self, File};
+use std::io::{Read as _, Write as _};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tribunal::store::{Log, Result, Sweep};
+
+const CORRECT: u8 = 0;
+const KEEPS_TORN_TAIL: u8 = 1;
+const RETRIES_SYNC: u8 = 2;
+const READS_ONCE: u8 = 3;
+const IGNORES_READ_ERROR: u8 = 4;
+const REPAIRS_IN_PLACE: u8 = 5;
+const SPLITS_BATCH: u8 = 6;
+const HANGS_AFTER_ERROR: u8 = 7;
+const PANICS_AFTER_ERROR: u8 = 8;
+const PANICS_IN_BACKGROUND: u8 = 9;
+const NEVER_WRITES: u8 = 10;
+const SPAWNS: u8 = 11;
+
+/// Each record is a batch. It has no checksums, so it relies on appends arriving in order.
+struct Wal<const BUG: u8> {
+    file: File,
+    entries: Vec<Vec<u8>>,
+    has_failed: bool,
+}
+
+impl<const BUG: u8> Wal<BUG> {
+    fn guarded(&mut self, operation: impl Fn(&mut File) -> std::io::Result<()>) -> Result {
+        while self.has_failed && BUG == HANGS_AFTER_ERROR {
+            std::thread::park();
+        }
+        assert!(!self.has_failed || BUG != PANICS_AFTER_ERROR, "poisoned");
+        if self.has_failed {
+            return Err("the log has failed".into());
+        }
+        Ok(operation(&mut self.file).inspect_err(|_| self.has_failed = true)?)
+    }
+}
+
+impl<const BUG: u8> Log for Wal<BUG> {
+    fn open(directory: &Path) -> Result<Self> {
+        static IS_OPEN: AtomicBool = AtomicBool::new(false);
+        assert!(!IS_OPEN.swap(true, Ordering::Relaxed), "a static has outlived its process");
+        let path = if BUG == NEVER_WRITES { "/tmp/wal".into() } else { directory.join("wal") };
+        let mut file = File::options().read(true).append(true).create(true).open(&path)?;
+        let mut bytes = Vec::new();
+        match BUG {
+            READS_ONCE => {
+                bytes.resize(1 << 20, 0);
+                let count = file.read(&mut bytes)?;
+                bytes.truncate(count);
+            }
+            IGNORES_READ_ERROR => _ = file.read_to_end(&mut bytes),
+            SPAWNS => _ = std::process::Command::new("true").status()?,
+            _ => _ = file.read_to_end(&mut bytes)?,
+        }
+        let (batches, tail) = decode(&bytes);
+        let intact = &bytes[..bytes.len() - tail.len()];
+        match BUG {
+            KEEPS_TORN_TAIL => {}
+            REPAIRS_IN_PLACE if !tail.is_empty() => fs::write(&path, intact)?,
+            _ if !tail.is_empty() => file.set_len(intact.len() as u64)?,
+            _ => {}
+        }
+        let entries = batches.iter().flat_map(|batch| decode(batch).0).collect();
+        Ok(Self { file, entries, has_failed: false })
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the thread is simulated")]
+    fn append(&mut self, entries: &[Vec<u8>]) -> Result {
+        for part in entries.chunks(if BUG == SPLITS_BATCH { 1 } else { usize::MAX }) {
+            let record = encode([&encode(part.iter().map(Vec::as_slice))[..]]);
+            self.guarded(|file| file.write_all(&record))?;
+        }
+        if BUG == PANICS_IN_BACKGROUND {
+            _ = std::thread::spawn(|| panic!("a bug in compaction")).join();
+        }
+        self.entries.extend_from_slice(entries);
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result {
+        self.guarded(|file| match file.sync_data() {
+            Err(_) if BUG == RETRIES_SYNC => file.sync_data(),
+            result => result,
+        })
+    }
+
+    fn read(&mut self) -> Result<Vec<Vec<u8>>> {
+        Ok(self.entries.clone())
+    }
+}
+
+fn sweep<const BUG: u8>() -> Sweep {
+    Sweep::log::<Wal<BUG>>()
+}
+
+reports!(
+    a_correct_log_holds_and_the_report_says_what_was_covered,
+    true,
+    sweep::<CORRECT>(),
+    ["holds", "1 workload of 3 batches: 7 crash points", "a second crash at ", " I/O errors at "]
+);
+
+reports!(
+    posix_can_extend_a_file_without_its_data,
+    true,
+    sweep::<CORRECT>().posix().expect_failure("corrupt value after a power loss"),
+    ["rule     ", "POSIX lets "]
+);
+
+reports!(
+    a_torn_tail_must_be_removed,
+    true,
+    sweep::<KEEPS_TORN_TAIL>().expect_failure("lost write"),
+    ["torn #", "rule     torn-write", "process 3"]
+);
+
+reports!(
+    a_sync_must_not_be_retried,
+    true,
+    sweep::<RETRIES_SYNC>().expect_failure("after an I/O error"),
+    ["I/O ERROR sync of wal fails with EIO", "rule failed-sync"]
+);
+
+reports!(
+    a_read_can_be_short,
+    true,
+    sweep::<READS_ONCE>().expect_failure("after a short read"),
+    ["I/O ERROR read of wal is short"]
+);
+
+reports!(
+    a_read_can_fail,
+    true,
+    sweep::<IGNORES_READ_ERROR>().expect_failure("after an I/O error"),
+    ["I/O ERROR read of wal fails with EIO"]
+);
+
+reports!(
+    a_recovery_can_crash_too,
+    true,
+    sweep::<REPAIRS_IN_PLACE>().expect_failure("lost write"),
+    ["process 2\n    open is interrupted\n      wal · the length 0"]
+);
+
+reports!(
+    a_batch_must_be_atomic,
+    true,
+    sweep::<SPLITS_BATCH>().max_batch(6).expect_failure("inconsistent state after a crash"),
+    ["to 1 batches"]
+);
+
+reports!(
+    single_entries_need_no_atomic_batch,
+    true,
+    sweep::<SPLITS_BATCH>().max_batch(1),
+    ["holds"]
+);
+
+reports!(
+    a_hang_is_a_finding,
+    true,
+    sweep::<HANGS_AFTER_ERROR>().expect_failure("hang after an I/O error"),
+    ["hangs", "waits in futex"]
+);
+
+reports!(
+    a_panic_after_an_error_is_only_noted,
+    true,
+    sweep::<PANICS_AFTER_ERROR>(),
+    ["holds", "I/O errors ended its process", "poisoned"]
+);
+
+reports!(
+    any_other_panic_is_a_finding,
+    false,
+    sweep::<PANICS_IN_BACKGROUND>(),
+    ["VIOLATED   panic without a fault", "a bug in compaction"]
+);
+
+reports!(
+    a_store_that_writes_elsewhere_does_not_pass,
+    false,
+    sweep::<NEVER_WRITES>(),
+    ["without a fault"]
+);
+
+reports!(
+    an_unmodelled_call_is_unknown,
+    false,
+    sweep::<SPAWNS>().expect_failure(""),
+    ["UNKNOWN   not simulated"]
+);
