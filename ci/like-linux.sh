@@ -10,9 +10,6 @@ aside=(
   holds_rayon_after_a_crash holds_static_lock holds_spin_on_an_atomic
   # These need an option, or get a warning.
   holds_caught_panic holds_block_in_place finds_append_outside_the_folder
-  # These need a fault at one particular call.
-  finds_remove_before_rename finds_truncate_before_write finds_half_a_record_on_a_full_disk
-  finds_o_sync_error_unhandled
   # These wait for a race on the real kernel.
   finds_trust_in_thread_order::real finds_check_then_act::real finds_trust_in_task_order::real
 )

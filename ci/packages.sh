@@ -21,6 +21,20 @@ for service in own-service own-store own-service-axum payments bore sqlite tonic
 done
 unset CARGO_TARGET_DIR
 
+# A store with a bug saves a case, which the command line replays, draws and exports.
+cargo run -- init --store "$room/my-store"
+cp Cargo.lock "$room/my-store"
+sed -i 's/file.sync_data()/file.flush()/' "$room/my-store/src/lib.rs"
+status=0
+(cd "$room/my-store" && CI='' cargo test synced) || status=$?
+[ "$status" = 101 ]
+saved=$(find "$room/my-store/tests/repros" -name '*.toml')
+cargo run -- replay "$saved" || status=$?
+[ "$status" = 1 ]
+cargo run -- view "$saved" --out "$room/store.html"
+cargo run -- export "$saved" "$room/crashed"
+[ -f "$room/crashed/wal" ]
+
 # A program installed from git must have all engines and write packages that build, even after cargo
 # has deleted its clone.
 git clone --quiet --bare . "$room/tribunal.git"

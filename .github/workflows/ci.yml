@@ -138,6 +138,25 @@ jobs:
       - name: Run the shared trials
         run: ci/like-linux.sh
 
+  stores:
+    name: published storage engines
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    permissions:
+      contents: read # to check the sources out
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Install the toolchain
+        run: |
+          rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
+          rustup default "$TOOLCHAIN"
+      - name: Install strace
+        run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends strace
+      - name: Sweep them
+        run: ci/stores.sh
+
   crates:
     name: published crates on trial
     runs-on: ubuntu-24.04

@@ -176,7 +176,8 @@ fn every_kind_of_fault_meets_calls() {
                     // A disk that is full or fails is none of this trial's business.
                     tokio::spawn(async move {
                         loop {
-                            let _full = File::create(&log).and_then(|f| f.sync_all());
+                            let _full = std::fs::write(&log, "x");
+                            let _failed = File::open(&log).and_then(|f| f.sync_all());
                             tokio::time::sleep(Duration::from_millis(25)).await;
                         }
                     });

@@ -39,6 +39,20 @@ fn what_init_writes_is_the_example_and_healthy() {
     assert!(healthy.out.contains("nothing that breaks a trial"), "{}", healthy.out);
 }
 
+/// The `tribunal` crate runs this example's tests too.
+#[test]
+fn init_writes_the_example_store() {
+    let (example, made) =
+        (root().join("examples/own-store"), scratch_dir("store").join("own-store"));
+    let init = ["init", "--store", made.to_str().expect("a path in UTF-8")];
+    run(&mut command(env!("CARGO_BIN_EXE_tribunal"), &init)).exits(0);
+    let read = |path: &Path| fs::read_to_string(path).expect("a text");
+    for name in ["README.md", "src/lib.rs", "tests/crashes.rs"] {
+        assert_eq!(read(&made.join(name)), read(&example.join(name)), "{name}");
+    }
+    assert!(read(&made.join("Cargo.toml")).contains(&root().display().to_string()));
+}
+
 /// Each use of an unsupported API is reported with its location and advice.
 #[test]
 fn the_doctor_names_what_breaks_a_trial() {

@@ -57,8 +57,8 @@ pub(crate) struct Choices {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LostWrite {
-    /// The process that the power loss ends, counted from 1.
-    pub(crate) incarnation: u32,
+    /// The id of the fault that cuts the power.
+    pub(crate) fault: u32,
     /// Its position among the disk's unsynced writes, from 0.
     pub(crate) write: u32,
     /// The number of its first sectors that survive.

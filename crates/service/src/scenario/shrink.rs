@@ -3,7 +3,7 @@
 
 use super::config::{Choices, Config, Firing, LostWrite, Preemption};
 use explorer::scenario::ConfigShrinker;
-use world::{Happening, TraceEvent};
+use world::{Happening, Origin, TraceEvent};
 
 /// A choice, with the index of its machine.
 type Placed<T> = (usize, T);
@@ -81,8 +81,8 @@ impl Choice for LostWrite {
     fn of(event: &TraceEvent, _: usize) -> Option<Placed<Self>> {
         let text = event.text.strip_prefix("lost #").or(event.text.strip_prefix("torn #"))?;
         let write = text.split(' ').next()?.parse().ok()?;
-        let (incarnation, sectors) = (event.incarnation, event.nth);
-        Some((event.node.index(), Self { incarnation, write, sectors }))
+        let Origin::Fault(fault) = event.origin? else { return None };
+        Some((event.node.index(), Self { fault, write, sectors: event.nth }))
     }
 }
 

@@ -33,7 +33,7 @@ pub(super) enum Due {
 pub(super) enum Deed {
     Boot(NodeId),
     Crash(kernel::Id),
-    LosePower(NodeId, kernel::Id, Loss),
+    LosePower { node: NodeId, machine: kernel::Id, cause: Origin, loss: Loss },
 }
 
 /// Performs the scheduled actions in order, until none is left. Meanwhile it injects the faults at
@@ -60,9 +60,9 @@ pub(super) fn drive(stage: &SharedRun) {
                     stage.state().stir();
                 }
                 Deed::Crash(machine) => control::crash(machine),
-                Deed::LosePower(node, machine, loss) => {
+                Deed::LosePower { node, machine, cause, loss } => {
                     let writes = control::lose_power(machine, &loss);
-                    stage.state().note_losses(node, writes);
+                    stage.state().note_losses(node, cause, writes);
                 }
             }
         }
@@ -218,12 +218,15 @@ impl Cluster for State {
         self.deeds.push(Deed::Boot(node));
     }
 
-    fn kill(&mut self, node: NodeId, _: OriginId) {
+    fn kill(&mut self, node: NodeId, origin: OriginId) {
+        let cause = self.origins.get(origin);
         let machine = &mut self.machines[node.index()];
         machine.up = false;
         let deed = match (machine.id, machine.power.take()) {
             (id, None) => Deed::Crash(id),
-            (id, Some(usual)) => Deed::LosePower(node, id, self.loss(node, usual)),
+            (machine, Some(usual)) => {
+                Deed::LosePower { node, machine, cause, loss: self.loss(node, cause, usual) }
+            }
         };
         self.deeds.push(deed);
     }

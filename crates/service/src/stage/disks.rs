@@ -48,14 +48,12 @@ impl State {
     }
 
     /// Returns what a node's power loss discards. `usual` applies unless the case says otherwise.
-    pub(super) fn loss(&self, node: NodeId, usual: Loss) -> Loss {
+    pub(super) fn loss(&self, node: NodeId, cause: Origin, usual: Loss) -> Loss {
         let Some(case) = &self.case else { return usual };
         let choices = &case.nodes[node.index()].choices;
         match (&choices.lost, choices.loss_seed, usual) {
             (Some(lost), ..) => {
-                let now = lost
-                    .iter()
-                    .filter(|it| it.incarnation == self.machines[node.index()].incarnation);
+                let now = lost.iter().filter(|it| Origin::Fault(it.fault) == cause);
                 Loss::Listed(now.map(|it| Lost { write: it.write, sectors: it.sectors }).collect())
             }
             (None, Some(seed), Loss::Part) => Loss::Drawn(mix(case.seed.0, seed.into())),
@@ -64,14 +62,14 @@ impl State {
     }
 
     /// Adds the fate of each unsynced write to the trace, unless all were kept.
-    pub(super) fn note_losses(&mut self, node: NodeId, writes: Vec<Unsynced>) {
+    pub(super) fn note_losses(&mut self, node: NodeId, cause: Origin, writes: Vec<Unsynced>) {
         if writes.iter().all(|write| write.fate == Fate::Kept) {
             return;
         }
         self.catch_up();
         for write in writes {
             let (index, text) = (self.trace.events.as_ref().map_or(0, Vec::len), write.to_string());
-            self.note(Happening::Mark, node, None, &text, || text.clone());
+            self.note(Happening::Mark, node, Some(cause), &text, || text.clone());
             if write.fate != Fate::Kept {
                 self.lost.push(LostEvent { index, write });
             }

@@ -88,7 +88,7 @@ fn three_pages(file: &Path) -> io::Result<u32> {
 
 reports!(a_power_loss_shrinks_to_one_lost_write, {faults: "power_loss", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, three_pages),
-    ["FAULT lost #0 n · 1 bytes at 0 · rule page-order · ", "(kept #1 n", "(kept #2 n"]);
+    ["lost #0 n · 1 bytes at 0 · rule page-order · ", "(kept #1 n", "(kept #2 n"]);
 
 /// Appends a byte, and trusts that a file has no zeros that it did not write.
 fn append(file: &Path) -> io::Result<u32> {
@@ -100,13 +100,13 @@ fn append(file: &Path) -> io::Result<u32> {
 
 reports!(appends_are_ordered_by_default, {faults: "power_loss", seeds: 100}, {},
     |trial| tickets(trial, append),
-    ["set `posix = true`", "appends_are_ordered_by_default   holds"]);
+    ["set `posix = true`", "appends_are_ordered_by_default   HOLDS"]);
 
 reports!(posix_can_extend_a_file_without_its_data, {faults: "power_loss", seeds: 200, shrink: true}, {posix: true},
     |trial| tickets(trial, append),
-    ["grown without its data", "rule size-before-data"]);
+    ["grown without its data", "rule size-before-data", " 1 fault"]);
 
-reports!(a_full_disk_counts_only_if_a_write_meets_it, {faults: "full_disk", seeds: 200}, {},
+reports!(a_full_disk_counts_only_if_a_write_meets_it, {faults: "full_disk", seeds: 300}, {},
     |trial| tickets(trial, |file| {
         static NEXT: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
         File::create(file).map(|_| NEXT.fetch_add(1, std::sync::atomic::Ordering::Relaxed))

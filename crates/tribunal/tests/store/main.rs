@@ -2,6 +2,15 @@
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 
+extern crate self as own_store;
+
+// The template of `init --store` is tested here too.
+#[path = "../../../../examples/own-store/tests/crashes.rs"]
+mod example;
+#[path = "../../../../examples/own-store/src/lib.rs"]
+mod wal;
+pub use wal::*;
+
 mod blobs;
 mod findings;
 mod logs;
