@@ -1,0 +1,153 @@
+#!/usr/bin/env bash
+# Sweeps the published stores of examples/stores, and repeats their bugs without Tribunal.
+# Usage: ci/stores.sh [--bench]
+#   --bench  measures disk images per CPU second instead, beside the cases per CPU second of the
+#            prototype in ../shared/stores, if that is present
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+root=$PWD
+prototype=$(realpath -m "${TRIBUNAL_SHARED:-../shared}/stores")
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$root/target}/packages CI=true RUST_BACKTRACE=0
+programs=$CARGO_TARGET_DIR/debug/examples
+
+fail() {
+  echo "stores: $*" >&2
+  exit 1
+}
+
+# Copies a package and enters the copy, in which versions can be changed.
+enter_copy() {
+  cd "$(mktemp -d -p "$work")"
+  tar -C "$1" --exclude=./target -c . | tar -x
+  chmod -R u+w .
+  cp "$root/Cargo.lock" .
+  sed -i "s|path = \"[^\"]*/crates/tribunal\"|path = \"$root/crates/tribunal\"|" Cargo.toml
+}
+
+# Runs one test. Sets `cpu` (seconds) and `peak` (MB of the largest process), and writes $work/out.
+# Usage: measure TEST_TARGET TEST
+measure() {
+  local binary
+  binary=$(cargo test --test "$1" --no-run --message-format=json | jq -r '.executable // empty')
+  env time -f '%U %S %M' -o "$work/time" "$binary" --exact "$2" --include-ignored --nocapture \
+    >"$work/out" 2>&1 || fail "$2 failed: $(cat "$work/out")"
+  read -r cpu peak < <(awk '{ print $1 + $2, int($3 / 1024) }' "$work/time")
+}
+
+# Usage: print_rate NAME COUNT UNIT
+print_rate() {
+  awk -v name="$1" -v count="$2" -v unit="$3" -v cpu="$cpu" -v peak="$peak" 'BEGIN {
+    printf "%s: %d %s in %.1f CPU seconds, %.0f per second, peak %d MB\n",
+      name, count, unit, cpu, count / cpu, peak
+  }'
+}
+
+bench() {
+  local store images
+  for store in jammdb persy; do
+    measure stores "$store::bench"
+    images=$(grep -oP '[\d,]+(?= distinct images)' "$work/out") || fail "$store: no image count"
+    print_rate "$store, sweep" "${images//,/}" 'distinct images'
+  done
+  if [ ! -d "$prototype" ]; then
+    echo "prototype: ignored, because $prototype is missing"
+    return
+  fi
+  enter_copy "$prototype"
+  # Both packages get the same profile, which is the end of each manifest.
+  sed -i '/^\[profile/,$d' Cargo.toml
+  sed -n '/^\[profile/,$p' "$root/examples/stores/Cargo.toml" | grep -v '^redb' >>Cargo.toml
+  for store in jammdb persy; do
+    STORES_TALLY=$work/$store.tally TRIBUNAL_SEEDS=100 measure "$store" power_loss
+    print_rate "$store, prototype" "$(wc -l <"$work/$store.tally")" cases
+  done
+}
+
+# Runs by_hand on $directory, and prints its output and status. Status 124 is a hang.
+# Usage: start STORE KEYS [ARGUMENTS OF strace]
+start() {
+  local status=0 keys tracer=()
+  read -ra keys <<<"$2"
+  [ $# -le 2 ] || tracer=(strace -f -o /dev/null "${@:3}")
+  "${tracer[@]}" timeout --foreground 10 "$programs/by_hand" "$1" "$directory" "${keys[@]}" 2>&1 ||
+    status=$?
+  echo "status $status"
+}
+
+# Commits keys 1 to 3 with a fault, and starts the store again.
+# Usage: inject STORE new|existing FAULT
+inject() {
+  directory=$(mktemp -d -p "$work")
+  [ "$2" = new ] || start "$1" 0 >/dev/null
+  start "$1" '1 2 3' -e "inject=$3"
+  echo 'next start:'
+  start "$1" ''
+}
+
+# Kills redb at the first sync after its file grows, and undoes the growth, as a power loss may.
+lose_growth() {
+  local nth length
+  for nth in {1..20}; do
+    directory=$(mktemp -d -p "$work")
+    start redb 0 >/dev/null
+    length=$(stat -c %s "$directory/db")
+    start redb '1 2 3 4 5' -e "inject=fdatasync:signal=KILL:when=$nth" >/dev/null
+    if [ "$(stat -c %s "$directory/db")" -gt "$length" ]; then
+      truncate -s "$length" "$directory/db"
+      start redb ''
+      return
+    fi
+  done
+}
+
+# Usage: expect REGEX COMMAND...
+expect() {
+  local output
+  output=$("${@:2}" 2>&1 | tr '\n' ' ') || true
+  [[ $output =~ $1 ]] || fail "${*:2}: expected '$1' in: $output"
+  echo "repeated without Tribunal: ${*:2}"
+}
+
+repeat_pinned() {
+  expect 'next start: .*AlreadyExists' inject fjall new fsync:signal=KILL:when=1
+  expect 'commit 2: Err\(Poisoned' inject fjall existing write:error=ENOSPC:when=3
+  expect 'next start: .*Did not find meta page' inject jammdb new write:signal=KILL:when=1
+  expect 'next start: .*magic code' inject okaywal new write:signal=KILL:when=1
+  expect 'next start: .*crc check failed' inject okaywal existing write:signal=KILL:when=3
+  expect 'commit 1: Err.*status 124 next' inject okaywal existing fdatasync:error=EIO:when=1
+  expect 'next start: .*UnexpectedEof' inject persy new pwrite64:signal=KILL:when=2
+  expect 'next start: .*marked as free' inject persy existing pwrite64:signal=KILL:when=2
+  expect 'commit 1: Err.*status 124 next' inject persy existing fsync,fdatasync:error=EIO:when=4
+  expect 'next start: .*magic number' inject redb new pwrite64:signal=KILL:when=1
+  expect 'holds \[0.*status 0' lose_growth
+  expect 'next start: .*Corruption' inject sled existing write:signal=KILL:when=2
+  # All three flushes return before the first sync.
+  expect 'commit 3: Ok.*status 137' inject sled new fsync,fdatasync:signal=KILL:when=1
+  expect 'snapshot is broken.*persy: key.*jammdb: key 0' \
+    "$programs/lost_page" "$(mktemp -d -p "$work")"
+}
+
+repeat_old() {
+  expect 'commit 3: Ok.*next start: holds \[0\] ' inject fjall existing write:error=ENOSPC:when=3
+  expect 'assertion failed: storage.raw_file_len' lose_growth
+}
+
+sweep() {
+  # `cargo test` builds the examples too.
+  cargo test
+  repeat_pinned
+  # A lock file cannot hold two compatible versions of a crate.
+  sed -i 's/^fjall = "=.*/fjall = "=3.1.8"/; s/^redb = "=.*/redb = "=4.1.0"/' Cargo.toml
+  cargo test --features old -- ::old_
+  repeat_old
+}
+
+enter_copy examples/stores
+case ${1:-} in
+  '') sweep ;;
+  --bench) bench ;;
+  *) fail 'usage: ci/stores.sh [--bench]' ;;
+esac

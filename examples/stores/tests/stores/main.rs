@@ -1,0 +1,10 @@
+//! Sweeps of published storage engines. Each module has the adapter and the tests of one store.
+
+mod fjall;
+mod jammdb;
+mod lmdb;
+mod okaywal;
+mod persy;
+mod redb;
+mod sled;
+mod sqlite;
