@@ -77,12 +77,12 @@ start() {
   echo "status $status"
 }
 
-# Commits keys 1 to 3 with a fault, and starts the store again.
-# Usage: inject STORE new|existing FAULT
+# Commits keys with a fault, and starts the store again. An existing store holds key 0.
+# Usage: inject STORE new|existing FAULT [KEYS]
 inject() {
   directory=$(mktemp -d -p "$work")
   [ "$2" = new ] || start "$1" 0 >/dev/null
-  start "$1" '1 2 3' -e "inject=$3"
+  start "$1" "${4:-1 2 3}" -e "inject=$3"
   echo 'next start:'
   start "$1" ''
 }
@@ -115,6 +115,7 @@ repeat_pinned() {
   expect 'next start: .*AlreadyExists' inject fjall new fsync:signal=KILL:when=1
   expect 'commit 2: Err\(Poisoned' inject fjall existing write:error=ENOSPC:when=3
   expect 'next start: .*Did not find meta page' inject jammdb new write:signal=KILL:when=1
+  expect 'next start: .*INVALID PAGE TYPE' inject jammdb existing fsync:error=EIO:when=1 '1 0'
   expect 'next start: .*magic code' inject okaywal new write:signal=KILL:when=1
   expect 'next start: .*crc check failed' inject okaywal existing write:signal=KILL:when=3
   expect 'commit 1: Err.*status 124 next' inject okaywal existing fdatasync:error=EIO:when=1
@@ -145,7 +146,7 @@ sweep() {
   repeat_old
 }
 
-enter_copy examples/stores
+enter_copy "$root/examples/stores"
 case ${1:-} in
   '') sweep ;;
   --bench) bench ;;

@@ -91,7 +91,10 @@ fn jammdb(path: &Path, new: &[u8]) -> Result {
     };
     let commit = |key| {
         let tx = db.tx(true)?;
-        tx.get_or_create_bucket("keys")?.put([key], value(key, 20_000))?;
+        let bucket = tx.get_or_create_bucket("keys")?;
+        if bucket.get([key]).is_none() {
+            bucket.put([key], value(key, 16))?;
+        }
         Ok(tx.commit()?)
     };
     run(new, holds, commit)

@@ -63,7 +63,6 @@ fn old_failed_write_hides_later_batches() -> Sweep {
 #[tribunal::test]
 fn survives_otherwise() -> Sweep {
     Sweep::key_value::<Fjall>()
-        .workloads(1)
         .set_aside("cannot create")
         .set_aside("inconsistent state after an I/O error")
 }

@@ -2,6 +2,7 @@
 
 use persy::{ByteVec, Config, Persy, ValueMode};
 use std::path::Path;
+use std::time::Duration;
 use tribunal::store::{Batch, KeyValue, Result, Sweep};
 
 struct Index(Persy);
@@ -54,13 +55,18 @@ fn a_power_loss_breaks_the_index() -> Sweep {
     Sweep::key_value::<Index>().expect_failure("cannot open after a power loss / panic in persy.rs")
 }
 
+/// Power losses are set aside, because a recovery that never ends would stop the sweep.
 #[tribunal::test]
 fn a_commit_hangs_after_an_io_error() -> Sweep {
-    Sweep::key_value::<Index>().expect_failure("hang after an I/O error")
+    Sweep::key_value::<Index>()
+        .set_aside("after a power loss")
+        .expect_failure("hang after an I/O error")
 }
 
 #[ignore = "a benchmark, which `ci/stores.sh --bench` runs"]
 #[tribunal::test]
 fn bench() -> Sweep {
-    Sweep::key_value::<Index>().io_errors(false).set_aside("store /")
+    // Some recoveries never end, and would use most of the time with the default deadline.
+    let deadline = Duration::from_secs(2);
+    Sweep::key_value::<Index>().io_errors(false).deadline(deadline).set_aside("store /")
 }

@@ -24,8 +24,11 @@ impl<const WAL: bool, const STRICT: bool> KeyValue for Sqlite<WAL, STRICT> {
             unsafe { ffi::sqlite3_config(ffi::SQLITE_CONFIG_LOG, callback, data) };
         }
         let db = Connection::open(directory.join("db"))?;
+        // The switch to WAL commits through a rollback journal, so it needs EXTRA too.
+        db.pragma_update(None, "synchronous", "EXTRA")?;
+        // `pragma_update` stops at the first row, so it would miss an error in the commit.
+        db.pragma(None, "journal_mode", if WAL { "WAL" } else { "DELETE" }, |_| Ok(()))?;
         db.pragma_update(None, "synchronous", if WAL { "FULL" } else { "EXTRA" })?;
-        db.pragma_update(None, "journal_mode", if WAL { "WAL" } else { "DELETE" })?;
         db.execute("CREATE TABLE IF NOT EXISTS keys (key BLOB PRIMARY KEY, value BLOB)", ())?;
         Ok(Self(db))
     }
