@@ -42,8 +42,8 @@ pub(crate) struct Choices {
     /// Whether the disk has only the guarantees of POSIX.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) posix: bool,
-    /// If set, this seed picks one of a sweep's states for each power loss. If neither this nor
-    /// `lost` is set, a random part of each file's changes survives.
+    /// If set, this seed picks a typical state for each power loss. If neither this nor `lost` is
+    /// set, a random part of each file's changes survives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) loss_seed: Option<u32>,
     /// If set, power losses discard only these writes, and those that depend on them.
@@ -207,7 +207,7 @@ pub(super) fn draw_disks(case: &mut ServiceCase, options: &Options) {
         case.calls.iter().filter(|call| call.at < case.heal_at).map(|call| call.id).collect();
     for Config { choices, .. } in &mut case.nodes {
         choices.posix = options.posix;
-        choices.loss_seed = (dice.below(2) == 0).then(|| dice.below(1 << 16) as u32);
+        choices.loss_seed = (dice.below(4) > 0).then(|| dice.below(1 << 16) as u32);
         for _ in 0..if options.io_errors { dice.below(4) } else { 0 } {
             let syscall = SYSCALLS[dice.below(SYSCALLS.len() as u64) as usize];
             let error = syscall.errors()[dice.below(syscall.errors().len() as u64) as usize];

@@ -13,8 +13,8 @@ use world::{Edge, EffectPattern, Fault, Happening, Kind, Origin, Place, TraceEve
 /// Separates the choices in this module from other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"syscalls");
 
-/// Moves half of a generated case's faults from times to system calls. Some crashes also get a
-/// second one, during the recovery.
+/// Moves two thirds of a generated case's faults from times to system calls. Some crashes also get
+/// a second one, during the recovery.
 pub(super) fn draw(case: &mut ServiceCase) {
     let dice = &mut Dice::new(mix(case.seed.0, KEY));
     let mut free_id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
@@ -25,7 +25,7 @@ pub(super) fn draw(case: &mut ServiceCase) {
         let next = calls().find(|call| call.at >= at).or(calls().next_back());
         // Without an origin, the count starts at the first boot.
         let origin = next.filter(|_| dice.below(8) > 0).map(|call| Origin::Call(call.id));
-        if dice.below(2) == 0
+        if dice.below(3) > 0
             && let Some(place) = draw_place(&fault.kind, origin, dice)
         {
             fault.place = place;
@@ -52,6 +52,10 @@ fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Pl
     let (effect, edges): (_, &[_]) = match kind {
         Kind::FailedSync { .. } => (Syscall::Sync.pattern(), &[Before]),
         Kind::FullDisk { .. } => (Syscall::Write.pattern(), &[Before, During, During]),
+        // The most data is at risk just before a sync ends.
+        Kind::PowerLoss { .. } | Kind::Reboot { .. } if dice.below(2) == 0 => {
+            (Syscall::Sync.pattern(), &[During])
+        }
         Kind::Crash { .. }
         | Kind::Restart { .. }
         | Kind::CrashLoop { .. }

@@ -20,7 +20,7 @@ pub enum Loss {
     Part,
     /// None of it survives.
     Everything,
-    /// The result is one of the states that a sweep would try, chosen by this key.
+    /// This key chooses one of the states that are most likely to show a bug.
     Drawn(u64),
     /// These writes are lost.
     Listed(Vec<Lost>),

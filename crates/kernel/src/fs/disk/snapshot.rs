@@ -44,7 +44,7 @@ pub struct Writeback<'a> {
 /// A step of a file, or with no file a directory operation.
 pub(super) struct Unit {
     pub(super) mark: Mark,
-    file: Option<Ino>,
+    pub(super) file: Option<Ino>,
     /// Its position among the file's steps, or among the directory operations.
     index: usize,
     /// Units of one chain are lost from the end. `None` if the unit is in no chain.

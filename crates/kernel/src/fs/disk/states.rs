@@ -35,9 +35,14 @@ impl Writeback<'_> {
     }
 }
 
-/// Picks a family, and then one of its states.
+/// Picks a family, and then one of its states. One draw in three instead keeps all names and no
+/// data, as when a journal commits before writeback has begun.
 pub(super) fn draw(writeback: &Writeback<'_>, key: u64) -> Vec<Lost> {
     let (mut families, mut dice) = (Vec::from(families(writeback, 0, key)), Dice::new(key));
+    if dice.below(3) == 0 {
+        let data = (0..).zip(&writeback.units).filter(|(_, unit)| unit.file.is_some());
+        return data.map(|(write, _)| Lost { write, sectors: 0 }).collect();
+    }
     families.push(vec![State::Prefix { kept: 0, sectors: 0 }]);
     families.retain(|family| !family.is_empty());
     let family = &families[dice.below(families.len() as u64) as usize];
