@@ -53,7 +53,7 @@ fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Pl
         Kind::FailedSync { .. } => (Syscall::Sync.pattern(), &[Before]),
         Kind::FullDisk { .. } => (Syscall::Write.pattern(), &[Before, During, During]),
         // The most data is at risk just before a sync ends.
-        Kind::PowerLoss { .. } | Kind::Reboot { .. } if dice.below(2) == 0 => {
+        Kind::PowerLoss { .. } | Kind::Reboot { .. } if dice.below(3) > 0 => {
             (Syscall::Sync.pattern(), &[During])
         }
         Kind::Crash { .. }
@@ -65,7 +65,8 @@ fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Pl
         _ => return None,
     };
     let node = **kind.clone().nodes_mut().first()?;
-    let reach = [2, 4, 8, 8, 32][dice.below(if effect.kind.is_some() { 3 } else { 5 }) as usize];
+    let reaches: &[u64] = if effect.kind.is_some() { &[1, 2, 8] } else { &[2, 4, 8, 8, 32] };
+    let reach = reaches[dice.below(reaches.len() as u64) as usize];
     let (edge, nth) =
         (edges[dice.below(edges.len() as u64) as usize], 1 + dice.below(reach) as u32);
     Some(Place::Effect { edge, node, effect, origin, nth })
