@@ -28,11 +28,12 @@ enter_copy() {
 }
 
 # Runs one test. Sets `cpu` (seconds) and `peak` (MB of the largest process), and writes $work/out.
-# Usage: measure TEST_TARGET TEST
+# Usage: measure TEST_TARGET TEST [ARGUMENTS OF cargo test]
 measure() {
   local binary
-  binary=$(cargo test --test "$1" --no-run --message-format=json | jq -r '.executable // empty')
-  env time -f '%U %S %M' -o "$work/time" "$binary" --exact "$2" --include-ignored --nocapture \
+  binary=$(cargo test --test "$1" "${@:3}" --no-run --message-format=json |
+    jq -r '.executable // empty')
+  env time -f '%U %S %M' -o "$work/time" "$binary" --exact "$2" --nocapture \
     >"$work/out" 2>&1 || fail "$2 failed: $(cat "$work/out")"
   read -r cpu peak < <(awk '{ print $1 + $2, int($3 / 1024) }' "$work/time")
 }
@@ -48,7 +49,7 @@ print_rate() {
 bench() {
   local store images
   for store in jammdb persy; do
-    measure stores "$store::bench"
+    measure stores "$store::bench" --features bench
     images=$(grep -oP '[\d,]+(?= distinct images)' "$work/out") || fail "$store: no image count"
     print_rate "$store, sweep" "${images//,/}" 'distinct images'
   done

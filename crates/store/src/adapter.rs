@@ -18,8 +18,8 @@ pub trait KeyValue: Sized + 'static {
     /// must be below that directory.
     ///
     /// # Errors
-    /// An error is a finding, unless the sweep has injected an I/O error into this process. The same
-    /// goes for the other methods.
+    /// An error is a finding, unless the sweep has injected an I/O error into this process. The
+    /// same goes for the other methods.
     fn open(directory: &Path) -> Result<Self>;
 
     /// Applies a batch atomically. It need not be durable yet.
@@ -51,16 +51,16 @@ pub trait KeyValue: Sized + 'static {
 
 /// An append-only log under test.
 ///
-/// Whenever it is opened, it must hold the entries of some prefix of the batches, including all that
-/// were appended before a successful [`sync`](Self::sync). A batch whose `append` failed may or may
-/// not be among them.
+/// Whenever it is opened, it must hold the entries of some prefix of the batches, including all
+/// that were appended before a successful [`sync`](Self::sync). A batch whose `append` failed may
+/// or may not be among them.
 pub trait Log: Sized + 'static {
     /// Opens the log in `directory`, or creates it if the directory is empty. All of its files must
     /// be below that directory.
     ///
     /// # Errors
-    /// An error is a finding, unless the sweep has injected an I/O error into this process. The same
-    /// goes for the other methods.
+    /// An error is a finding, unless the sweep has injected an I/O error into this process. The
+    /// same goes for the other methods.
     fn open(directory: &Path) -> Result<Self>;
 
     /// Appends entries atomically. If only single entries are atomic, set

@@ -7,7 +7,7 @@
 //!
 //! Every incarnation of the store is a process of its own, forked from the test program (`run`). It
 //! gets an image, and returns what the store answered and the images that it can leave. The test's
-//! own process judges the answers (`sweep`), so one recovery serves all crash points with its image.
+//! own process judges the answers (`sweep`), so crash points with equal images share one recovery.
 
 #![cfg_attr(
     not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim))),

@@ -29,7 +29,7 @@ impl StoreCase {
     /// Returns the error for a command or flag that stores lack.
     pub(crate) fn unsupported(&self, what: &str) -> Failure {
         Failure::usage(format!(
-            "{}: {what} is not available for a store's case, which has `replay`, `view` and `export`",
+            "{}: {what} is not available for a store's case; use `replay`, `view` or `export`",
             self.path.display()
         ))
     }

@@ -24,7 +24,7 @@ pub(crate) struct Case {
     pub(crate) processes: Vec<Process>,
 }
 
-/// One incarnation of the store. Its step 0 opens and reads the store, and step `n` is `ops[n - 1]`.
+/// One incarnation of the store. Step 0 opens and reads the store, and step `n` is `ops[n - 1]`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Process {

@@ -66,7 +66,8 @@ pub fn test(test: &Test, sweep: &Sweep) -> Result<String, String> {
         (_, None) => (true, headline("holds")),
     };
     for (finding, count) in others {
-        lines.push(format!("  also     {} ({count} times)", finding.anomaly.signature()));
+        let count = plural(*count, "failure");
+        lines.push(format!("  also     {} ({count})", finding.anomaly.signature()));
     }
     lines.extend(report::coverage(sweep, &search));
     if passes { Ok(lines.join("\n")) } else { Err(lines.join("\n")) }
@@ -100,7 +101,7 @@ fn search<'a>(test: &Test, sweep: &'a Sweep, pool: &'a Pool) -> Search<'a> {
     search
 }
 
-/// Shrinks and explains a finding, and saves it unless it was expected. Fails if it does not repeat.
+/// Shrinks and explains a finding, and saves it unless it was expected. Fails if it is flaky.
 fn exhibit(test: &Test, sweep: &Sweep, pool: &Pool, found: Finding) -> Result<Vec<String>, String> {
     let signature = found.anomaly.signature();
     let repeats = |case: &Case| {
@@ -119,10 +120,8 @@ fn exhibit(test: &Test, sweep: &Sweep, pool: &Pool, found: Finding) -> Result<Ve
     let mut lines = vec![format!("{}   VIOLATED   {}", test.name, small.anomaly)];
     lines.extend(story.lines());
     let (from, to, runs) = (found.case.batches(), small.case.batches(), pool.runs() - before);
-    lines.push(format!(
-        "  shrunk   from {from} to {to} batches, in {}",
-        plural(runs as usize, "run")
-    ));
+    let batches = if to < from { format!("from {from} to {to} batches, ") } else { String::new() };
+    lines.push(format!("  shrunk   {batches}in {}", plural(runs as usize, "run")));
     lines.push(format!("  signature   {signature}"));
     let command = invocation::cargo_test(Some(libtest_name(test)));
     match &test.export {

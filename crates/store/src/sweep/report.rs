@@ -35,11 +35,13 @@ pub(super) fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
             false => "           no I/O errors".to_owned(),
         },
     ];
-    if it.skipped_states + it.error_calls.1 > 0 {
-        lines.push(format!(
-            "  skipped  {} disk states and I/O errors at {} calls, within long runs of calls",
-            it.skipped_states, it.error_calls.1
-        ));
+    if it.skipped_states > 0 {
+        let states = plural(it.skipped_states, "disk state");
+        lines.push(format!("  skipped  {states}, where many writes were unsynced"));
+    }
+    if it.error_calls.1 > 0 {
+        let calls = plural(it.error_calls.1, "call");
+        lines.push(format!("  skipped  I/O errors at {calls}, within long runs of calls"));
     }
     for (what, (count, example)) in &it.reactions {
         lines.push(format!("  note     {count} {what}, which loses nothing; it {example}"));

@@ -142,6 +142,7 @@ impl<'a> Search<'a> {
             unseen.iter().zip(self.pool.map(&unseen, |it| self.run_recovery(it)))
         {
             self.coverage.images.insert(start.digest);
+            self.coverage.states += usize::from(recovery.second.is_some());
             self.coverage.images.extend(recovery.second.as_ref().map(|(_, digest, _)| *digest));
             self.recoveries.insert(key(start), recovery);
         }

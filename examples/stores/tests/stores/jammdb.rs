@@ -58,7 +58,7 @@ fn survives_crashes_once_created() -> Sweep {
         .set_aside("after a power loss")
 }
 
-#[ignore = "a benchmark, which `ci/stores.sh --bench` runs"]
+#[cfg(feature = "bench")]
 #[tribunal::test]
 fn bench() -> Sweep {
     Sweep::key_value::<Jammdb>().io_errors(false).set_aside("store /")

@@ -2,7 +2,6 @@
 
 use persy::{ByteVec, Config, Persy, ValueMode};
 use std::path::Path;
-use std::time::Duration;
 use tribunal::store::{Batch, KeyValue, Result, Sweep};
 
 struct Index(Persy);
@@ -63,10 +62,10 @@ fn a_commit_hangs_after_an_io_error() -> Sweep {
         .expect_failure("hang after an I/O error")
 }
 
-#[ignore = "a benchmark, which `ci/stores.sh --bench` runs"]
+#[cfg(feature = "bench")]
 #[tribunal::test]
 fn bench() -> Sweep {
     // Some recoveries never end, and would use most of the time with the default deadline.
-    let deadline = Duration::from_secs(2);
+    let deadline = std::time::Duration::from_secs(2);
     Sweep::key_value::<Index>().io_errors(false).deadline(deadline).set_aside("store /")
 }
