@@ -177,8 +177,8 @@ fn corruption_names_file_and_offset_and_changes_nothing() {
     let Err(error) = open(&disk) else { panic!("it was synced") };
     let expected = format!(
         "memory/log is corrupt at offset {}: record 4 is damaged, and the record at offset {} was \
-         written after it had been synced. It had been synced: restore the file, or let the node \
-         join anew without it",
+         written after it had been synced. It had been synced: restore the file, or run the \
+         cluster without this node",
         sample.offsets[4], sample.offsets[6],
     );
     assert_eq!(error.to_string(), expected);

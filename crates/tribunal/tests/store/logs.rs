@@ -29,8 +29,10 @@ struct Wal<const BUG: u8> {
 
 impl<const BUG: u8> Wal<BUG> {
     fn guarded(&mut self, operation: impl Fn(&mut File) -> std::io::Result<()>) -> Result {
-        while self.has_failed && BUG == HANGS_AFTER_ERROR {
-            std::thread::park();
+        if self.has_failed && BUG == HANGS_AFTER_ERROR {
+            loop {
+                std::thread::park();
+            }
         }
         assert!(!self.has_failed || BUG != PANICS_AFTER_ERROR, "poisoned");
         if self.has_failed {
