@@ -19,6 +19,7 @@ export CARGO_TARGET_DIR="$room/target"
 for service in own-service own-store own-service-axum payments bore sqlite tonic; do
   (cd "examples/$service" && time cargo test)
 done
+(cd examples/own-store && cargo test torn -- --nocapture)
 unset CARGO_TARGET_DIR
 
 # A store with a bug saves a case, which the command line replays, draws and exports.
