@@ -119,9 +119,9 @@ fn exhibit(test: &Test, sweep: &Sweep, pool: &Pool, found: Finding) -> Result<Ve
     let story = Story::of(pool, sweep.is_log, &small.case);
     let mut lines = vec![format!("{}   VIOLATED   {}", test.name, small.anomaly)];
     lines.extend(story.lines());
-    let (from, to, runs) = (found.case.batches(), small.case.batches(), pool.runs() - before);
-    let batches = if to < from { format!("from {from} to {to} batches, ") } else { String::new() };
-    lines.push(format!("  shrunk   {batches}in {}", plural(runs as usize, "run")));
+    let (count, runs) = (small.case.batches(), plural((pool.runs() - before) as usize, "run"));
+    let batches = if count == 1 { "batch" } else { "batches" };
+    lines.push(format!("  shrunk   to {count} {batches}, in {runs}"));
     lines.push(format!("  signature   {signature}"));
     let command = invocation::cargo_test(Some(libtest_name(test)));
     match &test.export {

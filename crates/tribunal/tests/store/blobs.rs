@@ -139,7 +139,7 @@ reports!(
     a_directory_must_be_synced,
     true,
     sweep::<DirectoryNotSynced>().expect_failure("lost write after a power loss"),
-    ["data.new · rename to data · rule directory-suffix", "the sync is missing", "to 1 batches"]
+    ["data.new · rename to data · rule directory-suffix", "the sync is missing", "to 1 batch,"]
 );
 
 reports!(
