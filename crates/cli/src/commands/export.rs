@@ -9,7 +9,8 @@ use std::path::PathBuf;
 
 /// Write the files that a store's saved case leaves after its crash, to open them without Tribunal
 #[derive(Args)]
-#[command(after_help = "Examples:\n  tribunal export 4f1c crashed")]
+#[command(after_help = "Examples:\n  tribunal export 4f1c crashed\n  \
+    tribunal export tests/repros/crashes/survives/4f1c09ab.toml /var/tmp/crashed")]
 pub(crate) struct Arguments {
     /// A saved case of a store: its path, or a prefix of its file name
     repro: String,

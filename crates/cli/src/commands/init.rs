@@ -11,8 +11,7 @@ use worker::build::Source;
 #[derive(Args)]
 #[command(
     after_help = "Examples:\n  tribunal init my-protocol && cd my-protocol && cargo test\n  \
-    tribunal init --service my-service && cd my-service && cargo test\n  \
-    tribunal init --store my-store && cd my-store && cargo test"
+    tribunal init --service my-service && cd my-service && cargo test"
 )]
 pub(crate) struct Arguments {
     /// The directory to create; if it exists, it must be empty
