@@ -1,7 +1,8 @@
-"""Tests the scripts in examples/workflows against mocks of `gh` and `cargo`."""
+"""Tests the workflows, and their scripts against mocks of `gh` and `cargo`."""
 
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -129,6 +130,15 @@ class Scripts(unittest.TestCase):
     def test_a_bad_time_is_refused(self) -> None:
         for minutes in ["", "0", "301", "1h", "1; true"]:
             self.assertEqual(self.search(minutes, 64), [])
+
+
+class Workflows(unittest.TestCase):
+    def test_no_two_jobs_share_a_name(self) -> None:
+        files = [*SCRIPTS.glob("*.yml"), *(SCRIPTS / "../../.github/workflows").glob("*.yml")]
+        self.assertGreater(len(files), 2)
+        for file in files:
+            jobs = re.findall(r"^  ([\w-]+):$", file.read_text().partition("\njobs:\n")[2], re.M)
+            self.assertCountEqual(jobs, set(jobs), file.name)
 
 
 if __name__ == "__main__":

@@ -102,7 +102,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: python3 examples/workflows/file_issues.py findings/night/repros
 
-  search:
+  power:
     name: the search against random cases
     runs-on: ubuntu-24.04
     timeout-minutes: 60
