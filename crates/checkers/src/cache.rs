@@ -89,8 +89,8 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
             Some(_) if version == 0 => here,
             Some((next, _)) => {
                 let message = format!(
-                    "{client:?} read version {version} of {key:?}, and the store went on to {next} \
-                     without it"
+                    "{client:?} read version {version} of {key:?}, but the store skipped that \
+                     version and committed {next}"
                 );
                 return Err(anomaly("phantom version", message));
             }
@@ -107,8 +107,8 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
             && began > *at + bound
         {
             let message = format!(
-                "{client:?} read version {version} of {key:?} {:?} after version {next}, at most \
-                 {bound:?} were allowed",
+                "{client:?} read version {version} of {key:?} {:?} after version {next} was \
+                 committed, which exceeds the staleness bound of {bound:?}",
                 began - *at
             );
             return Err(anomaly("too stale", message));
@@ -139,7 +139,8 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
             None => Ok(()),
             Some(cached) => {
                 let message = format!(
-                    "at rest the cache has version {cached} of {key:?}, and the store {newest}"
+                    "at quiescence, the cache has version {cached} of {key:?}, but the store has \
+                     version {newest}"
                 );
                 Err(anomaly("stale at rest", message))
             }
@@ -149,7 +150,7 @@ impl<C: Ord + Clone + Debug, K: Ord + Clone + Debug> Cache<C, K> {
     /// Returns `Holds`, or `Unknown` if no read returned anything but the initial version.
     pub fn verdict(&self) -> Verdict {
         match self.reads {
-            0 => Verdict::Unknown("cache: no version that was written has been read".into()),
+            0 => Verdict::Unknown("cache: no read returned a written version".into()),
             _ => Verdict::Holds,
         }
     }

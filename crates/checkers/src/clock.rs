@@ -50,11 +50,11 @@ impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Clock<N, S> {
     /// `stamp went back` or `stamp twice`.
     pub fn happened(&mut self, node: N, stamp: S) -> Judged {
         if let Some(before) = self.last.get(&node).filter(|before| **before >= stamp) {
-            let message = format!("{node:?} stamps {before:?}, and after it {stamp:?}");
+            let message = format!("{node:?} issued timestamp {stamp:?} after {before:?}");
             return Err(anomaly("stamp went back", message));
         }
         if let Some(other) = self.given.insert(stamp.clone(), node.clone()) {
-            let message = format!("{other:?} and {node:?} both stamp {stamp:?}");
+            let message = format!("{other:?} and {node:?} both issued timestamp {stamp:?}");
             return Err(anomaly("stamp twice", message));
         }
         self.last.insert(node, stamp);
@@ -69,7 +69,10 @@ impl<N: Ord + Clone + Debug, S: Ord + Clone + Debug> Clock<N, S> {
     /// `effect before its cause`, or any error of [`happened`](Self::happened).
     pub fn received(&mut self, node: N, sent: S, stamp: S) -> Judged {
         if sent >= stamp {
-            let message = format!("{node:?} receives what was sent at {sent:?} at {stamp:?}");
+            let message = format!(
+                "{node:?} received a message with timestamp {sent:?}, but gave the receive event \
+                 timestamp {stamp:?}"
+            );
             return Err(anomaly("effect before its cause", message));
         }
         self.received += 1;

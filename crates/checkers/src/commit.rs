@@ -378,13 +378,13 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         match (told, there, missing) {
             (Told::Ok, _, Some(party)) => {
                 let who = self.name(party);
-                let message = format!("{request:?} is ok, and not applied at {who}");
+                let message = format!("{request:?} was acknowledged, but is not applied at {who}");
                 Err(anomaly("client verdict", message))
             }
             (Told::Failed, Some(party), _) => self.failed_and_applied(request, party),
             (_, Some(at), Some(other)) => {
                 let (at, other) = (self.name(at), self.name(other));
-                let message = format!("{request:?} is applied at {at}, and not at {other}");
+                let message = format!("{request:?} is applied at {at}, but not at {other}");
                 Err(anomaly("atomicity", message))
             }
             _ => Ok(()),
@@ -400,7 +400,10 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
         if told == Told::Ok {
             return Ok(());
         }
-        let message = format!("{request:?} meets no obstacle, and is not committed");
+        let message = format!(
+            "{request:?} did not commit, although there was no fault, conflict, timeout or reason \
+             to vote No"
+        );
         Err(anomaly("AC4 trivial abort", message))
     }
 
@@ -445,7 +448,8 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
     }
 
     fn failed_and_applied(&self, request: R, party: usize) -> Judged {
-        let message = format!("{request:?} failed, and is applied at {}", self.name(party));
+        let message =
+            format!("{request:?} was reported as failed, but is applied at {}", self.name(party));
         Err(anomaly("client verdict", message))
     }
 }

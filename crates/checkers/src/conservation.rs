@@ -174,7 +174,7 @@ impl<I: Ord + Debug> Reservations<I> {
             let before = old.reserved;
             old.reserved = before.saturating_add(amount);
             if before != 0 {
-                let message = format!("{id:?} reserved {before}, and {amount} once more");
+                let message = format!("{id:?} reserved {before}, then reserved another {amount}");
                 return Err(anomaly("reserved twice", message));
             }
             return Ok(());
@@ -204,7 +204,7 @@ impl<I: Ord + Debug> Reservations<I> {
     fn settle(&mut self, id: I, kept: i64, given_back: i64) -> Judged {
         let Some(open) = self.open.get_mut(&id) else {
             let settled = kept.saturating_add(given_back);
-            let message = format!("{id:?} settles {settled}, and nothing was set aside");
+            let message = format!("{id:?} settled {settled} without a reservation");
             return Err(anomaly("more than reserved", message));
         };
         open.kept = open.kept.saturating_add(kept);
@@ -212,7 +212,7 @@ impl<I: Ord + Debug> Reservations<I> {
         let Reservation { reserved, kept, given_back } = *open;
         if kept.saturating_add(given_back) > reserved {
             let message =
-                format!("{id:?} set {reserved} aside: {kept} used, {given_back} given back");
+                format!("{id:?} reserved {reserved}, but used {kept} and released {given_back}");
             return Err(anomaly("more than reserved", message));
         }
         Ok(())
@@ -228,8 +228,8 @@ impl<I: Ord + Debug> Reservations<I> {
             let left = reserved.saturating_sub(*kept).saturating_sub(*given_back);
             if left != 0 {
                 let message = format!(
-                    "{id:?} set {reserved} aside: {kept} used, {given_back} given back, \
-                     {left} left over"
+                    "{id:?} reserved {reserved}, used {kept} and released {given_back}, leaving \
+                     {left} reserved"
                 );
                 return Err(anomaly("leaked reservation", message));
             }

@@ -31,7 +31,7 @@ use std::fmt::Debug;
 /// sync.written("k", 1);
 /// sync.stored("n1", "k", 1).unwrap();
 /// sync.acknowledged("k", 1);
-/// assert_eq!(sync.end().unwrap_err().message, "\"n1\" has 1 for \"k\", and \"n2\" nothing");
+/// assert_eq!(sync.end().unwrap_err().message, "\"n1\" has 1 for \"k\", but \"n2\" has nothing");
 /// ```
 #[derive(Clone, Debug)]
 pub struct Convergence<N, K, V> {
@@ -87,7 +87,9 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
         let replicas = self.replicas.len();
         let stored = self.stored.entry(key.clone()).or_insert_with(|| vec![None; replicas]);
         if let Some(before) = stored[place].as_ref().filter(|before| version < **before) {
-            let message = format!("{replica:?} replaces {before:?} for {key:?} by {version:?}");
+            let message = format!(
+                "{replica:?} replaced {before:?} of {key:?} with the older version {version:?}"
+            );
             return Err(anomaly("version went back", message));
         }
         stored[place] = Some(version);
@@ -109,7 +111,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
             if let Some(place) = stored.iter().position(|version| version != first) {
                 let (one, other) = (&self.replicas[0], &self.replicas[place]);
                 let (here, there) = (has(first), has(&stored[place]));
-                let message = format!("{one:?} has {here} for {key:?}, and {other:?} {there}");
+                let message = format!("{one:?} has {here} for {key:?}, but {other:?} has {there}");
                 return Err(anomaly("diverged", message));
             }
         }
@@ -118,7 +120,8 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Conve
             if agreed.is_none_or(|agreed| agreed < version) {
                 let agreed = agreed.map_or("nothing".to_owned(), |agreed| format!("{agreed:?}"));
                 let message = format!(
-                    "{version:?} of {key:?} was acknowledged, and the replicas agree on {agreed}"
+                    "{version:?} of {key:?} was acknowledged, but the replicas converged on \
+                     {agreed}"
                 );
                 return Err(anomaly("acknowledged write lost", message));
             }

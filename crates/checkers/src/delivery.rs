@@ -46,7 +46,7 @@ use std::fmt::Debug;
 /// queue.delivered("order 2").unwrap();
 /// assert_eq!(
 ///     queue.end().unwrap_err().message,
-///     "\"order 1\" was acknowledged, and is not delivered",
+///     "\"order 1\" was acknowledged, but never delivered",
 /// );
 /// ```
 #[derive(Clone, Debug)]
@@ -149,7 +149,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         let known = self.message(&message);
         known.delivered += 1;
         if !known.sent {
-            return phantom(&message, "is delivered, and nobody sent it");
+            return phantom(&message, "is delivered, but was never sent");
         }
         if known.failed {
             return phantom(&message, "is delivered, although its send failed");
@@ -188,7 +188,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
             return Err(anomaly("wrong reply", message));
         }
         if self.message(&request).delivered == 0 {
-            let message = format!("{request:?} is replied to, and was not delivered");
+            let message = format!("{request:?} received a reply, but was never delivered");
             return Err(anomaly("phantom reply", message));
         }
         Ok(())
@@ -203,7 +203,7 @@ impl<M: Ord + Clone + Debug, L: Ord + Clone + Debug> Delivery<M, L> {
         let lost = |m: &Message<L>| m.acknowledged && m.delivered == 0 && !m.buried;
         match self.messages.iter().find(|(_, message)| lost(message)) {
             Some((message, _)) => {
-                let message = format!("{message:?} was acknowledged, and is not delivered");
+                let message = format!("{message:?} was acknowledged, but never delivered");
                 Err(anomaly("lost", message))
             }
             None => Ok(()),

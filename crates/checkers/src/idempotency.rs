@@ -48,7 +48,7 @@ pub enum Answer<R> {
 /// keys.answered("k1", "pay 5", Answer::Done("receipt 1")).unwrap();
 /// assert_eq!(
 ///     keys.answered("k1", "pay 5", Answer::Done("receipt 2")).unwrap_err().message,
-///     "\"k1\" was answered \"receipt 1\", and then \"receipt 2\"",
+///     "\"k1\" returned \"receipt 1\", but later returned \"receipt 2\"",
 /// );
 /// ```
 #[derive(Clone, Debug)]
@@ -101,7 +101,7 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
     /// `double effect`, `phantom effect` or `failed and applied`.
     pub fn effect(&mut self, key: K) -> Judged {
         let Some(known) = self.keys.get_mut(&key) else {
-            let message = format!("{key:?} has an effect, and no request");
+            let message = format!("{key:?} took effect, but was never requested");
             return Err(anomaly("phantom effect", message));
         };
         known.effects += 1;
@@ -120,17 +120,23 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
     /// `phantom reply` if no attempt used the key.
     pub fn answered(&mut self, key: K, fingerprint: F, answer: Answer<R>) -> Judged {
         let Some(known) = self.keys.get_mut(&key) else {
-            return Err(anomaly("phantom reply", format!("{key:?} was answered, and never asked")));
+            return Err(anomaly(
+                "phantom reply",
+                format!("{key:?} received a response, but was never requested"),
+            ));
         };
         match (answer, &known.result) {
             (Answer::Undecided, _) => Ok(()),
             (Answer::Mismatch, _) if known.fingerprints.len() > 1 => Ok(()),
             (Answer::Mismatch, _) => {
-                let message = format!("{key:?} was refused, and only ever came as {fingerprint:?}");
+                let message = format!(
+                    "{key:?} was rejected as a mismatch, but its only fingerprint is \
+                     {fingerprint:?}"
+                );
                 Err(anomaly("mismatch without cause", message))
             }
             (Answer::Failed, Some((_, result))) => {
-                let message = format!("{key:?} was answered {result:?}, and then that it failed");
+                let message = format!("{key:?} returned {result:?}, but later returned a failure");
                 Err(anomaly("unequal replies", message))
             }
             (Answer::Failed, None) => {
@@ -139,16 +145,17 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
             }
             (Answer::Done(result), Some((bound, _))) if *bound != fingerprint => {
                 let message = format!(
-                    "{key:?} belongs to {bound:?}, and {fingerprint:?} was answered {result:?}"
+                    "{key:?} is bound to fingerprint {bound:?}, but a request with \
+                     {fingerprint:?} returned {result:?}"
                 );
                 Err(anomaly("mismatch accepted", message))
             }
             (Answer::Done(result), Some((_, first))) if *first != result => {
-                let message = format!("{key:?} was answered {first:?}, and then {result:?}");
+                let message = format!("{key:?} returned {first:?}, but later returned {result:?}");
                 Err(anomaly("unequal replies", message))
             }
             (Answer::Done(result), None) if known.failed => {
-                let message = format!("{key:?} was answered that it failed, and then {result:?}");
+                let message = format!("{key:?} returned a failure, but later returned {result:?}");
                 Err(anomaly("unequal replies", message))
             }
             (Answer::Done(_), Some(_)) => Ok(()),
@@ -167,7 +174,7 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
     pub fn end(&self) -> Judged {
         for (key, known) in &self.keys {
             if let (Some((_, result)), 0) = (&known.result, known.effects) {
-                let message = format!("{key:?} was answered {result:?}, and has no effect");
+                let message = format!("{key:?} returned {result:?}, but never took effect");
                 return Err(anomaly("effect lost", message));
             }
         }
@@ -187,7 +194,7 @@ impl<K: Ord + Debug, F: PartialEq + Debug, R: PartialEq + Debug> Idempotency<K, 
 }
 
 fn failed_and_applied(key: &impl Debug) -> Judged {
-    let message = format!("{key:?} was answered that it failed, and has an effect");
+    let message = format!("{key:?} returned a failure, but took effect");
     Err(anomaly("failed and applied", message))
 }
 

@@ -92,7 +92,7 @@ impl<W: Ord + Clone + Debug> Progress<W> {
     pub fn verdict(&self, now: Duration) -> Verdict {
         Verdict::from(self.end(now)).and_then(|| match self.open.iter().next() {
             Some(((_, what), by)) => Verdict::Unknown(format!(
-                "progress: the run ended at {now:?}, and {what:?} has until {by:?}"
+                "progress: the run ended at {now:?}, but {what:?} is not due until {by:?}"
             )),
             None if self.done == 0 => {
                 Verdict::Unknown("progress: nothing was waited for".to_owned())

@@ -212,7 +212,10 @@ impl Observed {
                 Some([entry]) => self.updates.checker.effect(entry.by.call)?,
                 _ => {
                     let (patient, after) = (written.patient, &written.entries);
-                    let message = format!("{patient:?} had {before:?}, and then {after:?}");
+                    let message = format!(
+                        "the record of {patient:?} changed from {before:?} to {after:?}, which is \
+                         not a single append"
+                    );
                     return Err(Box::new(Anomaly::new("records", "lost update", message)));
                 }
             }

@@ -218,15 +218,17 @@ where
         for (node, view) in nodes.filter_map(|node| Some((node, run.state(node)?.view()))) {
             match view {
                 View::Worker { lock: Lock::Behind(before), node: own, .. } => {
-                    let message = format!("{node} with {own:?} waits behind {before} at the end");
+                    let message = format!(
+                        "{node} with lock node {own:?} is still waiting behind {before} at the end"
+                    );
                     return violated("lock never free", message);
                 }
                 View::Worker { open: 1.., .. } => {
-                    let message = format!("{node} is not done with its requests at the end");
+                    let message = format!("{node} still has pending requests at the end");
                     return violated("operation never ends", message);
                 }
                 View::Server { locks, .. } if !locks.is_empty() => {
-                    let message = format!("at {node} there are still {locks:?} at the end");
+                    let message = format!("{node} still has the lock nodes {locks:?} at the end");
                     return violated("lock left behind", message);
                 }
                 _ => {}
@@ -273,18 +275,20 @@ impl Items {
         for Access { item, fence, write } in accesses {
             let (last, holds) = self.items.get(&item).copied().unwrap_or((0, INITIAL));
             if fence < last {
-                let message = format!("the store serves {fence} on item {item}, after {last}");
+                let message =
+                    format!("the store accepted fence {fence} on item {item} after fence {last}");
                 return violated("old fence", message);
             }
             let mut now = holds;
             if let Some(Write { request, before, value }) = write {
                 if before != holds {
                     let message =
-                        format!("item {item} holds {holds}; {request:?} took it for {before}");
+                        format!("item {item} holds {holds}, but {request:?} assumed {before}");
                     return violated("lost update", message);
                 }
                 if !self.done.insert(request) {
-                    let message = format!("{request:?} is done once more, on item {item}");
+                    let message =
+                        format!("{request:?} was applied twice, the second time to item {item}");
                     return violated("double effect", message);
                 }
                 now = value;
@@ -324,7 +328,7 @@ where
     if ephemeral
         && let Some((node, lock)) = locks.iter().find(|(_, l)| !sessions.contains(&l.session))
     {
-        let message = format!("lock node {node} is there, and its session has ended: {lock:?}");
+        let message = format!("lock node {node} still exists after its session ended: {lock:?}");
         return violated("orphan lock", message);
     }
     for (worker, view) in views(scene) {
@@ -338,11 +342,17 @@ where
         let before = before.map(|(other, _)| *other).max().unwrap_or_default();
         match lock {
             Lock::Held if before > 0 => {
-                let message = format!("{worker} holds item {item} with {node}, behind {before}");
+                let message = format!(
+                    "{worker} holds item {item} with lock node {node}, although {before} precedes \
+                     it"
+                );
                 return violated("lock held out of turn", message);
             }
             Lock::Behind(waits) if waits < before => {
-                let message = format!("{worker} with {node} waits for {waits}, not for {before}");
+                let message = format!(
+                    "{worker} with lock node {node} waits for {waits} instead of its predecessor \
+                     {before}"
+                );
                 return violated("herd", message);
             }
             _ => {}

@@ -271,7 +271,7 @@ impl Facts {
         if self.done.insert((node, operation.call)) {
             return Ok(());
         }
-        let message = format!("{node} has done {operation:?} twice, {dot:?} is the second time");
+        let message = format!("{node} applied {operation:?} twice, the second time as {dot:?}");
         Err(Box::new(Anomaly::new("idempotency", "double effect", message)))
     }
 
@@ -311,7 +311,8 @@ impl Facts {
                 (What::Ok(Ret::Written(dot)), Some(key)) => {
                     self.sync.acknowledged(key, *dot)?;
                     if self.calls.get(&(key, *dot)) != Some(&event.call) {
-                        let message = format!("call {} was told of {dot:?}", event.call);
+                        let message =
+                            format!("call {} returned {dot:?}, which it did not write", event.call);
                         return Err(Box::new(Anomaly::new(
                             "idempotency",
                             "other's answer",
@@ -339,7 +340,8 @@ impl Shown {
     fn check_log(&mut self, node: NodeId, view: View) -> Judged {
         let View { life, seen, stamps, recent, .. } = view;
         if let Some(before) = self.seen.get(&node).filter(|before| !seen.covers(before)) {
-            let message = format!("{node} had seen {before:?}, and has seen {seen:?}");
+            let message =
+                format!("the version vector of {node} regressed from {before:?} to {seen:?}");
             return Err(Box::new(Anomaly::new("convergence", "replica went back", message)));
         }
         self.seen.insert(node, seen);

@@ -154,7 +154,7 @@ where
         for node in run.ids() {
             let running = run.state(node).map(|state| state.view().running).unwrap_or_default();
             if let Some(key) = running.iter().next() {
-                let message = format!("{key:?} is begun at {node}, and not ended");
+                let message = format!("{key:?} started at {node}, but never finished");
                 return Verdict::violated("progress", "payment never ends", message);
             }
         }
@@ -263,11 +263,11 @@ fn statements<N: Node<Op = Op> + Observe<Durable = Durable>>(run: &Run<N>) -> Ve
     for (key, amounts) in &credits {
         let asked = |op: &Op| op.key == *key && amounts[..] == [op.body.amount];
         let Some(call) = run.case.calls.iter().find(|call| asked(&call.op)) else {
-            let message = format!("{key:?} is credited {amounts:?}, which nobody asked for");
+            let message = format!("{key:?} was credited {amounts:?}, which matches no request");
             return Verdict::violated("idempotency", "phantom effect", message);
         };
         if call.op.body.by_card && charges.get(key) != Some(amounts) {
-            let message = format!("{key:?} is credited {amounts:?}, and not charged");
+            let message = format!("{key:?} was credited {amounts:?} without a matching charge");
             return Verdict::violated("conservation", "credit without charge", message);
         }
     }

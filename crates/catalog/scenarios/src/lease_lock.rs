@@ -202,11 +202,13 @@ where
         for node in run.ids().filter(|node| !run.is_retired(*node)) {
             let verdict = match run.state(node).map(Observe::view) {
                 Some(View::Holder { pending, .. }) if pending > 0 => {
-                    let message = format!("{pending} requests are left undone at {node}");
+                    let message = format!("{pending} requests are still pending at {node}");
                     Verdict::violated("progress", "request never ends", message)
                 }
                 Some(View::LockServer { leases, line }) if leases.len() + line.len() > 0 => {
-                    let message = format!("at the end {line:?} wait, and {leases:?} are held");
+                    let message = format!(
+                        "at the end, {line:?} are still waiting and {leases:?} are still held"
+                    );
                     Verdict::violated("progress", "lock never free", message)
                 }
                 None => Verdict::violated("progress", "node down", format!("{node} is down")),
@@ -332,12 +334,16 @@ impl Audit {
     /// Checks that fences are granted once each, in increasing order.
     fn server(&mut self, durable: &Durable) -> Verdict {
         if durable.fence < self.fence {
-            let message = format!("the last fence was {} and is {}", self.fence, durable.fence);
+            let message =
+                format!("the latest fence regressed from {} to {}", self.fence, durable.fence);
             return Verdict::violated("lock", "fence goes back", message);
         }
         for lease in durable.leases.iter().filter(|lease| !self.leases.contains(lease)) {
             if lease.fence <= self.fence {
-                let message = format!("{lease:?} is granted when {} had been", self.fence);
+                let message = format!(
+                    "{lease:?} was granted, although fence {} had already been issued",
+                    self.fence
+                );
                 return Verdict::violated("lock", "fence granted again", message);
             }
         }
@@ -385,7 +391,10 @@ impl Audit {
             cell.value = write.to;
         }
         if (cell.count, cell.value) != (stored.count, stored.value) || cell.count != cell.value {
-            let message = format!("{object:?}: {} writes make {}", stored.count, stored.value);
+            let message = format!(
+                "{object:?}: the write count is {} and the value is {}",
+                stored.count, stored.value
+            );
             return Verdict::violated("lock", "value is not the number of writes", message);
         }
         cell.maxtoken = stored.maxtoken;
@@ -406,12 +415,14 @@ impl Audit {
                     let object = self.asked.get(&request).copied().unwrap_or(Object(0));
                     let wrote = self.applied.get(&(request, object));
                     if wrote.map(|value| Ret::Incremented(*value)).as_ref() != Some(ret) {
-                        let message = format!("{request:?} was told {ret:?}; durable: {wrote:?}");
+                        let message = format!(
+                            "{request:?} returned {ret:?}, but the durable write is {wrote:?}"
+                        );
                         return Verdict::violated("lock", "answer without a write", message);
                     }
                 }
                 What::Fail(_) if self.applied.keys().any(|(applied, _)| *applied == request) => {
-                    let message = format!("{request:?} was told Fail and is applied");
+                    let message = format!("{request:?} returned Fail, but was applied");
                     return Verdict::violated("lock", "failed request applied", message);
                 }
                 What::Fail(_) => {

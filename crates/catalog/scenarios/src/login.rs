@@ -142,7 +142,7 @@ where
         for node in run.ids().filter(|node| !run.is_retired(*node)) {
             match run.state(node).map(Observe::view) {
                 Some(View::Device { pending, .. }) if pending > 0 => {
-                    let message = format!("{pending} requests are left undone at {node}");
+                    let message = format!("{pending} requests are still pending at {node}");
                     return Verdict::violated("progress", "request never ends", message);
                 }
                 Some(View::Device { sessions, .. }) => {
@@ -152,7 +152,8 @@ where
                     for (account, session) in believed {
                         if live.get(&account) != Some(&session) {
                             let message = format!(
-                                "at the end {account:?} has {:?}, and there is {session:?}",
+                                "at the end, the live session of {account:?} is {:?}, but a \
+                                 device still holds {session:?}",
                                 live.get(&account)
                             );
                             return Verdict::violated("login", "session that has ended", message);
@@ -225,14 +226,18 @@ impl Audit {
         for (account, before) in &self.epochs {
             let now = durable.epochs.get(account).copied().unwrap_or(0);
             if now < *before {
-                let message = format!("{account:?}: the last epoch was {before} and is {now}");
+                let message =
+                    format!("{account:?}: the latest epoch regressed from {before} to {now}");
                 return Verdict::violated("login", "epoch goes back", message);
             }
         }
         for (account, session) in &durable.live {
             let before = self.epochs.get(account).copied().unwrap_or(0);
             if self.live.get(account) != Some(session) && session.epoch <= before {
-                let message = format!("{account:?}: {session:?} when {before} had been");
+                let message = format!(
+                    "{account:?}: {session:?} was granted, although epoch {before} had already \
+                     been issued"
+                );
                 return Verdict::violated("login", "epoch granted again", message);
             }
         }
@@ -243,7 +248,10 @@ impl Audit {
 
     fn resource(&mut self, durable: &Durable) -> Verdict {
         if durable.count < self.count {
-            let message = format!("{} acts, and now {}", self.count, durable.count);
+            let message = format!(
+                "the number of applied actions regressed from {} to {}",
+                self.count, durable.count
+            );
             return Verdict::violated("login", "resource goes back", message);
         }
         let before = durable.count.saturating_sub(durable.acts.len() as u64);
@@ -300,12 +308,12 @@ impl Audit {
                         Ret::LoggedOut => true,
                     };
                     if !is_there {
-                        let message = format!("{request:?} was told {ret:?}, which is not durable");
+                        let message = format!("{request:?} returned {ret:?}, which is not durable");
                         return Verdict::violated("login", "answer without a record", message);
                     }
                 }
                 What::Fail(_) if self.done.contains_key(&request) => {
-                    let message = format!("{request:?} was told Fail and is done");
+                    let message = format!("{request:?} returned Fail, but was applied");
                     return Verdict::violated("login", "failed request done", message);
                 }
                 What::Fail(_) => {

@@ -271,7 +271,7 @@ where
     fn progress(&self, run: &Run<N>) -> Verdict {
         match open(run) {
             Some(number) if leases_suffice(run.case) => {
-                let message = format!("order {number} has begun, and not ended");
+                let message = format!("order {number} started, but never finished");
                 Verdict::violated("progress", "order never ends", message)
             }
             _ => Verdict::Holds,
@@ -451,7 +451,7 @@ impl Observed {
         }
         for (number, end) in &durable.ends {
             if *self.ends.entry(*number).or_insert(*end) != *end {
-                let message = format!("order {number} is completed, and is compensated");
+                let message = format!("order {number} is both completed and compensated");
                 return Err(Box::new(Anomaly::new("saga", "two ends", message)));
             }
         }
@@ -493,7 +493,7 @@ impl Observed {
         let mut unreserved = self.done.iter().filter(|(_, done)| !done.contains(&Step::Reserve));
         match unreserved.find(|(_, done)| paid(done)) {
             Some((number, _)) => {
-                let message = format!("order {number} is paid, and nothing is set aside for it");
+                let message = format!("order {number} is paid, but has no reservation");
                 Err(conservation("paid without reservation", message))
             }
             None => Ok(()),
@@ -512,7 +512,7 @@ impl Observed {
                 None => all || none,
             };
             if !whole {
-                let message = format!("of order {number} {done:?} are done, and no more");
+                let message = format!("order {number} has the steps {done:?} in effect at the end");
                 return Err(conservation("partial effect", message));
             }
         }

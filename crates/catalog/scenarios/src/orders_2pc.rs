@@ -224,8 +224,10 @@ fn balanced(who: &str, books: &Books) -> Judged {
         for key in 0..keys {
             let (has, gave) = (of(at, key), of(at, KEPT + key));
             if has < 0 || has + gave != OPENING {
-                let message =
-                    format!("{who}: {what} {key} has {has} of {OPENING}, and gave {gave}");
+                let message = format!(
+                    "{who}: {what} {key} started with {OPENING}, but has {has} left after \
+                     giving {gave}"
+                );
                 return Err(broken("made or lost", message));
             }
         }
@@ -241,8 +243,8 @@ fn balanced(who: &str, books: &Books) -> Judged {
         let (open, cancelled) = (of(BOOK, order), of(BOOK, CANCELLED + order));
         if open < 0 || open + is_shipped + cancelled != 1 {
             let message = format!(
-                "{who}: order {order} is {open} times open, {is_shipped} shipped, {cancelled} \
-                 called off"
+                "{who}: order {order} must be in exactly one state, but has open = {open}, \
+                 shipped = {is_shipped}, cancelled = {cancelled}"
             );
             return Err(broken("two ends", message));
         }

@@ -329,7 +329,8 @@ impl Observed {
                 let output = transform(value);
                 self.outputs.sent(output, Some((partition, output.0)));
                 if self.inputs.insert(value, (partition, offset)).is_some() {
-                    let message = format!("{value} is in {partition:?} once more, at {offset}");
+                    let message =
+                        format!("{value} is duplicated in {partition:?} at offset {offset}");
                     return violated("delivery", "input twice", message);
                 }
             }
@@ -338,7 +339,8 @@ impl Observed {
                 let newest = log.epochs.entry(id).or_default();
                 if epoch < *newest {
                     let message = format!(
-                        "epoch {epoch} of id {id} writes {value} to {partition:?} behind {newest}"
+                        "stale epoch {epoch} of id {id} wrote {value} to {partition:?} after \
+                         epoch {newest}"
                     );
                     return violated("fencing", "old epoch writes", message);
                 }
@@ -350,7 +352,7 @@ impl Observed {
                 if self.ended.insert((id, epoch), commit).is_some_and(|before| before != commit) {
                     let message = format!(
                         "the transaction of id {id} and epoch {epoch} is committed in one \
-                         partition and aborted in another one, {partition:?} being the last"
+                         partition and aborted in another; the later marker is in {partition:?}"
                     );
                     return violated("atomicity", "torn transaction", message);
                 }
@@ -380,8 +382,9 @@ impl Observed {
         for (input, _) in self.inputs.iter().filter(before) {
             let (partition, output) = transform(*input);
             if !self.logs.get(&partition).is_some_and(|log| log.may_count(output)) {
-                let message =
-                    format!("{inputs:?} is processed up to {offset}, and {input} has no output");
+                let message = format!(
+                    "{inputs:?} is processed up to offset {offset}, but {input} has no output"
+                );
                 return violated("offsets", "ahead of outputs", message);
             }
         }
@@ -411,7 +414,7 @@ impl Observed {
                     let Some(input) = self.added.get(&event.op) else { continue };
                     if !self.inputs.contains_key(input) {
                         let message =
-                            format!("{input} is added, its client hears, and no log has it");
+                            format!("input {input} was acknowledged, but is not in any log");
                         return violated("delivery", "answer without a record", message);
                     }
                 }
@@ -426,7 +429,12 @@ impl Observed {
     fn read(&mut self, op: u32, outputs: &[u32]) -> Judged {
         let Some((partition, least)) = self.reads.remove(&op) else { return Ok(()) };
         let committed = self.committed(partition);
-        let message = || format!("{outputs:?} is read in {partition:?}, which has {committed:?}");
+        let message = || {
+            format!(
+                "a read of {partition:?} returned {outputs:?}, but the committed values are \
+                 {committed:?}"
+            )
+        };
         if !committed.starts_with(outputs) {
             return violated("read committed", "not committed", message());
         }

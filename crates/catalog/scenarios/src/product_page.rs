@@ -221,7 +221,7 @@ where
             return Verdict::violated("progress", "operation never ends", message);
         }
         if let Some(page) = unheard.iter().find(|page| !run.is_retired(config.cache_of(**page))) {
-            let message = format!("the cache of {page:?} has not heard of its last write");
+            let message = format!("the cache of {page:?} has a pending invalidation at the end");
             return Verdict::violated("progress", "invalidation not delivered", message);
         }
     }
@@ -275,7 +275,8 @@ impl Observed {
             None => Ok(()),
             Some(heard) => {
                 let message = format!(
-                    "a cache that has heard of version {heard} of {page:?} has {content:?}"
+                    "a cache holds {content:?} of {page:?} after the invalidation for version \
+                     {heard}"
                 );
                 Err(Box::new(Anomaly::new("cache", "stale after its invalidation", message)))
             }

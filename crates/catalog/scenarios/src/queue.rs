@@ -266,7 +266,10 @@ impl Observed {
                 new.push(call);
                 let asked = self.asked.get(&call).map(|job| (job.account, job.amount));
                 if asked != Some((*account, *amount)) {
-                    let message = format!("{call:?} has credited {amount} to a{account}");
+                    let message = format!(
+                        "{call:?} credited {amount} to a{account}, which does not match its \
+                         request"
+                    );
                     return Err(Box::new(Anomaly::new("delivery", "altered", message)));
                 }
             }

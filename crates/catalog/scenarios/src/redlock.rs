@@ -223,7 +223,7 @@ where
         for node in run.ids().filter(|node| !run.is_retired(*node)) {
             let verdict = match run.state(node).map(Observe::view) {
                 Some(View::Holder(pending)) if pending > 0 => {
-                    let message = format!("{pending} requests are left undone at {node}");
+                    let message = format!("{pending} requests are still pending at {node}");
                     Verdict::violated("progress", "request never ends", message)
                 }
                 Some(View::LockServer(keys)) => {
@@ -233,7 +233,7 @@ where
                     match keys.iter().find(lives) {
                         None => Verdict::Holds,
                         Some(key) => {
-                            let message = format!("at the end {node} has {key:?}");
+                            let message = format!("{node} still holds {key:?} at the end");
                             Verdict::violated("progress", "lock never free", message)
                         }
                     }
@@ -452,7 +452,9 @@ impl Audit {
                     let object = self.asked.get(&request).copied().unwrap_or(Object(0));
                     let wrote = self.applied.get(&(request, object));
                     if wrote.map(|value| Ret::Incremented(*value)).as_ref() != Some(ret) {
-                        let message = format!("{request:?} was told {ret:?}; durable: {wrote:?}");
+                        let message = format!(
+                            "{request:?} returned {ret:?}, but the durable write is {wrote:?}"
+                        );
                         return Verdict::violated("lock", "answer without a write", message);
                     }
                 }

@@ -135,7 +135,10 @@ impl Observed {
         for (key, cell) in &durable.cells {
             let before = self.cells.insert((node, *key), cell.ts).unwrap_or(Ts::ZERO);
             if before > cell.ts {
-                let message = format!("{node} held {before:?} of key {key} and now {:?}", cell.ts);
+                let message = format!(
+                    "the timestamp of key {key} at {node} regressed from {before:?} to {:?}",
+                    cell.ts
+                );
                 return Verdict::violated("register", "cell goes back", message);
             }
             let verdict = self.agree(*key, cell.ts, cell.value);
@@ -153,7 +156,9 @@ impl Observed {
         let highest = highest.unwrap_or(Ts::ZERO);
         let before = self.recorded.insert(node, highest).unwrap_or(Ts::ZERO);
         if before > highest {
-            let message = format!("{node} had recorded {before:?} and now knows {highest:?}");
+            let message = format!(
+                "the highest timestamp recorded at {node} regressed from {before:?} to {highest:?}"
+            );
             return Verdict::violated("register", "record goes back", message);
         }
         Verdict::Holds
@@ -174,8 +179,8 @@ impl Observed {
                     let stored = (0..nodes as u16).filter(|node| holds(*node)).count();
                     if ts == Ts::ZERO || stored <= nodes / 2 {
                         let message = format!(
-                            "{value} is written, its client hears, and {stored} of {nodes} disks \
-                             hold it"
+                            "the write of {value} was acknowledged, but is durable on {stored} of \
+                             {nodes} nodes"
                         );
                         return Verdict::violated("register", "answer without a majority", message);
                     }
@@ -193,7 +198,7 @@ impl Observed {
         if known == value {
             return Verdict::Holds;
         }
-        let message = format!("key {key} at {ts:?} is {known} here and {value} there");
+        let message = format!("key {key} has two values at {ts:?}: {known} and {value}");
         Verdict::violated("register", "one timestamp, two values", message)
     }
 }

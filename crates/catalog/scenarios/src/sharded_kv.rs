@@ -170,7 +170,7 @@ where
                 return violated("operation never ends", message);
             }
             if let Some(range) = view.moving.first() {
-                let message = format!("{range:?} is still on its way at the end, says {node}");
+                let message = format!("{node} is still moving {range:?} at the end");
                 return violated("move never ends", message);
             }
         }
@@ -178,7 +178,7 @@ where
         for (range, owner) in &wanted {
             let serves = views.get(owner).is_some_and(|view| view.owners.get(range) == Some(owner));
             if !serves {
-                let message = format!("{range:?} is to be at {owner}, which does not serve it");
+                let message = format!("{range:?} is assigned to {owner}, which does not serve it");
                 return violated("move never ends", message);
             }
         }
@@ -225,7 +225,9 @@ impl Observed {
                 self.owned(range, node, "write by another one than the owner")?;
                 self.cells.insert(key, value);
                 if !self.written.insert(value) {
-                    let message = format!("{value} is written to key {key} once more, at {node}");
+                    let message = format!(
+                        "{value} was written twice, the second time to key {key} at {node}"
+                    );
                     return violated("double effect", message);
                 }
             }
@@ -235,13 +237,16 @@ impl Observed {
             }
             Step::Took { range, cells } => {
                 if let Some(owner) = self.owners.insert(range, Some(node)).flatten() {
-                    let message = format!("{node} takes {range:?}, and {owner} still has it");
+                    let message =
+                        format!("{node} took over {range:?} while {owner} still owned it");
                     return violated("two owners", message);
                 }
                 let here = self.cells.iter().filter(|(key, _)| Range::of(**key) == range);
                 let left: Map<u8, u32> = here.map(|(key, value)| (*key, *value)).collect();
                 if cells != left {
-                    let message = format!("{range:?} had {left:?}, and {node} takes {cells:?}");
+                    let message = format!(
+                        "{range:?} contained {left:?}, but {node} took it over with {cells:?}"
+                    );
                     return violated("lost write", message);
                 }
             }
@@ -252,7 +257,9 @@ impl Observed {
     fn owned(&self, range: Range, node: NodeId, what: &'static str) -> Judged {
         match self.owners.get(&range) {
             Some(Some(owner)) if *owner == node => Ok(()),
-            owner => violated(what, format!("{node} has {range:?} no more: {owner:?}")),
+            owner => {
+                violated(what, format!("{node} does not own {range:?}; the owner is {owner:?}"))
+            }
         }
     }
 
@@ -264,8 +271,9 @@ impl Observed {
                     self.asked.insert(event.op, *value);
                 }
                 (What::Ok(_), Some(value)) if !self.written.contains(value) => {
-                    let message =
-                        format!("{value} is written, its client hears, and no disk has it");
+                    let message = format!(
+                        "the write of {value} was acknowledged, but is not durable on any node"
+                    );
                     return violated("answer without a record", message);
                 }
                 _ => {}

@@ -42,15 +42,15 @@ fn caches() {
         // Old for one client while another sees the new one.
         (&[Committed(1), Committed(2), Read(1, 2), Read(2, 1), AtRest(None)], "HOLDS"),
         (&[Committed(1), Wrote(1, 1), Read(2, 0), Read(1, 1)], "HOLDS"),
-        (&[Read(1, 0)], "UNKNOWN   cache: no version that was written has been read"),
+        (&[Read(1, 0)], "UNKNOWN   cache: no read returned a written version"),
         (
             &[Committed(1), Read(1, 2), Committed(2)],
             "VIOLATED   newer than the store: 1 read version 2 of \"k\", and the store was at 1",
         ),
         (
             &[Committed(1), Committed(3), Read(1, 2)],
-            "VIOLATED   phantom version: 1 read version 2 of \"k\", and the store went on to 3 \
-             without it",
+            "VIOLATED   phantom version: 1 read version 2 of \"k\", but the store skipped that \
+             version and committed 3",
         ),
         // A read that falls through to the store, then an old entry.
         (
@@ -64,7 +64,8 @@ fn caches() {
         // J4 to J7: a slow reader puts back what it read; an invalidation is lost.
         (
             &[Committed(1), Read(1, 1), Committed(2), AtRest(Some(1))],
-            "VIOLATED   stale at rest: at rest the cache has version 1 of \"k\", and the store 2",
+            "VIOLATED   stale at rest: at quiescence, the cache has version 1 of \"k\", but the \
+             store has version 2",
         ),
     ];
     for (facts, expected) in cases {
@@ -80,8 +81,8 @@ fn staleness_is_judged_where_it_is_bounded() {
     assert_eq!(judge(Some(Duration::from_secs(3)), &facts), Verdict::Holds);
     assert_eq!(
         judge(Some(Duration::from_secs(2)), &facts).to_string(),
-        "VIOLATED   too stale: 1 read version 1 of \"k\" 3s after version 2, at most 2s were \
-         allowed"
+        "VIOLATED   too stale: 1 read version 1 of \"k\" 3s after version 2 was committed, which \
+         exceeds the staleness bound of 2s"
     );
     let initial = [Committed(1), Read(1, 0), Read(1, 0)];
     assert!(judge(Some(Duration::from_secs(1)), &initial).is_violated());

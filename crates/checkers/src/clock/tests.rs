@@ -29,24 +29,29 @@ fn orders_of_events() {
         (&[Happened('a', 1)], "UNKNOWN   clock: no message has been received"),
         (
             &[Happened('a', 2), Happened('a', 1)],
-            "VIOLATED   stamp went back: 'a' stamps 2, and after it 1",
+            "VIOLATED   stamp went back: 'a' issued timestamp 1 after 2",
         ),
         (
             &[Happened('a', 2), Happened('a', 2)],
-            "VIOLATED   stamp went back: 'a' stamps 2, and after it 2",
+            "VIOLATED   stamp went back: 'a' issued timestamp 2 after 2",
         ),
         (
             &[Happened('a', 5), Received('b', 5, 3)],
-            "VIOLATED   effect before its cause: 'b' receives what was sent at 5 at 3",
+            "VIOLATED   effect before its cause: 'b' received a message with timestamp 5, but \
+             gave the receive event timestamp 3",
         ),
         (
             &[Happened('a', 5), Received('b', 5, 5)],
-            "VIOLATED   effect before its cause: 'b' receives what was sent at 5 at 5",
+            "VIOLATED   effect before its cause: 'b' received a message with timestamp 5, but \
+             gave the receive event timestamp 5",
         ),
-        (&[Happened('a', 1), Happened('b', 1)], "VIOLATED   stamp twice: 'a' and 'b' both stamp 1"),
+        (
+            &[Happened('a', 1), Happened('b', 1)],
+            "VIOLATED   stamp twice: 'a' and 'b' both issued timestamp 1",
+        ),
         (
             &[Happened('a', 1), Happened('b', 7), Received('b', 1, 4)],
-            "VIOLATED   stamp went back: 'b' stamps 7, and after it 4",
+            "VIOLATED   stamp went back: 'b' issued timestamp 4 after 7",
         ),
     ];
     for (facts, expected) in cases {

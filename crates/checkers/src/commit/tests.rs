@@ -174,27 +174,28 @@ fn rejected() {
         (
             "told failed, then applied",
             after(&[Failed(7), Decided(1, 7), Committed(1, 1), Applied(7, 1)]),
-            "client verdict: 7 failed, and is applied at p1",
+            "client verdict: 7 was reported as failed, but is applied at p1",
         ),
         (
             "B6: applied, then told failed",
             after(&[Decided(1, 7), Committed(1, 1), Applied(7, 1), Failed(7)]),
-            "client verdict: 7 failed, and is applied at p1",
+            "client verdict: 7 was reported as failed, but is applied at p1",
         ),
         (
             "told ok, and missing",
             vec![asked(), Ended(7, Told::Ok, vec![(1, true), (2, false)])],
-            "client verdict: 7 is ok, and not applied at p2",
+            "client verdict: 7 was acknowledged, but is not applied at p2",
         ),
         (
             "half of it",
             vec![asked(), Ended(7, Told::Unknown, vec![(1, false), (2, true)])],
-            "atomicity: 7 is applied at p2, and not at p1",
+            "atomicity: 7 is applied at p2, but not at p1",
         ),
         (
             "nothing in its way",
             vec![asked(), Refused(1, 2), Unhindered(7, Told::Failed)],
-            "AC4 trivial abort: 7 meets no obstacle, and is not committed",
+            "AC4 trivial abort: 7 did not commit, although there was no fault, conflict, timeout \
+             or reason to vote No",
         ),
     ];
     for (what, facts, expected) in cases {

@@ -62,15 +62,18 @@ fn reservations_are_kept_or_given_back() {
     orders.kept(1, 2).expect("2 of 5");
     orders.given_back(1, 3).expect("the rest");
     orders.reserved(2, 1).expect("new");
-    let leaked = "leaked reservation: 2 set 1 aside: 0 used, 0 given back, 1 left over";
+    let leaked = "leaked reservation: 2 reserved 1, used 0 and released 0, leaving 1 reserved";
     assert_eq!(said(orders.end()), leaked, "K3: a step that may have run is not compensated");
     orders.given_back(2, 1).expect("the rest");
     assert_eq!(orders.verdict(), Verdict::Holds);
-    let twice = "more than reserved: 2 set 1 aside: 0 used, 2 given back";
+    let twice = "more than reserved: 2 reserved 1, but used 0 and released 2";
     assert_eq!(said(orders.given_back(2, 1)), twice, "K4: a compensation is carried out again");
-    let unknown = "more than reserved: 3 settles 1, and nothing was set aside";
+    let unknown = "more than reserved: 3 settled 1 without a reservation";
     assert_eq!(said(orders.kept(3, 1)), unknown, "E6: sold without being set aside");
-    assert_eq!(said(orders.reserved(1, 4)), "reserved twice: 1 reserved 5, and 4 once more");
+    assert_eq!(
+        said(orders.reserved(1, 4)),
+        "reserved twice: 1 reserved 5, then reserved another 4"
+    );
 }
 
 type Balances = Vec<(&'static str, Option<i64>)>;

@@ -30,7 +30,10 @@ use std::fmt::Debug;
 /// sync.stored("n1", "k", ['a']).unwrap();
 /// sync.written("k", 'b', []).unwrap();
 /// let lost = sync.stored("n1", "k", ['b']).unwrap_err();
-/// assert_eq!(lost.message, "\"n1\" had 'a' for \"k\", and has {'b'}, which had not read it");
+/// assert_eq!(
+///     lost.message,
+///     "\"n1\" dropped 'a' of \"k\", but none of its versions {'b'} supersedes it",
+/// );
 /// ```
 #[derive(Clone, Debug)]
 pub struct Siblings<N, K, V> {
@@ -67,14 +70,17 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         let mut parents = Vec::new();
         for one in read {
             let Some(parent) = self.number(&key, &one) else {
-                let message = format!("who wrote {version:?} of {key:?} had read {one:?} there");
+                let message = format!(
+                    "the writer of {version:?} of {key:?} had read {one:?}, which was never \
+                     written"
+                );
                 return Err(anomaly("phantom version", message));
             };
             parents.push(parent);
         }
         let named = (key, version);
         if self.written.contains_key(&named) {
-            let message = format!("{:?} of {:?} was written before", named.1, named.0);
+            let message = format!("{:?} of {:?} was written twice", named.1, named.0);
             return Err(anomaly("version twice", message));
         }
         self.written.insert(named, self.parents.len());
@@ -90,7 +96,10 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
     pub fn acknowledged(&mut self, key: K, version: V) -> Judged {
         let named = (key, version);
         if !self.written.contains_key(&named) {
-            let message = format!("{:?} of {:?} is on no disk", named.1, named.0);
+            let message = format!(
+                "{:?} of {:?} was acknowledged, but is not durable on any replica",
+                named.1, named.0
+            );
             return Err(anomaly("acknowledged, not written", message));
         }
         self.acknowledged.insert(named);
@@ -118,12 +127,14 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
         let replaced = self.replaced_by(&key, &now, oldest.unwrap_or(0));
         let is_replaced = |one: &V| self.number(&key, one).is_some_and(|n| replaced.contains(&n));
         if let Some(old) = now.iter().find(|one| is_replaced(one)) {
-            let message = format!("{replica:?} has {now:?} for {key:?}, where {old:?} is replaced");
+            let message =
+                format!("{replica:?} has {now:?} for {key:?}, although {old:?} is superseded");
             return Err(anomaly("replaced version kept", message));
         }
         if let Some(lost) = before.difference(&now).find(|one| !is_replaced(one)) {
             let message = format!(
-                "{replica:?} had {lost:?} for {key:?}, and has {now:?}, which had not read it"
+                "{replica:?} dropped {lost:?} of {key:?}, but none of its versions {now:?} \
+                 supersedes it"
             );
             return Err(anomaly("version lost", message));
         }
@@ -159,7 +170,8 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
             if let Some(place) = stored.iter().position(|versions| versions != first) {
                 let (one, other) = (&self.replicas[0], &self.replicas[place]);
                 let there = &stored[place];
-                let message = format!("{one:?} has {first:?} for {key:?}, and {other:?} {there:?}");
+                let message =
+                    format!("{one:?} has {first:?} for {key:?}, but {other:?} has {there:?}");
                 return Err(anomaly("diverged", message));
             }
         }
@@ -178,7 +190,7 @@ impl<N: PartialEq + Debug, K: Ord + Clone + Debug, V: Ord + Clone + Debug> Sibli
             let older = numbers.any(|number| had_read.contains(&number));
             let class = if older { "older version wins" } else { "acknowledged write lost" };
             let message = format!(
-                "{version:?} of {key:?} was acknowledged, and the replicas agree on {agreed:?}"
+                "{version:?} of {key:?} was acknowledged, but the replicas converged on {agreed:?}"
             );
             return Err(anomaly(class, message));
         }

@@ -46,27 +46,27 @@ fn replicas() {
         ),
         (
             &[Written(1), Stored(1, 1), Acknowledged(1)],
-            "VIOLATED   diverged: 1 has 1 for \"k\", and 2 nothing",
+            "VIOLATED   diverged: 1 has 1 for \"k\", but 2 has nothing",
         ),
         (
             &[Written(1), Written(2), Stored(1, 1), Stored(2, 2)],
-            "VIOLATED   diverged: 1 has 1 for \"k\", and 2 2",
+            "VIOLATED   diverged: 1 has 1 for \"k\", but 2 has 2",
         ),
         // The last writer by a wall clock that is behind: the write that was acknowledged loses.
         (
             &[Written(1), Written(2), Acknowledged(2), Stored(1, 1), Stored(2, 1)],
-            "VIOLATED   acknowledged write lost: 2 of \"k\" was acknowledged, and the replicas \
-             agree on 1",
+            "VIOLATED   acknowledged write lost: 2 of \"k\" was acknowledged, but the replicas \
+             converged on 1",
         ),
         (
             &[Written(1), Acknowledged(1)],
-            "VIOLATED   acknowledged write lost: 1 of \"k\" was acknowledged, and the replicas \
-             agree on nothing",
+            "VIOLATED   acknowledged write lost: 1 of \"k\" was acknowledged, but the replicas \
+             converged on nothing",
         ),
         (&[Stored(1, 1)], "VIOLATED   phantom version: 1 stores 1 for \"k\", which nobody wrote"),
         (
             &[Written(1), Written(2), Stored(1, 2), Stored(1, 1)],
-            "VIOLATED   version went back: 1 replaces 2 for \"k\" by 1",
+            "VIOLATED   version went back: 1 replaced 2 of \"k\" with the older version 1",
         ),
     ];
     for (facts, expected) in cases {

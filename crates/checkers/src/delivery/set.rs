@@ -210,7 +210,7 @@ fn sound<V: Ord + Debug>(
     let mut seen = BTreeSet::new();
     for element in read.elements {
         if !seen.insert(element) {
-            let message = format!("{element:?} is twice in the read by {}", cite(actor, call));
+            let message = format!("{element:?} appears twice in the read by {}", cite(actor, call));
             return Err(anomaly("duplicate", message));
         }
         let how = match added.get_mut(element) {

@@ -51,7 +51,7 @@ fn queues() {
         // F2: acknowledged before it is processed, then a crash. F6: skipped. F7: not published.
         (
             &[Sent(1), Sent(2), Acknowledged(1), Delivered(2)],
-            "VIOLATED   lost: 1 was acknowledged, and is not delivered",
+            "VIOLATED   lost: 1 was acknowledged, but never delivered",
         ),
         // F3: the mark that it was seen is lost. F9: it is forgotten too early.
         (
@@ -62,7 +62,7 @@ fn queues() {
             &[Sent(1), Sent(2), Delivered(2), Delivered(1)],
             "VIOLATED   reordered: 1 is delivered after 2, which was sent later in 0",
         ),
-        (&[Delivered(1)], "VIOLATED   phantom: 1 is delivered, and nobody sent it"),
+        (&[Delivered(1)], "VIOLATED   phantom: 1 is delivered, but was never sent"),
         (
             &[Sent(1), Failed(1), Delivered(1)],
             "VIOLATED   phantom: 1 is delivered, although its send failed",
@@ -78,7 +78,7 @@ fn queues() {
         ),
         (
             &[Sent(1), Replied(1, 1)],
-            "VIOLATED   phantom reply: 1 is replied to, and was not delivered",
+            "VIOLATED   phantom reply: 1 received a reply, but was never delivered",
         ),
     ];
     for (facts, expected) in cases {
@@ -185,7 +185,7 @@ fn sets() {
         ),
         (
             vec![add(0, 7), done(0), read(1), saw(1, &[7, 7])],
-            "VIOLATED   duplicate: 7 is twice in the read by client 1 (call 1)",
+            "VIOLATED   duplicate: 7 appears twice in the read by client 1 (call 1)",
         ),
         (
             vec![add(0, 7), done(0), read(1), saw(1, &[7, 8])],

@@ -24,7 +24,7 @@ use std::fmt::Debug;
 /// ] };
 /// assert_eq!(
 ///     TotalQueue::default().check(&history).anomaly().unwrap().message,
-///     "4 was enqueued by client 1 (call 0), and nobody dequeued it",
+///     "4 was enqueued by client 1 (call 0), but never dequeued",
 /// );
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -107,12 +107,12 @@ impl TotalQueue {
         match lost {
             Some((element, (actor, call))) if missing > unanswered => {
                 let by = cite(actor, call);
-                let message = format!("{element:?} was enqueued by {by}, and nobody dequeued it");
+                let message = format!("{element:?} was enqueued by {by}, but never dequeued");
                 Verdict::Violated(*anomaly("lost", message))
             }
             Some(_) => Verdict::Unknown(format!(
-                "delivery: missing in the end: {missing}; dequeues without an answer, which may \
-                 have taken them: {unanswered}"
+                "delivery: elements missing at the end: {missing}; dequeues with an unknown \
+                 outcome, which may have removed them: {unanswered}"
             )),
             None => Verdict::Holds,
         }

@@ -53,40 +53,42 @@ fn keys() {
         // I2: the key is recorded, then a crash.
         (
             &[Asked(1, 5), Asked(1, 5), Done(1, 5, 9)],
-            "VIOLATED   effect lost: 1 was answered 9, and has no effect",
+            "VIOLATED   effect lost: 1 returned 9, but never took effect",
         ),
         // I4: a time-out downstream is stored as final.
         (
             &[Asked(1, 5), Failed(1), Effect(1)],
-            "VIOLATED   failed and applied: 1 was answered that it failed, and has an effect",
+            "VIOLATED   failed and applied: 1 returned a failure, but took effect",
         ),
         (
             &[Asked(1, 5), Effect(1), Failed(1)],
-            "VIOLATED   failed and applied: 1 was answered that it failed, and has an effect",
+            "VIOLATED   failed and applied: 1 returned a failure, but took effect",
         ),
         (
             &[Asked(1, 5), Effect(1), Done(1, 5, 9), Failed(1)],
-            "VIOLATED   unequal replies: 1 was answered 9, and then that it failed",
+            "VIOLATED   unequal replies: 1 returned 9, but later returned a failure",
         ),
         (
             &[Asked(1, 5), Failed(1), Asked(1, 5), Done(1, 5, 9)],
-            "VIOLATED   unequal replies: 1 was answered that it failed, and then 9",
+            "VIOLATED   unequal replies: 1 returned a failure, but later returned 9",
         ),
         (
             &[Asked(1, 5), Effect(1), Done(1, 5, 9), Asked(1, 5), Done(1, 5, 8)],
-            "VIOLATED   unequal replies: 1 was answered 9, and then 8",
+            "VIOLATED   unequal replies: 1 returned 9, but later returned 8",
         ),
         // I5: no fingerprint in the key.
         (
             &[Asked(1, 5), Effect(1), Done(1, 5, 9), Asked(1, 6), Done(1, 6, 9)],
-            "VIOLATED   mismatch accepted: 1 belongs to 5, and 6 was answered 9",
+            "VIOLATED   mismatch accepted: 1 is bound to fingerprint 5, but a request with 6 \
+             returned 9",
         ),
         (
             &[Asked(1, 5), Asked(1, 5), Mismatch(1, 5)],
-            "VIOLATED   mismatch without cause: 1 was refused, and only ever came as 5",
+            "VIOLATED   mismatch without cause: 1 was rejected as a mismatch, but its only \
+             fingerprint is 5",
         ),
-        (&[Effect(1)], "VIOLATED   phantom effect: 1 has an effect, and no request"),
-        (&[Busy(1)], "VIOLATED   phantom reply: 1 was answered, and never asked"),
+        (&[Effect(1)], "VIOLATED   phantom effect: 1 took effect, but was never requested"),
+        (&[Busy(1)], "VIOLATED   phantom reply: 1 received a response, but was never requested"),
     ];
     for (facts, expected) in cases {
         let verdict = judge(facts);

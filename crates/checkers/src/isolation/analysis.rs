@@ -350,8 +350,8 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         }
         if constraining == 0 {
             return Some(format!(
-                "none of {reads} reads could have shown another transaction's write, so nothing \
-                 was put to the test"
+                "none of {reads} reads could have shown another transaction's write, so the check \
+                 is vacuous"
             ));
         }
         if ambiguous > 0 {
@@ -362,8 +362,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         }
         if misfits > 0 && level.isolation == Isolation::ReadUncommitted {
             return Some(format!(
-                "{misfits} reads of lists fit no order of versions, so that of the writes is not \
-                 known"
+                "{misfits} list reads fit no version order, so the order of the writes is unknown"
             ));
         }
         None

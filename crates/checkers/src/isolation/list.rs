@@ -143,8 +143,8 @@ fn arrange<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
             let [a, b] = [aborted, above].map(|write| table.writes[write as usize].txn);
             let [x, y] = [aborted, above].map(|write| table.value(write));
             let message = format!(
-                "T1 aborted, yet its append of {x:?} to {name:?} is below T2's committed one of \
-                 {y:?}"
+                "T1 aborted, yet its append of {x:?} to {name:?} precedes T2's committed append \
+                 of {y:?}"
             );
             (vec![a, b], message)
         });
@@ -168,7 +168,8 @@ fn out_of_order<K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
             let [a, b] = [earlier, write].map(|write| table.value(write));
             let name = &table.keys[key as usize];
             let message = format!(
-                "T1 read {b:?} in {name:?} and not {a:?} before it, and T2 appended {a:?} first"
+                "T1 read {b:?} in {name:?} without {a:?} before it, although T2 appended {a:?} \
+                 first"
             );
             (vec![reader, txn], message)
         });
@@ -328,7 +329,8 @@ fn misfit<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     facts.flaw(Phenomenon::IncompatibleOrder, || {
         let longest = versions.longest;
         let message = format!(
-            "T1 read {list:?} in {name:?} and T2 read {longest:?}: neither comes before the other"
+            "T1 read {list:?} in {name:?} and T2 read {longest:?}: neither is a prefix of the \
+             other"
         );
         (vec![txn, versions.reader], message)
     });

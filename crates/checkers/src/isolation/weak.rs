@@ -68,7 +68,7 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         let reads = facts.reads;
         return Verdict::Unknown(format!(
             "{guarantee}: none of {reads} reads could have shown another transaction's write, so \
-             nothing was put to the test"
+             the check is vacuous"
         ));
     }
     if facts.ambiguous > 0 {
@@ -128,7 +128,7 @@ fn told<K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
             Why::Version(key) => format!("as a read of {:?} shows", table.keys[key as usize]),
             Why::Beginning => "as everything is".to_owned(),
             Why::Seen { reader, key } => format!(
-                "for {} had to see the write of {:?} by the first, and read that of the second",
+                "because {} had to observe the former's write of {:?}, but read the latter's",
                 name(reader),
                 table.keys[key as usize]
             ),

@@ -84,7 +84,7 @@ impl fmt::Display for Explanation {
         if let Some(end) = &self.ended_by {
             writeln!(f, "  It was possible until this completed: {end}")?;
         } else if !self.states.is_empty() {
-            writeln!(f, "  There never was a state in which it is possible.")?;
+            writeln!(f, "  No reachable state allows this result.")?;
         }
         writeln!(f, "  Up to line {} the history is linearizable.", self.prefix)?;
         if self.core_from > 0 {

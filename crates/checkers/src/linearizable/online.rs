@@ -301,8 +301,8 @@ where
                         )
                     }
                     _ => format!(
-                        "{op:?} by {actor} (call {call}) failed, but what others saw has no order \
-                         without it"
+                        "{op:?} by {actor} (call {call}) failed, but the other results cannot be \
+                         linearized without it"
                     ),
                 };
                 return Verdict::Violated(Anomaly::new(

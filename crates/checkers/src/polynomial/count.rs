@@ -123,7 +123,7 @@ fn bounds(operations: &[(Span, Step)], initial: i64) -> Option<Decision> {
 }
 
 fn too_much(read: &Span, seen: i64, most: i64) -> Decision {
-    let reason = format!("{seen} was read, but all additions begun by then make at most {most}");
+    let reason = format!("{seen} was read, but the additions invoked by then allow at most {most}");
     conflict([read.place], reason)
 }
 
@@ -212,7 +212,7 @@ impl<'a> Count<'a> {
 
     /// Builds the conflict for a total that steps of this amount skip.
     fn between(&self, read: &Span, seen: i64) -> Option<Decision> {
-        let reason = format!("{seen} was read, and additions of {} pass over it", self.amount);
+        let reason = format!("{seen} was read, but increments of {} skip that value", self.amount);
         Some(conflict([read.place], reason))
     }
 }

@@ -52,7 +52,7 @@ pub(crate) fn decide(operations: &[(Span, Turn)]) -> Option<Decision> {
                 if fence == 0 || before.is_some() {
                     let before = before.map_or(NONE, |before| before.place);
                     let reason = match fence {
-                        0 => "fence 0 was granted, and the first is 1".to_owned(),
+                        0 => "fence 0 was granted, but fences start at 1".to_owned(),
                         _ => format!("fence {fence} was granted twice"),
                     };
                     return Some(conflict([before, span.place], reason));

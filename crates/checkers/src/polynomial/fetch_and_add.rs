@@ -36,9 +36,12 @@ pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> 
         if seen < total {
             let last = order.iter().rev().find(|last| last.amount > 0);
             let reason = match last {
-                None => format!("a total of {seen} was seen, and it began with {initial}"),
+                None => {
+                    format!("a total of {seen} was observed, but the initial value is {initial}")
+                }
                 Some(last) => format!(
-                    "a total of {seen} was seen, but an addition made it {total} from {}",
+                    "a total of {seen} was observed, but an addition raised the counter to \
+                     {total} from {}",
                     last.seen
                 ),
             };
@@ -54,7 +57,8 @@ pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> 
             total = total.checked_add(filler.amount)?;
         }
         if seen > total {
-            let reason = format!("a total of {seen} was seen, and nothing adds up to it");
+            let reason =
+                format!("a total of {seen} was observed, but no sequence of additions produces it");
             return unknown.is_empty().then(|| conflict([span.place], reason));
         }
         if seen < total {
@@ -73,6 +77,7 @@ pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> 
     let seen = |span: &Span| {
         order.iter().find(|addition| addition.span == *span).map_or(initial, |found| found.seen)
     };
-    let reason = format!("a total of {} was seen after one of {}", seen(first), seen(second));
+    let reason =
+        format!("a total of {} was observed after a total of {}", seen(first), seen(second));
     Some(conflict([first.place, second.place], reason))
 }

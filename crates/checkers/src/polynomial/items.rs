@@ -186,7 +186,8 @@ pub(crate) fn never_empty(
     let inside = cover(items.iter().copied(), empty.invoked, empty.completed);
     let places = inside.iter().flat_map(|item| [item.places.0, item.places.1]);
     let names = list(inside.iter().map(|item| name(item.value)));
-    let reason = format!("the {container} was found empty, and {names} in it all the time");
+    let reason =
+        format!("the {container} was observed empty, but {names} in it throughout the operation");
     conflict(places.chain([empty.place]), reason)
 }
 

@@ -232,13 +232,14 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
             let Cluster { next, writer: origin, .. } = *self.cluster(from);
             if from != INITIAL && origin == NONE {
                 let (old, new) = ((self.name)(from), (self.name)(value));
-                let reason = format!("{old} was replaced by {new}, and nobody wrote {old}");
+                let reason = format!("{old} was replaced by {new}, but {old} was never written");
                 return Err(self.conflict(&[writer], reason));
             }
             if next != NONE {
                 let (old, new, other) = ((self.name)(from), (self.name)(value), (self.name)(next));
-                let reason =
-                    format!("{old} was replaced by {other} and by {new}, and written only once");
+                let reason = format!(
+                    "{old} was replaced by both {other} and {new}, but was written only once"
+                );
                 let other = self.cluster(next).writer;
                 return Err(self.conflict(&[writer, other, origin], reason));
             }
@@ -316,7 +317,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
     fn turned(&self, value: u32, earlier: u32) -> Decision {
         let before = self.value_of(earlier);
         let (old, new) = ((self.name)(before), (self.name)(value));
-        let reason = format!("{new} took the place of {old}, but was there before {old} was");
+        let reason = format!("{new} replaced {old}, but was in the register before {old}");
         let mut operations = self.writers(before, value);
         operations.extend([earlier, self.cluster(value).block.end.1]);
         self.conflict(&operations, reason)
@@ -350,7 +351,8 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
             }
         }
         let name = (self.name)(value);
-        let reason = format!("{name} would have had to be there before it was written");
+        let reason =
+            format!("{name} depends on itself through a cycle of compare-and-set operations");
         self.conflict(&operations, reason)
     }
 
@@ -387,8 +389,8 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
             }
         }
         let reason = format!(
-            "what saw or wrote {} and what saw or wrote {} come before each other by turns, and \
-             each was written only once",
+            "the operations on value {} and those on value {} must each precede the other, but \
+             each value was written only once",
             value(a.begin.1),
             value(b.begin.1)
         );
@@ -453,7 +455,8 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
             let Cluster { block: Block { end, begin }, writer, .. } = *self.cluster(expected);
             if end.0 < invoked && completed < begin.0 {
                 let reason = format!(
-                    "a compare-and-set was refused that expected {}, which was there all the time",
+                    "a compare-and-set that expected {} failed, although the register held that \
+                     value throughout",
                     (self.name)(expected)
                 );
                 return Fit::Conflict(self.conflict(&[nth, end.1, begin.1, writer], reason));

@@ -262,7 +262,8 @@ fn no_bottom(run: &[Item], name: impl Fn(u32) -> String) -> Decision {
             format!("{one} was pushed before {other}, which was still there when {one} was popped")
         }
         _ => format!(
-            "with {} the stack was never empty, and none of them can have been below the others",
+            "the stack always held at least one of {}, but none of them can have been at the \
+             bottom",
             names.join(", ")
         ),
     };

@@ -447,9 +447,10 @@ fn golden() -> Vec<(&'static str, Vec<Step>, &'static str)> {
         (
             "cache",
             vec![Cached { version: 0 }],
-            "stale at rest: at rest the cache has version 0 of \"value\", and the store 1",
+            "stale at rest: at quiescence, the cache has version 0 of \"value\", but the store \
+             has version 1",
         ),
-        ("convergence", behind, "diverged: 1 has 2 for \"value\", and 2 1"),
+        ("convergence", behind, "diverged: 1 has 2 for \"value\", but 2 has 1"),
         ("progress", vec![Wait(2)], "lock never free: 2 was due by 1s, but is pending at 9s"),
     ]
 }

@@ -52,8 +52,8 @@ fn a_cycle_is_told() {
     let expected = "\
 not causal.
 No order satisfies all of these:
-  client 0 (call 0) is before the beginning, for client 1 (call 3) had to see the write of 'x' by \
-                    the first, and read that of the second
+  client 0 (call 0) is before the beginning, because client 1 (call 3) had to observe the \
+                    former's write of 'x', but read the latter's
   the beginning is before client 0 (call 0), as everything is";
     assert_eq!(anomaly.message, expected);
 }

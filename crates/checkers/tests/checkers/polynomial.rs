@@ -137,12 +137,13 @@ fn conflicts_say_what_is_wrong() {
         (
             vec![swap(0, 1, 0, 1), swap(2, 3, 0, 2)],
             vec![0, 1],
-            "0 was replaced by 1 and by 2, and written only once",
+            "0 was replaced by both 1 and 2, but was written only once",
         ),
         (
             vec![write(0, 1, 1), (2, 3, CompareAndSet(1, 2), Some(Refused)), read(4, 5, 1)],
             vec![0, 1, 2],
-            "a compare-and-set was refused that expected 1, which was there all the time",
+            "a compare-and-set that expected 1 failed, although the register held that value \
+             throughout",
         ),
     ] {
         let conflict = Conflict { operations, reason: reason.to_owned() };

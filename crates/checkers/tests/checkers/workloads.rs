@@ -42,15 +42,15 @@ fn total_queues() {
         ),
         (
             vec![put(1), put(2), got(2), empty.clone()],
-            "VIOLATED   lost: 1 was enqueued by client 0 (call 0), and nobody dequeued it",
-            "VIOLATED   lost: 1 was enqueued by client 0 (call 0), and nobody dequeued it",
+            "VIOLATED   lost: 1 was enqueued by client 0 (call 0), but never dequeued",
+            "VIOLATED   lost: 1 was enqueued by client 0 (call 0), but never dequeued",
         ),
         (
             vec![put(1), lost(Dequeue), empty.clone()],
-            "UNKNOWN   delivery: missing in the end: 1; dequeues without an answer, which may have \
-             taken them: 1",
-            "UNKNOWN   delivery: missing in the end: 1; dequeues without an answer, which may have \
-             taken them: 1",
+            "UNKNOWN   delivery: elements missing at the end: 1; dequeues with an unknown \
+             outcome, which may have removed them: 1",
+            "UNKNOWN   delivery: elements missing at the end: 1; dequeues with an unknown \
+             outcome, which may have removed them: 1",
         ),
         (
             vec![failed, got(1)],

@@ -311,7 +311,8 @@ fn ac4_what_nobody_stands_against_must_commit() {
     let wanted = calm(2, vec![votes(&[Action::Add(1), Action::Add(1)])]);
     assert_eq!(
         judge(&timid, &wanted).verdict.to_string(),
-        "VIOLATED   AC4 trivial abort: call 0 meets no obstacle, and is not committed"
+        "VIOLATED   AC4 trivial abort: call 0 did not commit, although there was no fault, \
+         conflict, timeout or reason to vote No"
     );
     for obstacle in [Action::Veto, Action::Add(-11)] {
         let unwanted = calm(2, vec![votes(&[Action::Add(1), obstacle])]);

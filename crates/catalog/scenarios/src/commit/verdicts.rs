@@ -33,7 +33,11 @@ pub fn settled<N: Commit>(run: &Run<N>) -> Verdict {
     });
     let Some((class, node, tx)) = found else { return Verdict::Holds };
     let who = Roles::of(&run.case.nodes).role(node);
-    Verdict::violated("progress", class, format!("{tx:?} is left at {who} after heal"))
+    Verdict::violated(
+        "progress",
+        class,
+        format!("{tx:?} is still unresolved at {who} after the faults healed"),
+    )
 }
 
 /// Checks AC1 on the final volatile state. Call it first, since a split outcome cannot settle.

@@ -26,7 +26,8 @@ impl Line {
             for (waiter, passed) in self.passed.iter_mut().filter(|(w, _)| w.object == *object) {
                 if passed.contains(owner) {
                     let waiting = waiter.owner;
-                    let message = format!("{waiting} waits for {object:?}; {owner} had it twice");
+                    let message =
+                        format!("{owner} was granted {object:?} twice while {waiting} was waiting");
                     return Verdict::violated("lock", "passed by", message);
                 }
                 passed.push(*owner);

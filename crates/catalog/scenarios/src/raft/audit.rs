@@ -148,13 +148,13 @@ impl<C: Clone + Eq> Audit<C> {
         if before.0 > term {
             return broken(
                 "term goes back",
-                format!("{id} was in term {} and now in {term}", before.0),
+                format!("the term of {id} regressed from {} to {term}", before.0),
             );
         }
         match before.1 {
             Some(other) if before.0 == term && vote != Some(other) => broken(
                 "election safety",
-                format!("{id} had voted for {other} in term {term}, and now for {vote:?}"),
+                format!("{id} changed its vote in term {term} from {other} to {vote:?}"),
             ),
             _ => Verdict::Holds,
         }
@@ -173,9 +173,12 @@ impl<C: Clone + Eq> Audit<C> {
                 Verdict::Holds
             }
             Some((_, known, same)) if (*known, same) == (before, &payload) => Verdict::Holds,
-            Some(_) => {
-                broken("log matching", format!("{id} has another entry {at:?} than somebody else"))
-            }
+            Some(_) => broken(
+                "log matching",
+                format!(
+                    "the entry of {id} at {at:?} conflicts with one seen earlier at that position"
+                ),
+            ),
         }
     }
 
@@ -242,7 +245,10 @@ impl<C: Clone + Eq> Audit<C> {
                     at = Position { index: at.index - 1, term };
                     continue;
                 }
-                return broken("committed on no disk", format!("{id} takes {at:?} for committed"));
+                return broken(
+                    "committed on no disk",
+                    format!("{id} considers {at:?} committed, but no disk has that entry"),
+                );
             };
             if let Payload::Configuration { members: these, .. } = payload {
                 members = members.or(Some(*these));
@@ -252,7 +258,10 @@ impl<C: Clone + Eq> Audit<C> {
         }
         if at.index > 0 && self.committed[at.index as usize - 1].0 != at.term {
             let other = self.committed[at.index as usize - 1].0;
-            let message = format!("{id} takes {at:?} for committed, where others have {other}");
+            let message = format!(
+                "{id} considers {at:?} committed, but the entry committed at that index has term \
+                 {other}"
+            );
             return broken("state machine safety", message);
         }
         self.committed.extend(new.into_iter().rev());
@@ -276,8 +285,9 @@ impl<C: Clone + Eq> Audit<C> {
             return Verdict::Holds;
         }
         let (at, members) = (view.commit, view.members);
-        let message =
-            format!("{id} takes {at:?} for committed, and {holders:?} of {members:?} hold it");
+        let message = format!(
+            "{id} considers {at:?} committed, but only {holders:?} of {members:?} store it"
+        );
         broken("committed without a majority", message)
     }
 
@@ -314,7 +324,7 @@ impl<C: Clone + Eq> Audit<C> {
         let same = |index: &Index| server.term_at(*index) == committed(*index);
         let held = (index + 1..=reach).rev().find(same).unwrap_or(index);
         if held < server.held {
-            let message = format!("{id} had the committed entry {}, and has it no more", held + 1);
+            let message = format!("{id} lost the committed entry {}", held + 1);
             return broken("committed entry lost", message);
         }
         server.held = held;

@@ -241,7 +241,7 @@ where
     let views = || run.ids().filter_map(|id| Some((id, run.state(id)?.view())));
     let leader = views().filter(|(_, view)| view.leads).max_by_key(|(_, view)| view.term);
     let Some((leader, view)) = leader else {
-        return stuck("no leader", "nobody leads at the end".to_owned());
+        return stuck("no leader", "there is no leader at the end".to_owned());
     };
     for (id, member) in views().filter(|(id, _)| view.members.contains(*id)) {
         if (member.commit, member.last) != (view.commit, view.commit.index) {
@@ -250,7 +250,9 @@ where
         }
     }
     match views().find(|(_, view)| view.open > 0) {
-        Some((id, view)) => stuck("request never ends", format!("{} wait at {id}", view.open)),
+        Some((id, view)) => {
+            stuck("request never ends", format!("{} requests are still pending at {id}", view.open))
+        }
         None => Verdict::Holds,
     }
 }

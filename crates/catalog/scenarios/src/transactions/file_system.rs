@@ -90,11 +90,11 @@ impl Rules for FileSystem {
         match (1..i64::from(INODES)).find(|inode| always(*inode) && !seen.contains(inode)) {
             Some(inode) => {
                 let message =
-                    format!("call {call} does not see i{inode}, which is there all along");
+                    format!("call {call} missed i{inode}, which existed throughout the call");
                 Self::broken("missed", message)
             }
             None => {
-                let message = format!("call {call} sees what was never there at once");
+                let message = format!("call {call} returned a result that matches no snapshot");
                 Self::broken("no such moment", message)
             }
         }
@@ -112,7 +112,8 @@ fn is_tree(rows: &Rows, call: u32) -> Judged {
         }
         names[inode as usize] += 1;
         if at(rows, attributes(parent)) == GONE {
-            let message = format!("after call {call} i{inode} is in i{parent}, which is gone");
+            let message =
+                format!("after call {call}, i{inode} is in the deleted directory i{parent}");
             return FileSystem::broken("orphan", message);
         }
     }
@@ -131,7 +132,7 @@ fn is_tree(rows: &Rows, call: u32) -> Judged {
         if is_directory(inode) && says != GONE && !is_below_root(rows, inode) {
             return FileSystem::broken(
                 "cycle",
-                format!("after call {call} i{inode} is below itself"),
+                format!("after call {call}, i{inode} is not reachable from the root"),
             );
         }
     }

@@ -31,7 +31,7 @@ pub(super) trait Rules {
         if asked.op.written().is_empty() {
             return Ok(());
         }
-        Self::broken("lost", format!("call {} is ok, and has left nothing", asked.call))
+        Self::broken("lost", format!("call {} was acknowledged, but had no effect", asked.call))
     }
 
     /// Reports a read whose result matches none of the states it may have seen.

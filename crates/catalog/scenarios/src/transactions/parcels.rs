@@ -65,7 +65,7 @@ impl Rules for Parcels {
         for key in (0..PARCELS).map(Key) {
             let (was, is) = (parcel(before, key), parcel(after, key));
             if is.stage < was.stage {
-                let message = format!("call {call} takes {key:?} from {was:?} to {is:?}");
+                let message = format!("call {call} moved {key:?} back from {was:?} to {is:?}");
                 return Self::broken("went back", message);
             }
             let is_there =
@@ -73,7 +73,9 @@ impl Rules for Parcels {
             let places: Vec<Key> = (PARCELS..ROWS).map(Key).filter(is_there).collect();
             let expected = if is.has_left() { vec![] } else { vec![is.warehouse] };
             if places != expected {
-                let message = format!("after call {call} {key:?} is in {places:?}: {is:?}");
+                let message = format!(
+                    "after call {call}, {key:?} is stocked in {places:?}, but its record is {is:?}"
+                );
                 return Self::broken("stock", message);
             }
             let expected = match action {
@@ -83,11 +85,13 @@ impl Rules for Parcels {
                 _ => was,
             };
             if is != expected {
-                let message = format!("call {call} makes {is:?} of {key:?}, not {expected:?}");
+                let message = format!("call {call} set {key:?} to {is:?}, expected {expected:?}");
                 return Self::broken("another change", message);
             }
             if key == subject && is.stage == was.stage && is_news(asked) {
-                let message = format!("call {call} is told that {key:?} has come to {is:?} now");
+                let message = format!(
+                    "call {call} reported {is:?} as new, but {key:?} was already at that stage"
+                );
                 return Self::broken("handled twice", message);
             }
         }
@@ -105,11 +109,11 @@ impl Rules for Parcels {
         if possible.iter().any(is_done) && !is_news(asked) {
             return Ok(());
         }
-        Self::broken("lost", format!("call {} is ok, and has left nothing", asked.call))
+        Self::broken("lost", format!("call {} was acknowledged, but had no effect", asked.call))
     }
 
     fn unseen(read: &Asked<'_>, _: &[Moment<'_>]) -> Judged {
-        let message = format!("call {} sees what was never there at once", read.call);
+        let message = format!("call {} returned a result that matches no snapshot", read.call);
         Self::broken("no such moment", message)
     }
 }

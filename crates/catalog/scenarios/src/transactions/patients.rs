@@ -46,7 +46,10 @@ impl Rules for Patients {
     fn change(before: &Lists, after: &Lists, asked: &Asked<'_>) -> Judged {
         let call = asked.call;
         if !doctors().any(|doctor| is_on_call(row(after, doctor))) {
-            return Self::broken("nobody on call", format!("since call {call} no doctor is"));
+            return Self::broken(
+                "nobody on call",
+                format!("no doctor is on call after call {call}"),
+            );
         }
         let mut expected = before.clone();
         for (nth, Step { key, action }) in asked.op.steps.iter().enumerate() {
@@ -61,7 +64,7 @@ impl Rules for Patients {
         for key in (0..ROWS).map(Key) {
             let (was, is, expected) = (row(before, key), row(after, key), row(&expected, key));
             if key.0 < RECORDS && !is.starts_with(was) {
-                let message = format!("call {call} makes {is:?} of {key:?}, which was {was:?}");
+                let message = format!("call {call} overwrote {was:?} in {key:?} with {is:?}");
                 return Self::broken("lost version", message);
             }
             if is != expected {
@@ -78,10 +81,14 @@ impl Rules for Patients {
         for (Step { key, .. }, seen) in read.op.steps.iter().zip(&ret.reads) {
             let is_version = |moment: &Moment<'_>| row(&moment.rows, *key).starts_with(seen);
             if key.0 < RECORDS && !possible.iter().any(is_version) {
-                let message = format!("call {call} sees {seen:?} in {key:?}, which it never was");
+                let message =
+                    format!("call {call} read {seen:?} from {key:?}, which never had that version");
                 return Self::broken("no such version", message);
             }
         }
-        Self::broken("no such moment", format!("call {call} sees what was never there at once"))
+        Self::broken(
+            "no such moment",
+            format!("call {call} returned a result that matches no snapshot"),
+        )
     }
 }

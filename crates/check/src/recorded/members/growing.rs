@@ -66,7 +66,7 @@ pub(super) fn decide(operations: &[Call<'_>]) -> Option<Decision> {
                     format!("{early} was added before {late}, but a read has only {late}")
                 }
                 (None, Some(late)) => {
-                    format!("a read ended before {late}, which it has, was added")
+                    format!("a read returned {late}, but completed before that element was added")
                 }
                 (None, None) => "a read lacks an element that an earlier read had".to_owned(),
             };

@@ -69,39 +69,48 @@ fn replicas() {
         ),
         (
             &[Written('a', ""), Written('a', "")],
-            "VIOLATED   version twice: 'a' of \"k\" was written before",
+            "VIOLATED   version twice: 'a' of \"k\" was written twice",
         ),
         (
             &[Written('b', "a")],
-            "VIOLATED   phantom version: who wrote 'b' of \"k\" had read 'a' there",
+            "VIOLATED   phantom version: the writer of 'b' of \"k\" had read 'a', which was never \
+             written",
         ),
         (
             &[Stored(1, "a")],
             "VIOLATED   phantom version: 1 stores 'a' for \"k\", which nobody wrote",
         ),
-        (&[Acknowledged('a')], "VIOLATED   acknowledged, not written: 'a' of \"k\" is on no disk"),
+        (
+            &[Acknowledged('a')],
+            "VIOLATED   acknowledged, not written: 'a' of \"k\" was acknowledged, but is not \
+             durable on any replica",
+        ),
         // Last writer wins.
         (
             &[two[0].clone(), two[1].clone(), Stored(1, "a"), Stored(1, "b")],
-            "VIOLATED   version lost: 1 had 'a' for \"k\", and has {'b'}, which had not read it",
+            "VIOLATED   version lost: 1 dropped 'a' of \"k\", but none of its versions {'b'} \
+             supersedes it",
         ),
         // It has read one of them, and takes the place of both.
         (
             &[two[0].clone(), two[1].clone(), Stored(1, "ab"), Written('c', "a"), Stored(1, "c")],
-            "VIOLATED   version lost: 1 had 'b' for \"k\", and has {'c'}, which had not read it",
+            "VIOLATED   version lost: 1 dropped 'b' of \"k\", but none of its versions {'c'} \
+             supersedes it",
         ),
         (
             &[Written('a', ""), Stored(1, "a"), Written('b', "a"), Stored(1, "ab")],
-            "VIOLATED   replaced version kept: 1 has {'a', 'b'} for \"k\", where 'a' is replaced",
+            "VIOLATED   replaced version kept: 1 has {'a', 'b'} for \"k\", although 'a' is \
+             superseded",
         ),
         // An older state that comes back.
         (
             &[Written('a', ""), Written('b', "a"), Stored(1, "b"), Stored(1, "a")],
-            "VIOLATED   version lost: 1 had 'b' for \"k\", and has {'a'}, which had not read it",
+            "VIOLATED   version lost: 1 dropped 'b' of \"k\", but none of its versions {'a'} \
+             supersedes it",
         ),
         (
             &[Written('a', ""), Stored(1, "a"), Acknowledged('a')],
-            "VIOLATED   diverged: 1 has {'a'} for \"k\", and 2 {}",
+            "VIOLATED   diverged: 1 has {'a'} for \"k\", but 2 has {}",
         ),
         // The writer's clock was behind: its write was acknowledged, and what it replaces stands.
         (
@@ -112,18 +121,18 @@ fn replicas() {
                 Acknowledged('b'),
                 Stored(2, "a"),
             ],
-            "VIOLATED   older version wins: 'b' of \"k\" was acknowledged, and the replicas agree \
-             on {'a'}",
+            "VIOLATED   older version wins: 'b' of \"k\" was acknowledged, but the replicas \
+             converged on {'a'}",
         ),
         (
             &[two[0].clone(), two[1].clone(), Acknowledged('b'), Stored(1, "a"), Stored(2, "a")],
-            "VIOLATED   acknowledged write lost: 'b' of \"k\" was acknowledged, and the replicas \
-             agree on {'a'}",
+            "VIOLATED   acknowledged write lost: 'b' of \"k\" was acknowledged, but the replicas \
+             converged on {'a'}",
         ),
         (
             &[Written('a', ""), Acknowledged('a')],
-            "VIOLATED   acknowledged write lost: 'a' of \"k\" was acknowledged, and the replicas \
-             agree on {}",
+            "VIOLATED   acknowledged write lost: 'a' of \"k\" was acknowledged, but the replicas \
+             converged on {}",
         ),
     ];
     for (facts, expected) in cases {

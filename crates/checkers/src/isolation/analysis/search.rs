@@ -75,8 +75,8 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
                     let mut witness = self.witness(other, derived);
                     witness.phenomenon = Phenomenon::NoVersionOrder(other.order);
                     witness.message = format!(
-                        "This is the last of the orders of the writes that were tried; after \
-                         {tried} choices, a cycle follows with each of them"
+                        "Every write order that was tried leads to a cycle; this is the last one, \
+                         after {tried} choices"
                     );
                     return Judgement::Violated(vec![witness]);
                 }
