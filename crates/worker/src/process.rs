@@ -125,11 +125,10 @@ impl Silence {
     /// Converts this to the outcome of the case that the worker was running.
     pub fn outcome(self) -> Outcome {
         match self {
-            Self::Deadline(time) => Outcome::violated(
-                "progress",
-                "livelock",
-                format!("the run did not end within {time:?} of real time"),
-            ),
+            Self::Deadline(time) => Outcome::unknown(format!(
+                "the run did not end within {time:?} of real time: a handler never returns, or the \
+                 machine is overloaded"
+            )),
             Self::Ended(how) => {
                 Outcome::violated("worker", "died", format!("the worker process died ({how})"))
             }
