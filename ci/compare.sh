@@ -39,6 +39,9 @@ first_test() {
 printf '%-28s %8s %8s %7s\n' 'CPU seconds' "$1" HEAD ratio
 pair 'cargo build --release' cargo build --release
 pair 'first test' first_test
-for scenario in two_phase_commit bank lease_lock register raft_register queue percolator; do
-  pair "$scenario" target/release/tribunal explore "$scenario" --strategy random --seeds 10000 --jobs 1
-done
+# The correct scenarios of the earlier commit. One case each is too few for a verdict.
+scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json || true; } |
+  jq -r 'select(.kind == "report" and (.scenario | startswith("naive::") | not)).scenario')
+for scenario in $scenarios; do
+  pair "$scenario" target/release/tribunal explore "$scenario" --strategy random --seeds 3000 --jobs 1
+done | awk '{ print; sum += log($4) } END { printf "%-46s %7.2f\n", "geometric mean", exp(sum / NR) }'

@@ -5,6 +5,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 cargo fmt --all --check
 cargo fmt --manifest-path fuzz/Cargo.toml --check
+rustfmt --edition 2024 --check tests/search/{src/main,{tuning,unseen}/src/lib}.rs tests/stateright/src/main.rs
 shellcheck .ci/run ci/*.sh examples/workflows/*.sh
 
 # The page's TypeScript: types, lints, and whether the committed bundle matches its source.

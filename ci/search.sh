@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Measures the default search against random cases, in CPU time to the first failure. A campaign
 # gets 20 CPU seconds, and a miss counts as that. A half takes up to half an hour on two cores.
-# Usage: ci/search.sh [tuning | unseen | caspaxos] [CAMPAIGNS]
+# Usage: ci/search.sh [tuning | unseen | caspaxos | gallery] [CAMPAIGNS]
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$PWD/target}/packages CARGO_PROFILE_DEV_DEBUG=false
+target=${CARGO_TARGET_DIR:-$PWD/target}/packages
+unset CARGO_TARGET_DIR
 subjects=${1:-tuning} campaigns=${2:-10} limit=20
 
 work=$(mktemp -d)
@@ -16,14 +17,19 @@ build() {
   cp -r --no-preserve=mode "$1/." Cargo.lock "$work/package"
   find "$work/package" -name Cargo.toml -exec \
     sed -i -E "s|\"[./a-z]*/crates/tribunal\"|\"$PWD/crates/tribunal\"|" {} +
-  cargo build --quiet --manifest-path "$work/package/Cargo.toml" "${@:4}"
-  cp "$CARGO_TARGET_DIR/debug/$2" "$work/$3"
+  CARGO_PROFILE_DEV_DEBUG=false cargo build --quiet --target-dir "$target" \
+    --manifest-path "$work/package/Cargo.toml" "${@:4}"
+  cp "$target/debug/$2" "$work/$3"
 }
 
 # Lists the bugs as lines of a label, a program and a scenario.
 case $subjects in
   tuning | unseen)
     build tests/search subjects subjects
+    for protocol in tests/search/"$subjects"/repros/*; do
+      (cd "$work" && ./subjects explore "${protocol##*/}" --seeds 20000 >holds) ||
+        { cat "$work/holds" >&2 && exit 1; }
+    done
     for folder in tests/search/"$subjects"/repros/*/*; do
       scenario=$(sed -n 's/^scenario = "\(.*\)"$/\1/p' "$(find "$folder" -name '*.toml' | head -1)")
       echo "$scenario subjects $scenario"
@@ -35,19 +41,31 @@ case $subjects in
       echo "$bug $bug caspaxos" >>"$work/bugs"
     done
     ;;
-  *) echo "no subjects \"$subjects\": expected tuning, unseen or caspaxos" >&2 && exit 64 ;;
+  gallery)
+    # The bugs whose campaigns need at least 8,000 cases. `ci/crates.sh` builds their packages.
+    while read -r package scenario; do
+      ci/crates.sh --replay "$package" >&2 </dev/null
+      program=$(cd "examples/crates/$package" &&
+        cargo build --quiet --message-format json | jq -r '.executable // empty')
+      cp "$program" "$work/$package"
+      echo "$package $package $scenario"
+    done < <(awk -F '\t' '/^[^#]/ && $3 >= 8000 && $4 !~ /^holds/ { print $1, $2 }' \
+      examples/crates/gallery.tsv) >"$work/bugs"
+    ;;
+  *) echo "no subjects \"$subjects\": expected tuning, unseen, caspaxos or gallery" >&2 && exit 64 ;;
 esac
 
 # Runs one campaign, and prints its label, its strategy, whether it failed, and its CPU time.
 campaign() {
-  local label=$1 program=$2 scenario=$3 strategy=$4 number=$5 TIMEFORMAT='%U %S' times
+  local label=$1 program=$2 scenario=$3 strategy=$4 number=$5 TIMEFORMAT='%U %S' times status
   local log=$label.$strategy.$number
   local command=("./$program" explore "$scenario" --strategy "$strategy" --campaign "$number"
     --seeds 100000000 --first --no-shrink --jobs 1 --json)
-  times=$({ time prlimit --cpu="$limit" "${command[@]}" >"$log" 2>&1; } 2>&1 | grep -E '^[0-9.]+ ')
+  { time prlimit --cpu="$limit" "${command[@]}" >"$log" 2>&1; } 2>"$log.time"
+  status=$? times=$(grep -E '^[0-9.]+ ' "$log.time")
   if grep -q '"kind":"repro"' "$log"; then
     echo "$label $strategy 1 $times"
-  elif awk -v limit="$limit" '{ exit $1 + $2 < limit - 1 }' <<<"$times"; then
+  elif [ "$status" = 137 ]; then # killed at the limit
     echo "$label $strategy 0 $limit 0"
   else
     cat "$log" >&2
@@ -63,7 +81,7 @@ while read -r bug; do
   for number in $(seq "$campaigns"); do
     printf '%s %s %s\n' "$bug" random "$number" "$bug" portfolio "$number"
   done
-done <bugs | xargs -L1 -P "$(nproc)" bash -c 'campaign "$@"' campaign >results
+done <bugs | xargs -L1 -P "$(nproc)" bash -c 'campaign "$@"' campaign | tee results >&2
 
 awk -v n="$campaigns" '
   !($1 in seen) { seen[$1]; bugs[++count] = $1 }
