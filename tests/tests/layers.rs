@@ -60,6 +60,7 @@ fn explorer_is_layered() {
         ("campaign/shard.rs", "any"),
         ("case/erased.rs", "real"),
         ("case/erased.rs", "simulated"),
+        ("generate/mod.rs", "search"),
         ("run/engine.rs", "any"),
     ];
     assert_layered("explorer", &layers, &forced);

@@ -77,7 +77,12 @@ fn explore(
 ) -> Result<Report, Failed> {
     let engine = profile.map(tests::madsim).transpose()?;
     let narrow = Narrow { mutant: mutant.map(Into::into), engine, ..Narrow::default() };
-    let budget = Budget { narrow, first: true, ..Budget::seeds(seeds) };
+    let budget = Budget {
+        narrow,
+        first: true,
+        strategy: explorer::Strategy::Random,
+        ..Budget::seeds(seeds)
+    };
     let report = scenario.explore(&budget, &Progress::default());
     match &report.broken {
         None => Ok(report),
@@ -262,13 +267,15 @@ fn a_worker_that_dies() -> Result<(), Failed> {
     expect(&verdict_of(mumbles)?, "worker / no answer")
 }
 
-/// A worker that hangs is killed, and the next case gets a new one.
+/// A worker that hangs is killed, and the next case gets a new one. It may only have been slow.
 fn a_case_without_an_end() -> Result<(), Failed> {
     let hangs = impostor("hangs", &hello(), "read line; exec sleep 60")?;
     let engine: Arc<dyn Engine> = Arc::new(impatient(hangs)?);
     for _ in 0..2 {
         let verdict = engine.judge("two_phase_commit", &case(1), false).0.verdict;
-        expect(&verdict, "progress / livelock")?;
+        if !matches!(&verdict, Verdict::Unknown(why) if why.contains("of real time")) {
+            return Err(format!("expected an unknown verdict, got {verdict}").into());
+        }
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use crate::case::erased::{Erased, erase};
 use crate::case::repro::{self, ReproError};
 use crate::case::runner::Runner;
 use crate::case::text;
-use crate::generate::{Narrow, from_bytes, from_seed};
+use crate::generate::{Narrow, from_bytes};
 use crate::report::exhibit::{self, exhibit_case};
 use crate::report::refit::refit;
 use crate::report::replay::replay;
@@ -18,6 +18,7 @@ use crate::run::engine::Engine;
 use crate::run::look::Seen;
 use crate::run::outcome::Outcome;
 use crate::run::scenario::{CaseFor, Expected, Scenario, Shape};
+use crate::search::case_of;
 use crate::shrink::Effort;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -64,8 +65,8 @@ pub trait AnyScenario: Send + Sync {
         campaign::run(self.erased(), budget, progress)
     }
 
-    /// Runs one case exactly once, and neither shrinks nor saves it. Of `budget`, only `narrow` and
-    /// `except` matter. To reach a strategy's case, up to 2,048 earlier ones run first.
+    /// Runs one case, and neither shrinks nor saves it. Of `budget`, only `narrow` and `except`
+    /// matter. A random case runs exactly once; generating any other also runs the protocol.
     ///
     /// # Errors
     /// If no campaign with this `narrow` has such a case.
@@ -76,7 +77,7 @@ pub trait AnyScenario: Send + Sync {
     /// Runs one seed, and shrinks and describes its failure. `None` if it does not fail.
     fn exhibit(&self, seed: Seed, narrow: &Narrow, shrinking: bool) -> Option<Exhibit> {
         let runner = Runner::new(self.erased(), narrow.engine.as_ref());
-        let case = from_seed(self.erased(), seed, narrow);
+        let case = case_of(self.erased(), seed, narrow);
         let exhibit =
             exhibit_case(runner, case, shrinking.then(Effort::default).as_ref()).ok()??;
         Some(exhibit.with_origin(&SeedToken::from(seed).flags(narrow)))
@@ -241,7 +242,7 @@ pub trait AnyScenario: Send + Sync {
 
     /// Returns the case that a seed generates, as TOML.
     fn case_text(&self, seed: Seed, narrow: &Narrow) -> String {
-        text::to_toml(&from_seed(self.erased(), seed, narrow))
+        text::to_toml(&case_of(self.erased(), seed, narrow))
             .unwrap_or_else(|error| format!("# {error}"))
     }
 

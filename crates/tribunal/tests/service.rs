@@ -14,6 +14,8 @@ pub use server::*;
 #[path = "../../../examples/own-service/tests/trial.rs"]
 mod trial;
 
+#[path = "service/contention.rs"]
+mod contention;
 #[path = "service/drift.rs"]
 mod drift;
 #[path = "service/duplicates.rs"]

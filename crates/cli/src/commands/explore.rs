@@ -61,15 +61,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         chosen.sort_by_key(|scenario| scenario.shape().expected == Expected::Violated);
     }
     let engine = arguments.engine.as_deref();
-    let narrowed = arguments.max_faults.is_some()
-        || arguments.max_calls.is_some()
-        || matches!(arguments.seed, Some(SeedToken::Random(_)))
-        || engine.is_some_and(engines::is_non_heap);
-    if narrowed && arguments.strategy.is_some_and(|strategy| strategy != Strategy::Random) {
-        let message = "--engine, --max-faults, --max-calls and --seed run only random cases: \
-            omit --strategy";
-        return Err(Failure::usage(message));
-    }
+    check_strategy(arguments)?;
     if let Some(other) = engine.filter(|engine| engines::is_non_heap(engine)) {
         drop_synchronous(&mut chosen, other, !arguments.scenarios.is_empty())?;
     }
@@ -293,6 +285,21 @@ fn campaign_error(report: &Report, broken: &Broken) -> Failure {
     Failure { code, message: format!("{}: {}", report.scenario, broken) }
 }
 
+/// Refuses a strategy that other flags would override.
+fn check_strategy(arguments: &Arguments) -> Result<(), Failure> {
+    let is_limited = arguments.max_faults.is_some() || arguments.max_calls.is_some();
+    let message = match arguments.strategy {
+        None | Some(Strategy::Random) => return Ok(()),
+        _ if is_limited => "--max-faults and --max-calls run only random cases",
+        _ if matches!(arguments.seed, Some(SeedToken::Seed(_))) => "--seed selects its own case",
+        Some(Strategy::Sweep) if arguments.engine.as_deref().is_some_and(engines::is_non_heap) => {
+            "a sweep needs the heap engine"
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::usage(format!("{message}: omit --strategy")))
+}
+
 fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> Budget {
     let expects_failure =
         arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
@@ -311,7 +318,7 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
         },
         jobs: arguments.jobs,
         first: arguments.first || expects_failure,
-        strategy: arguments.strategy.unwrap_or(Strategy::Portfolio),
+        strategy: arguments.strategy.unwrap_or_default(),
         except: arguments.except.clone(),
     }
 }

@@ -41,9 +41,9 @@ fn the_printed_command_reproduces_the_failure() {
             assert_eq!(found[key], again[key], "{command}");
         }
     }
-    explore(&dir, "--seed guided-129").exits(0);
-    let narrowed = explore(&dir, "--seed guided-129 --max-faults 1");
-    narrowed.exits(64).complains(&["guided-129", "random"]);
+    explore(&dir, "--seed sweep-129").exits(0);
+    let narrowed = explore(&dir, "--seed sweep-129 --max-faults 1");
+    narrowed.exits(64).complains(&["sweep-129", "no limit"]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::report::Finding;
 use crate::case::erased::Erased;
 use crate::generate::Narrow;
-use crate::generate::choices::campaign_of;
+use crate::generate::seeds::campaign_of;
 use crate::run::signature;
 use crate::search::Strategy;
 use checkers::{Anomaly, Verdict};
@@ -41,7 +41,8 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Creates a budget of `seeds` random cases, the same ones each time, run on all cores.
+    /// Creates a budget of `seeds` cases of the default [`Strategy`], the same ones each time,
+    /// run on all cores.
     pub fn seeds(seeds: u64) -> Self {
         Self {
             seeds,
@@ -63,8 +64,8 @@ impl Budget {
 
     /// Returns the strategy to use: random if the cases are too restricted for any other.
     pub(crate) fn effective_strategy(&self) -> Strategy {
-        let Narrow { engine, max_faults, max_calls, .. } = &self.narrow;
-        let narrowed = engine.is_some() || max_faults.is_some() || max_calls.is_some();
+        let needs_heap = self.strategy == Strategy::Sweep;
+        let narrowed = self.narrow.limits_size() || needs_heap && self.narrow.engine.is_some();
         if narrowed || self.only.is_some() { Strategy::Random } else { self.strategy }
     }
 

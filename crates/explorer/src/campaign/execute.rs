@@ -6,11 +6,10 @@ use super::stats::{Merged, Stats};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};
 use crate::case::{repeat, text};
-use crate::generate::choices::seed_of;
-use crate::generate::from_seed;
+use crate::generate::seeds::POOL_CASES;
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
-use crate::search::{SEARCH_BLOCK, Search, Strategy, Sweep};
+use crate::search::{Search, Strategy, Sweep};
 use std::num::NonZero;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -44,15 +43,17 @@ pub(super) fn execute(
     let started = Instant::now();
     let seeds = if budget.only.is_some() { 1 } else { budget.seeds };
     let engine = budget.narrow.engine.as_ref();
-    let runner = Runner::new(scenario, engine).ignoring(budget.narrow.deaf_to.as_deref());
+    let runner = budget.narrow.runner(scenario);
     let campaign = budget.campaign_for(scenario);
     let deadline = budget.time.and_then(|time| started.checked_add(time));
     let sweep = (budget.effective_strategy() == Strategy::Sweep)
         .then(|| Sweep::new(runner, &budget.narrow, campaign));
     // A sweep ends on its own, so it may have no limit. The end of the last block must fit a `u64`.
     let seeds = if sweep.is_some() { seeds.min(u64::MAX / 2) } else { seeds };
-    let random = budget.effective_strategy().random_prefix();
-    let blocks = Blocks { size: if engine.is_some() { 1 } else { BLOCK }, random };
+    let blocks = match engine {
+        Some(_) => Blocks { size: 1, large_from: u64::MAX },
+        None => Blocks { size: BLOCK, large_from: budget.effective_strategy().random_prefix() },
+    };
     let (from, to) = shard.map_or((0, seeds), |range| range(seeds));
     let (first, end_block) = (blocks.starting_at(from), blocks.starting_at(to));
     let (from, to) = (blocks.span(first).0.min(seeds), blocks.span(end_block).0.min(seeds));
@@ -105,27 +106,27 @@ const ROUND_TRIP_CASES: u64 = 100;
 /// The division of a campaign's cases into blocks.
 #[derive(Clone, Copy)]
 struct Blocks {
-    /// The size of a block of random cases.
+    /// The size of the first blocks.
     size: u64,
-    /// The number of random cases at the start of the campaign.
-    random: u64,
+    /// The case from which on a block holds all cases that share a pool of operations.
+    large_from: u64,
 }
 
 impl Blocks {
     /// Returns the range of case indices in a block, with an exclusive end.
     fn span(self, block: u64) -> (u64, u64) {
-        let small = self.random / self.size;
+        let small = self.large_from / self.size;
         if block < small {
             return (block * self.size, (block + 1) * self.size);
         }
-        let first = self.random + (block - small) * SEARCH_BLOCK;
-        (first, first + SEARCH_BLOCK)
+        let first = self.large_from + (block - small) * POOL_CASES;
+        (first, first + POOL_CASES)
     }
 
     /// Returns the first block that starts at or after this case.
     fn starting_at(self, case: u64) -> u64 {
-        match case.checked_sub(self.random) {
-            Some(searched) => self.random / self.size + searched.div_ceil(SEARCH_BLOCK),
+        match case.checked_sub(self.large_from) {
+            Some(searched) => self.large_from / self.size + searched.div_ceil(POOL_CASES),
             None => case.div_ceil(self.size),
         }
     }
@@ -149,6 +150,7 @@ struct Workers<'a> {
 
 impl Workers<'_> {
     fn work(&self) {
+        let mut search = Search::new(self.runner.scenario(), &self.budget.narrow);
         // Check before taking a block: one that is taken but never added would keep later ones from
         // being merged.
         while !self.is_over() {
@@ -160,7 +162,7 @@ impl Workers<'_> {
             let Some(end) = self.reach(end.min(self.end)).filter(|end| first < *end) else {
                 return;
             };
-            let stats = self.block(first, end);
+            let stats = self.block(&mut search, first, end);
             let mut merged = self.merged.lock().unwrap_or_else(PoisonError::into_inner);
             merged.add(block, stats);
         }
@@ -176,24 +178,22 @@ impl Workers<'_> {
         is_over(self.progress, self.deadline)
     }
 
-    fn block(&self, first: u64, end: u64) -> Stats {
+    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Outcome) {
+        let Some(sweep) = &self.sweep else {
+            let seed = self.budget.effective_strategy().seed(self.campaign, index);
+            return search.run(self.budget.only.unwrap_or(seed), runs_twice(index));
+        };
+        let case = search.swept(sweep, index);
+        let outcome = self.runner.judge(&case);
+        (case, outcome)
+    }
+
+    fn block(&self, search: &mut Search<'_>, first: u64, end: u64) -> Stats {
         let mut stats = Stats::starting_at(first);
-        let narrow = &self.budget.narrow;
-        let strategy = self.budget.effective_strategy();
-        let is_searched = first >= self.blocks.random;
-        let mut search = is_searched
-            .then(|| Search::new(self.runner, narrow, self.campaign, self.sweep.as_ref()));
+        let is_large = first >= self.blocks.large_from;
         for index in first..end {
-            let is_random = strategy.is_random(index);
-            let (case, mut outcome) = match &mut search {
-                Some(search) if !is_random => search.run(index),
-                _ => {
-                    let seed = self.budget.only.unwrap_or_else(|| seed_of(self.campaign, index));
-                    let case = from_seed(self.runner.scenario(), seed, narrow);
-                    let outcome = self.runner.judge(&case);
-                    (case, outcome)
-                }
-            };
+            let is_random = self.budget.effective_strategy().is_random(index);
+            let (case, mut outcome) = self.run_case(search, index);
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
@@ -219,14 +219,14 @@ impl Workers<'_> {
             if is_new && !known && stats.broken.is_none() {
                 self.progress.add_finding(stats.latest(index));
             }
-            let ended = is_searched && index > self.last.load(Ordering::Relaxed);
+            let ended = is_large && index > self.last.load(Ordering::Relaxed);
             if stats.broken.is_some() || violated && self.budget.first || ended {
                 self.last.fetch_min(index, Ordering::Relaxed);
                 stats.last = true;
                 break;
             }
             // Keep the partial block, so that the findings of later blocks are still merged.
-            if is_searched && self.is_over() {
+            if is_large && self.is_over() {
                 break;
             }
         }

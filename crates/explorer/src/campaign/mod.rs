@@ -12,7 +12,7 @@ mod shard;
 mod stats;
 mod token;
 
-pub use crate::generate::choices::{campaign_of, seed_of};
+pub use crate::generate::seeds::{campaign_of, seed_of};
 pub use budget::{Budget, Progress};
 pub use execute::explore;
 pub(crate) use execute::run;

@@ -1,14 +1,14 @@
-//! What a person types to run one case of a campaign again.
+//! The printed seed, which runs one case of a campaign again.
 
 use super::budget::Budget;
 use super::report::{Finding, Report};
 use super::stats::Stats;
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::Runner;
-use crate::generate::choices::{campaign_of, seed_of};
-use crate::generate::{Narrow, from_seed};
+use crate::generate::Narrow;
+use crate::generate::seeds::campaign_of;
 use crate::run::outcome::Outcome;
-use crate::search::{Search, Strategy, Sweep};
+use crate::search::{Search, Strategy, Sweep, case_of};
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
@@ -19,12 +19,11 @@ use world::{FaultKind, Seed};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum SeedToken {
-    /// A random case, written like `0x29`.
-    Random(Seed),
-    /// A case that a strategy proposed, written like `sweep-417` or `portfolio-2051-0x7`.
-    Searched {
-        /// The campaign's strategy.
-        strategy: Strategy,
+    /// A random or scheduled case, written like `0x29`.
+    Seed(Seed),
+    /// A case of a sweep, written like `sweep-417` or `sweep-417-0x7`.
+    #[non_exhaustive]
+    Swept {
         /// The case's index in the campaign.
         index: u64,
         /// The campaign's number, unless it is the scenario's default.
@@ -34,12 +33,11 @@ pub enum SeedToken {
 
 impl SeedToken {
     pub(crate) fn of(finding: &Finding, scenario: &str, campaign: u64, strategy: Strategy) -> Self {
-        let index = finding.index;
-        if strategy.is_random(index) {
-            return Self::Random(finding.seed);
+        if strategy != Strategy::Sweep {
+            return Self::Seed(finding.seed);
         }
         let campaign = Some(campaign).filter(|campaign| *campaign != campaign_of(scenario));
-        Self::Searched { strategy, index, campaign }
+        Self::Swept { index: finding.index, campaign }
     }
 
     /// Returns the flags of `explore` that run this case, for a campaign with this `narrow`.
@@ -63,29 +61,24 @@ impl SeedToken {
     /// Generates the case. A scheduled case has to run for that.
     pub(crate) fn case(self, runner: Runner<'_>, narrow: &Narrow) -> Result<AnyCase, String> {
         let scenario = runner.scenario();
-        let (strategy, index, campaign) = match self {
-            Self::Random(seed) => return Ok(from_seed(scenario, seed, narrow)),
-            Self::Searched { strategy, index, campaign } => {
-                (strategy, index, campaign.unwrap_or_else(|| campaign_of(&scenario.name())))
+        let (index, campaign) = match self {
+            Self::Seed(seed) => return Ok(case_of(scenario, seed, narrow)),
+            Self::Swept { index, campaign } => {
+                (index, campaign.unwrap_or_else(|| campaign_of(&scenario.name())))
             }
         };
-        if strategy.is_random(index) {
-            return Ok(from_seed(scenario, seed_of(campaign, index), narrow));
-        }
-        let budget = Budget { strategy, narrow: narrow.clone(), ..Budget::seeds(1) };
-        if budget.effective_strategy() == Strategy::Random {
+        if narrow.engine.is_some() || narrow.limits_size() {
             return Err(format!(
-                "seed {self} names a strategy's case, but another engine, or a limit on faults or \
-                 calls, allows only random ones"
+                "seed {self} is from a sweep, which needs the heap engine and no limit on faults \
+                 or calls"
             ));
         }
-        let sweep = (strategy == Strategy::Sweep).then(|| Sweep::new(runner, narrow, campaign));
-        let end = index.saturating_add(1);
-        match sweep.as_ref().and_then(|sweep| sweep.reach(runner, narrow, end, &|| false)) {
+        let sweep = Sweep::new(runner, narrow, campaign);
+        match sweep.reach(runner, narrow, index.saturating_add(1), &|| false) {
             Some(cases) if index >= cases => {
                 Err(format!("seed {self}: this sweep has only {cases} cases"))
             }
-            _ => Ok(Search::new(runner, narrow, campaign, sweep.as_ref()).run(index).0),
+            _ => Ok(Search::new(scenario, narrow).swept(&sweep, index)),
         }
     }
 
@@ -98,8 +91,8 @@ impl SeedToken {
         outcome: Outcome,
     ) -> Report {
         let (strategy, index, campaign) = match self {
-            Self::Random(_) => (Strategy::Random, 0, budget.campaign),
-            Self::Searched { strategy, index, campaign } => (strategy, index, campaign),
+            Self::Seed(_) => (Strategy::Random, 0, budget.campaign),
+            Self::Swept { index, campaign } => (Strategy::Sweep, index, campaign),
         };
         let budget = Budget { only: Some(case.seed), campaign, ..budget.clone() };
         let (mut stats, known) = (Stats::default(), budget.is_known(&outcome.verdict));
@@ -110,7 +103,7 @@ impl SeedToken {
 
 impl Report {
     /// Returns the seed that runs a finding of this campaign again. [`Finding::seed`] does that
-    /// only for a random case.
+    /// too, except in a sweep.
     pub fn token(&self, finding: &Finding) -> SeedToken {
         SeedToken::of(finding, &self.scenario, self.campaign, self.strategy)
     }
@@ -118,16 +111,16 @@ impl Report {
 
 impl From<Seed> for SeedToken {
     fn from(seed: Seed) -> Self {
-        Self::Random(seed)
+        Self::Seed(seed)
     }
 }
 
 impl fmt::Display for SeedToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Random(seed) => seed.fmt(f),
-            Self::Searched { strategy, index, campaign } => {
-                write!(f, "{}-{index}", strategy.name())?;
+            Self::Seed(seed) => seed.fmt(f),
+            Self::Swept { index, campaign } => {
+                write!(f, "sweep-{index}")?;
                 campaign.map_or(Ok(()), |campaign| write!(f, "-{}", Seed(campaign)))
             }
         }
@@ -138,25 +131,24 @@ impl FromStr for SeedToken {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut parts = text.splitn(3, '-');
-        let Some(Ok(strategy)) = parts.next().map(str::parse) else {
-            let hint = |error| format!("{error}, or a printed seed such as portfolio-2051");
-            return text.parse().map(Self::Random).map_err(hint);
+        let Some(rest) = text.strip_prefix("sweep-") else {
+            let hint = |error| format!("{error}, or a sweep's case such as sweep-417");
+            return text.parse().map(Self::Seed).map_err(hint);
         };
-        let invalid = || format!("seed {text:?}: expected STRATEGY-CASE or STRATEGY-CASE-CAMPAIGN");
+        let mut parts = rest.splitn(2, '-');
+        let invalid = || format!("seed {text:?}: expected sweep-CASE or sweep-CASE-CAMPAIGN");
         let index = parts.next().and_then(|index| index.parse().ok()).ok_or_else(invalid)?;
         let campaign = parts.next().map(str::parse::<Seed>).transpose().map_err(|_| invalid())?;
-        Ok(Self::Searched { strategy, index, campaign: campaign.map(|campaign| campaign.0) })
+        Ok(Self::Swept { index, campaign: campaign.map(|campaign| campaign.0) })
     }
 }
 
 #[test]
 fn tokens_parse_as_they_print() {
-    for text in ["0x29", "guided-417", "portfolio-2051-0x7", "sweep-0-0xffffffffffffffff"] {
+    for text in ["0x29", "sweep-417", "sweep-2051-0x7", "sweep-0-0xffffffffffffffff"] {
         assert_eq!(text.parse::<SeedToken>().map(|token| token.to_string()).as_deref(), Ok(text));
     }
-    for text in ["", "-1", "guided", "guided-", "guided-x", "guided-1-", "guided-1-2-3", "gided-1"]
-    {
+    for text in ["", "-1", "sweep", "sweep-", "sweep-x", "sweep-1-", "sweep-1-2-3", "swep-1"] {
         assert!(text.parse::<SeedToken>().is_err(), "{text}");
     }
 }

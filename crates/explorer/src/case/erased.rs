@@ -263,6 +263,8 @@ pub trait Erased: Send + Sync {
     fn valid(&self, case: &AnyCase) -> bool;
     /// [`Scenario::vary_case`]
     fn vary_case(&self, case: &mut AnyCase);
+    /// [`Scenario::op_text`]
+    fn op_text(&self, op: &AnyOp) -> String;
     /// [`Scenario::shrink_configs`]
     fn shrink_configs(&self, nodes: &[AnyConfig], with: ConfigShrinker<'_, AnyConfig>);
     /// [`Scenario::mutants`]
@@ -388,6 +390,10 @@ impl<S: Scenario> Erased for S {
         let mut varied = typed::<S>(case);
         Scenario::vary_case(self, &mut varied);
         *case = erase::<S::Node>(&varied);
+    }
+
+    fn op_text(&self, op: &AnyOp) -> String {
+        Scenario::op_text(self, op.get())
     }
 
     fn shrink_configs(&self, nodes: &[AnyConfig], with: ConfigShrinker<'_, AnyConfig>) {

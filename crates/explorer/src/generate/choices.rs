@@ -4,17 +4,6 @@ use crate::case::erased::test_runner;
 use node::{NodeId, mix};
 use proptest::test_runner::TestRunner;
 use std::time::Duration;
-use world::Seed;
-
-/// Returns the default campaign number for a scenario's name.
-pub fn campaign_of(name: &str) -> u64 {
-    name.bytes().fold(0x7472_6962_756e_616c, |hash, byte| mix(hash, byte.into()))
-}
-
-/// Returns the seed of the case with this index in a campaign.
-pub fn seed_of(campaign: u64, index: u64) -> Seed {
-    Seed(mix(campaign, index))
-}
 
 /// A source of choices.
 pub(crate) trait Choices {

@@ -4,14 +4,16 @@
 //! proptest strategies only describe operations and configurations. Half of all partitions also
 //! divide the clients, because an isolated leader needs a client to serve a stale read.
 
-pub(crate) mod choices;
+mod choices;
 mod faults;
+pub(crate) mod seeds;
 
 #[doc(hidden)]
 pub use crate::run::shape::time_to_end;
 pub(crate) use choices::{Choices, SeededChoices};
 
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp, Erased, typed};
+use crate::case::runner::Runner;
 use crate::run::engine::Engine;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::shape::{Shape, after_heal};
@@ -42,13 +44,25 @@ pub struct Narrow {
     pub engine: Option<Arc<dyn Engine>>,
 }
 
+impl Narrow {
+    /// Returns the runner for a campaign with these restrictions.
+    pub(crate) fn runner<'a>(&'a self, scenario: &'a dyn Erased) -> Runner<'a> {
+        Runner::new(scenario, self.engine.as_ref()).ignoring(self.deaf_to.as_deref())
+    }
+
+    /// Returns whether cases are limited to a few faults or calls. Only random ones can be.
+    pub(crate) fn limits_size(&self) -> bool {
+        self.max_faults.is_some() || self.max_calls.is_some()
+    }
+}
+
 /// The maximum delay that a fault adds to a message. Protocols that expire state must keep it for
 /// longer.
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(1);
 
-/// Generates the case of a seed.
+/// Generates the case of a seed. Generating a scheduled case runs the protocol.
 pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &Narrow) -> CaseFor<S> {
-    typed::<S>(&from_seed(scenario, seed, narrow))
+    typed::<S>(&crate::search::case_of(scenario, seed, narrow))
 }
 
 /// Decodes a case from bytes. Every input gives a valid case.
@@ -56,6 +70,7 @@ pub fn case_of_bytes<S: Scenario>(scenario: &S, bytes: &[u8], narrow: &Narrow) -
     typed::<S>(&from_bytes(scenario, bytes, narrow))
 }
 
+/// Generates the random case of a seed.
 pub(crate) fn from_seed(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> AnyCase {
     generate(scenario, seed, narrow, &mut SeededChoices::new(seed.0))
 }

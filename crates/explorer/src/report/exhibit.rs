@@ -6,8 +6,9 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
 use crate::case::{repeat, text};
-use crate::generate::{Narrow, from_seed};
+use crate::generate::Narrow;
 use crate::run::outcome::{Outcome, Record};
+use crate::search::case_of;
 use crate::shrink::{Deadline, Effort, Shrunk, shrink_case};
 use checkers::Anomaly;
 use std::path::Path;
@@ -107,7 +108,7 @@ pub(crate) fn rerun(
     budget: &Budget,
 ) -> Result<Rerun, String> {
     let narrow = &budget.narrow;
-    let runner = Runner::new(scenario, narrow.engine.as_ref()).ignoring(narrow.deaf_to.as_deref());
+    let runner = narrow.runner(scenario);
     let case = token.case(runner, narrow)?;
     let (outcome, record) = runner.with_logs().record(&case);
     let names = scenario.machine_names(&case);
@@ -126,7 +127,7 @@ pub(crate) fn exhibit_finding(
     effort: Option<&Effort>,
 ) -> Result<Exhibit, Broken> {
     let kept = text::parse_case(scenario, &finding.case);
-    let case = kept.unwrap_or_else(|_| from_seed(scenario, finding.seed, narrow));
+    let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
     let exhibit = exhibit_case(Runner::new(scenario, narrow.engine.as_ref()), case, effort)?;
     exhibit.ok_or_else(|| Broken::Nondeterminism {
         seed: finding.seed,

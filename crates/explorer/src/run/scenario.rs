@@ -146,6 +146,12 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn vary_case(&self, _case: &mut CaseFor<Self>) {}
 
+    /// Returns the `Debug` text of the operation that the user's strategy has drawn.
+    #[doc(hidden)]
+    fn op_text(&self, op: &OpOf<Self>) -> String {
+        format!("{op:?}")
+    }
+
     /// Simplifies the choices that [`Scenario::vary_case`] has stored in the configurations.
     #[doc(hidden)]
     fn shrink_configs(&self, _nodes: &[ConfigOf<Self>], _with: ConfigShrinker<'_, ConfigOf<Self>>) {

@@ -3,10 +3,12 @@
 //!
 //! - A random case is generated from its seed, by [`generate`](crate::generate).
 //! - A *scheduled* case gets a contended `workload`, and a `scheduler` chooses its times and faults
-//!   during the run. The result is an ordinary case, which replays on its own.
+//!   during the run. The result is an ordinary case, which replays on its own. Only the heap engine
+//!   can be scheduled. On the others, such a case keeps the times and faults of a random one.
 //! - The `sweep` enumerates the schedules of a few small workloads.
 //!
 //! No case depends on the outcome of another, so threads and shards can divide a campaign freely.
+//! Coverage feedback, with or without hints, found bugs no sooner than fresh cases did.
 
 mod scheduled;
 mod scheduler;
@@ -18,23 +20,24 @@ pub use sweep::Swept;
 
 pub(crate) use sweep::Sweep;
 
-use crate::case::erased::AnyCase;
-use crate::case::runner::{Runner, runs_twice};
-use crate::generate::choices::seed_of;
+use crate::case::erased::{AnyCase, Erased};
+use crate::case::runner::Runner;
+use crate::generate::seeds::{POOL_CASES, pool_of, scheduled_seed, seed_of};
 use crate::generate::{Narrow, SeededChoices, from_seed};
 use crate::run::outcome::Outcome;
 use space::Space;
 use std::str::FromStr;
 use workload::Pool;
+use world::Seed;
 
 /// A method of choosing a campaign's cases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Strategy {
     /// Mixes random cases with scheduled ones, whose faults and calls respond to the run. The first
     /// 128 cases are random, then half of the first 2,048, and a third after that.
+    #[default]
     Portfolio,
     /// Generates each case independently from its seed.
-    #[default]
     Random,
     /// An alias of [`Strategy::Portfolio`].
     Guided,
@@ -86,14 +89,13 @@ impl FromStr for Strategy {
     }
 }
 
-/// The number of consecutive cases that share a pool of operations. A portfolio's first block is
-/// random, which finds the common bugs.
-pub(crate) const SEARCH_BLOCK: u64 = 128;
+/// The number of random cases at the start of a portfolio. They find the common bugs.
+const RANDOM_PREFIX: u64 = POOL_CASES;
 
 /// The number of cases after which a portfolio's share of random ones falls from half to a third.
 const EVEN_SHARE: u64 = 2048;
 
-/// The number of operations that a block's scheduled cases select from, per call of a case.
+/// The number of operations that scheduled cases select from, per call of a case.
 const POOL_PER_CALL: usize = 12;
 
 impl Strategy {
@@ -102,7 +104,7 @@ impl Strategy {
         match self {
             Self::Random => u64::MAX,
             Self::Sweep => 0,
-            _ => SEARCH_BLOCK,
+            _ => RANDOM_PREFIX,
         }
     }
 
@@ -120,57 +122,70 @@ impl Strategy {
     pub(crate) fn is_random(self, index: u64) -> bool {
         self.drawn_at_random(index.saturating_add(1)) > self.drawn_at_random(index)
     }
+
+    /// Returns the seed of the case with this index. The cases of a sweep have none.
+    pub(crate) fn seed(self, campaign: u64, index: u64) -> Seed {
+        let seed = if self.is_random(index) { seed_of } else { scheduled_seed };
+        seed(campaign, index)
+    }
 }
 
-/// Proposes and runs the cases of one block.
+/// Generates the case of any seed, random or scheduled.
+pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> AnyCase {
+    Search::new(scenario, narrow).generate(seed).0
+}
+
+/// Generates and runs cases. Each thread has one, which caches what consecutive cases share.
 pub(crate) struct Search<'a> {
     runner: Runner<'a>,
     space: Space<'a>,
-    campaign: u64,
-    /// The block's operations, once a scheduled case has needed them.
-    pool: Option<Pool>,
-    sweep: Option<(&'a Sweep, sweep::Cursor)>,
+    /// The operations of the last scheduled case, with their key.
+    pool: Option<(u64, Pool)>,
+    cursor: sweep::Cursor,
 }
 
 impl<'a> Search<'a> {
-    /// Creates the search for `sweep`, or for scheduled cases if that is `None`.
-    pub(crate) fn new(
-        runner: Runner<'a>,
-        narrow: &'a Narrow,
-        campaign: u64,
-        sweep: Option<&'a Sweep>,
-    ) -> Self {
-        let sweep = sweep.map(|sweep| (sweep, sweep::Cursor::default()));
-        Self { runner, space: Space::new(runner.scenario(), narrow), campaign, pool: None, sweep }
+    pub(crate) fn new(scenario: &'a dyn Erased, narrow: &'a Narrow) -> Self {
+        let (runner, space) = (narrow.runner(scenario), Space::new(scenario, narrow));
+        Self { runner, space, pool: None, cursor: sweep::Cursor::default() }
     }
 
-    /// Proposes and runs the case with this index.
-    pub(crate) fn run(&mut self, index: u64) -> (AnyCase, Outcome) {
-        let (runner, space) = (&self.runner, &self.space);
-        if let Some((sweep, cursor)) = &mut self.sweep {
-            let case = sweep.case(*runner, space, index, cursor);
-            let outcome = runner.judge(&case);
-            return (case, outcome);
-        }
-        let pool = self.pool.get_or_insert_with(|| {
-            let c = &mut SeededChoices::new(seed_of(!self.campaign, index / SEARCH_BLOCK).0);
-            Pool::new(space, POOL_PER_CALL * usize::from(space.shape.calls.max(1)), c)
-        });
-        let seed = seed_of(self.campaign, index);
-        let (case, mut outcome) = match scheduled::run(runner, space, pool, seed) {
-            Some((case, outcome)) if outcome.verdict.holds() && !runs_twice(index) => {
-                (case, outcome)
-            }
-            // A failure counts only if the case shows it on its own, without the scheduler.
-            other => {
-                let random = || from_seed(space.scenario, seed, space.narrow);
-                let case = other.map_or_else(random, |(case, _)| case);
-                let outcome = runner.judge(&case);
-                (case, outcome)
-            }
-        };
+    /// Generates and runs the case of a seed. With `replays`, a scheduled case is also run on its
+    /// own, as a failing one always is.
+    pub(crate) fn run(&mut self, seed: Seed, replays: bool) -> (AnyCase, Outcome) {
+        let (case, scheduled) = self.generate(seed);
+        let passed = scheduled.filter(|outcome| outcome.verdict.holds() && !replays);
+        let mut outcome = passed.unwrap_or_else(|| self.runner.judge(&case));
         // Metrics describe ordinary runs, and not those that an adversary has drawn out.
-        outcome.samples.clear();
+        if pool_of(seed).is_some() {
+            outcome.samples.clear();
+        }
         (case, outcome)
+    }
+
+    /// Returns the case with this index in a sweep.
+    pub(crate) fn swept(&mut self, sweep: &Sweep, index: u64) -> AnyCase {
+        sweep.case(self.runner, &self.space, index, &mut self.cursor)
+    }
+
+    /// Returns the case of a seed, and its outcome if it has run under the scheduler.
+    fn generate(&mut self, seed: Seed) -> (AnyCase, Option<Outcome>) {
+        let space = &self.space;
+        let random = || from_seed(space.scenario, seed, space.narrow);
+        let Some(key) = pool_of(seed).filter(|_| !space.narrow.limits_size()) else {
+            return (random(), None);
+        };
+        self.pool.take_if(|(cached, _)| *cached != key);
+        let (_, pool) = self.pool.get_or_insert_with(|| {
+            let size = POOL_PER_CALL * usize::from(space.shape.calls.max(1));
+            (key, Pool::new(space, size, &mut SeededChoices::new(key)))
+        });
+        if space.narrow.engine.is_some() {
+            let mut case = random();
+            pool.contend(space, &mut case, &mut SeededChoices::new(!seed.0));
+            return (case, None);
+        }
+        let scheduled = scheduled::run(&self.runner, space, pool, seed);
+        scheduled.map_or_else(|| (random(), None), |(case, outcome)| (case, Some(outcome)))
     }
 }

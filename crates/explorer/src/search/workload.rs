@@ -4,7 +4,7 @@
 
 use super::space::Space;
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp};
-use crate::generate::choices::campaign_of;
+use crate::generate::seeds::campaign_of;
 use crate::generate::{Choices, SeededChoices, unfitted_ops};
 
 /// What the `Debug` text of an operation reveals.
@@ -53,7 +53,7 @@ pub(super) struct Pool {
 impl Pool {
     /// Draws `size` operations, which must be at least one.
     pub(super) fn new(space: &Space<'_>, size: usize, c: &mut SeededChoices) -> Self {
-        let describe = |op: AnyOp| (op.clone(), Traits::of(&format!("{op:?}")));
+        let describe = |op: AnyOp| (op.clone(), Traits::of(&space.scenario.op_text(&op)));
         let ops: Vec<_> = unfitted_ops(space.scenario, size, c).into_iter().map(describe).collect();
         let all = || ops.iter().map(|(_, traits)| traits);
         let mut variants: Vec<u64> = all().map(|traits| traits.variant).collect();
@@ -87,6 +87,12 @@ impl Pool {
         self.take(space, nodes, c.below(4) != 0, &variants, c)
     }
 
+    /// Replaces the operations of a case with a selection.
+    pub(super) fn contend(&self, space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
+        let ops = self.select(space, &case.nodes, case.calls.len(), c);
+        replace_ops(space, case, ops);
+    }
+
     /// Takes one operation for each wanted variant, as far as the pool has them. None is taken
     /// twice, because a scenario may need unique values.
     fn take(
@@ -116,11 +122,16 @@ impl Pool {
     }
 }
 
-/// Directs a case's calls at one key, unless the scenario rejects the result.
+/// Directs a case's calls at one key.
 pub(super) fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     let count = case.calls.len();
     let pool = Pool::new(space, 1 + 8 * count, c);
     let ops = pool.take(space, &case.nodes, true, &vec![None; count], c);
+    replace_ops(space, case, ops);
+}
+
+/// Replaces the operations of a case's calls, unless the scenario rejects the result.
+fn replace_ops(space: &Space<'_>, case: &mut AnyCase, ops: Vec<AnyOp>) {
     let before = case.calls.clone();
     case.calls.iter_mut().zip(ops).for_each(|(call, op)| call.op = op);
     if !space.scenario.valid(case) {

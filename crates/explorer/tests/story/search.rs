@@ -66,13 +66,14 @@ fn a_campaign_is_the_same_on_any_number_of_threads() {
 }
 
 #[test]
-fn the_names_of_earlier_strategies_select_the_portfolio() {
+fn the_names_of_earlier_strategies_select_the_default() {
     let with = |strategy| explore(&Budget { strategy, ..Budget::seeds(200) }).digest;
-    let portfolio = with(Search::Portfolio);
-    for alias in [Search::Guided, Search::Aimed, Search::Reacting, Search::Lanes] {
-        assert_eq!(with(alias), portfolio, "{}", alias.name());
+    let default = explore(&Budget::seeds(200)).digest;
+    for alias in [Search::Portfolio, Search::Guided, Search::Aimed, Search::Reacting, Search::Lanes]
+    {
+        assert_eq!(with(alias), default, "{}", alias.name());
     }
-    assert_ne!(with(Search::Random), portfolio);
+    assert_ne!(with(Search::Random), default);
 }
 
 /// A scenario that fails if a message or a call is too late.

@@ -128,6 +128,10 @@ impl Scenario for Service {
         config::draw_disks(case, &options::current());
     }
 
+    fn op_text(&self, op: &Data) -> String {
+        (self.workload.show)(op).unwrap_or_default()
+    }
+
     fn shrink_configs(&self, nodes: &[Config], with: ConfigShrinker<'_, Config>) {
         shrink::shrink(nodes, with);
     }

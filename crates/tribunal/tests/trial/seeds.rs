@@ -4,7 +4,7 @@ use super::{folder, forgetful, panic_of};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
-use tribunal::explorer::{AnyScenario, Progress, SeedToken, Strategy as Search, repro};
+use tribunal::explorer::{AnyScenario, Progress, Strategy as Search, repro};
 use tribunal::prelude::*;
 
 /// Adds up its operations, and panics when the sum passes a limit. Logs every request.
@@ -72,18 +72,6 @@ fn the_token_of_every_strategy_gives_the_same_run() {
         let rerun = scenario.rerun(token, &Budget::seeds(1)).expect("a valid token");
         assert_eq!(rerun.exhibit.expect("it fails").digest, finding.digest, "{token}");
     }
-}
-
-#[test]
-fn a_token_in_a_later_block_gives_the_same_run() {
-    let scenario = super::Keeps { name: "blocks", syncs: true };
-    let steps = |seeds| {
-        let budget = Budget { strategy: Search::Portfolio, ..Budget::seeds(seeds) };
-        AnyScenario::explore(&scenario, &budget, &Progress::default()).steps
-    };
-    let token: SeedToken = "portfolio-2081".parse().expect("a token");
-    let rerun = scenario.rerun(token, &Budget::seeds(1)).expect("a valid token");
-    assert_eq!(rerun.report.steps, steps(2082) - steps(2081));
 }
 
 /// Runs in a child process. Its first campaign must not see the seed that is meant for the second.

@@ -40,6 +40,10 @@ pub trait Control {
     /// Injects a fault, and returns its handle.
     fn inject(&mut self, kind: Kind, at: u64) -> usize;
 
+    /// Arranges a fault in the middle of the next broadcast by one of these nodes, unless that
+    /// node has restarted. `choice` selects how many messages get out.
+    fn interrupt(&mut self, kinds: Vec<(NodeId, Kind)>, choice: u64);
+
     /// Ends a partition, crash or pause early.
     fn lift(&mut self, fault: usize, at: u64);
 
@@ -78,6 +82,8 @@ pub struct Activity {
     pub answers: bool,
     /// The number of messages that it sent to other nodes.
     pub sends: u16,
+    /// Whether [`Control::interrupt`] has placed its fault on one of them.
+    pub is_interrupted: bool,
 }
 
 /// A message that is about to arrive.

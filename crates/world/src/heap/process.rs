@@ -114,8 +114,8 @@ impl<N: Node> World<N> {
         if let Some(inspector) = &mut self.inspector {
             self.cx.buffer().iter().for_each(|(effect, _)| inspector(effect));
         }
-        if let Some(scheduled) = &mut self.scheduled {
-            scheduled.observe(id, self.cx.buffer().iter().map(|(effect, _)| effect));
+        if self.scheduled.is_some() {
+            self.observe_handler(id);
         }
         // Reverse the buffer, so that `pop` yields the effects in order.
         if self.cx.buffer().len() > 1 {

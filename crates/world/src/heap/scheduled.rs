@@ -3,11 +3,11 @@
 use super::control::{Activity, Arrival, Control, Decisions};
 use super::stage::Stage;
 use super::state::{Envelope, Event, Payload, World};
-use crate::fault::{Fault, FaultKind, Faults, Kind, Place};
+use crate::fault::{Edge, EffectPattern, Fault, FaultKind, Faults, Kind, Place};
 use crate::model::adversary::Act;
 use crate::model::clock::nanos;
 use derive_where::derive_where;
-use node::{Answer, Effect, Node, NodeId, mix};
+use node::{Answer, Effect, EffectKind, Node, NodeId, mix};
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
@@ -19,6 +19,10 @@ pub(super) struct Scheduled<N: Node> {
     decisions: Decisions,
     held: Vec<Held<N>>,
     activities: VecDeque<Activity>,
+    /// The number of messages that each node has sent, including those to itself.
+    sent: Vec<u32>,
+    /// The arguments of a pending [`Control::interrupt`].
+    interruption: Option<(Vec<(NodeId, Kind)>, u64)>,
     next_fault: u32,
     /// The longest time for which a message may be held.
     longest: Duration,
@@ -34,37 +38,35 @@ struct Held<N: Node> {
 }
 
 impl<N: Node> Scheduled<N> {
-    /// Summarizes the effects that a handler has requested.
-    #[cold]
-    pub(super) fn observe<'a>(&mut self, node: NodeId, all: impl Iterator<Item = &'a Effect<N>>) {
-        let mut activity = Activity { node, signature: 0, writes: false, answers: false, sends: 0 };
-        let mut last = 0;
-        for effect in all {
-            let variant = match effect {
-                Effect::Persist(record) | Effect::Force(record) => variant(record),
-                Effect::Send(_, msg) => variant(msg),
-                Effect::Snapshot(_) | Effect::Reply(_, Answer::Ok(_) | Answer::Fail(_)) => 0,
-                _ => continue,
-            };
-            match effect {
-                Effect::Send(to, _) => activity.sends += u16::from(*to != node),
-                Effect::Reply(..) => activity.answers = true,
-                _ => activity.writes = true,
-            }
-            let this = mix(variant, effect.kind() as u64) | 1;
-            if std::mem::replace(&mut last, this) != this {
-                activity.signature = mix(activity.signature, this) | 1;
-            }
-        }
-        if activity.signature != 0 {
-            self.activities.push_back(activity);
-        }
-    }
-
     fn new_fault(&mut self, place: Place, kind: Kind) -> Fault {
         self.next_fault += 1;
         Fault { id: self.next_fault - 1, place, kind }
     }
+}
+
+/// Summarizes the effects that a handler has requested.
+fn summarize<'a, N: Node>(node: NodeId, all: impl Iterator<Item = &'a Effect<N>>) -> Activity {
+    let (writes, answers, is_interrupted) = (false, false, false);
+    let mut activity = Activity { node, signature: 0, writes, answers, sends: 0, is_interrupted };
+    let mut last = 0;
+    for effect in all {
+        let variant = match effect {
+            Effect::Persist(record) | Effect::Force(record) => variant(record),
+            Effect::Send(_, msg) => variant(msg),
+            Effect::Snapshot(_) | Effect::Reply(_, Answer::Ok(_) | Answer::Fail(_)) => 0,
+            _ => continue,
+        };
+        match effect {
+            Effect::Send(to, _) => activity.sends += u16::from(*to != node),
+            Effect::Reply(..) => activity.answers = true,
+            _ => activity.writes = true,
+        }
+        let this = mix(variant, effect.kind() as u64) | 1;
+        if std::mem::replace(&mut last, this) != this {
+            activity.signature = mix(activity.signature, this) | 1;
+        }
+    }
+    activity
 }
 
 impl<N: Node> World<N> {
@@ -73,7 +75,9 @@ impl<N: Node> World<N> {
     pub fn schedule(&mut self, longest: Duration) {
         let ids = (0..self.env.plan.len()).map(|fault| self.env.plan.fault(fault).id + 1);
         let next_fault = ids.max().unwrap_or(0);
-        self.scheduled = Some(Box::new(Scheduled { next_fault, longest, ..Scheduled::default() }));
+        let sent = vec![0; self.machines.len()];
+        let scheduled = Scheduled { next_fault, longest, sent, ..Scheduled::default() };
+        self.scheduled = Some(Box::new(scheduled));
         self.clients.cancel_waiting();
     }
 
@@ -83,6 +87,39 @@ impl<N: Node> World<N> {
         let mut all = self.scheduled.as_ref().map(|it| it.decisions.clone()).unwrap_or_default();
         all.faults.extend((0..self.env.plan.len()).map(|fault| self.env.plan.fault(fault).clone()));
         all
+    }
+
+    /// Reports a handler's effects to the scheduler, before they are applied.
+    #[cold]
+    pub(super) fn observe_handler(&mut self, node: NodeId) {
+        let effects = self.cx.buffer().iter().map(|(effect, _)| effect);
+        let sends = effects.clone().filter(|effect| effect.kind() == EffectKind::Send).count();
+        let mut activity = summarize(node, effects);
+        // A crash discards sends that were counted here, so later counts would be wrong.
+        if activity.sends > 1 && self.machines[node.index()].incarnation == 1 {
+            activity.is_interrupted = self.interrupt_broadcast(node, sends as u64).is_some();
+        }
+        let scheduled = self.scheduled();
+        scheduled.sent[node.index()] += sends as u32;
+        if activity.signature != 0 {
+            scheduled.activities.push_back(activity);
+        }
+    }
+
+    /// Places the pending interruption before one of a node's next `sends` messages, if it applies.
+    fn interrupt_broadcast(&mut self, node: NodeId, sends: u64) -> Option<()> {
+        let is_healed = self.env.healed;
+        let scheduled = self.scheduled();
+        let (kinds, choice) = scheduled.interruption.as_ref().filter(|_| !is_healed)?;
+        let kind = kinds.iter().find(|(victim, _)| *victim == node)?.1.clone();
+        let earlier = scheduled.sent[node.index()];
+        let nth = earlier + 1 + (choice % sends) as u32;
+        scheduled.interruption = None;
+        let effect = EffectPattern { kind: Some(EffectKind::Send), variant: None };
+        let place = Place::Effect { edge: Edge::Before, node, effect, origin: None, nth };
+        let fault = self.add_to_plan(place, kind);
+        self.env.plan.skip_effects(fault, earlier);
+        Some(())
     }
 
     fn scheduled(&mut self) -> &mut Scheduled<N> {
@@ -204,6 +241,10 @@ impl<N: Node> Control for World<N> {
         let fault = self.add_to_plan(Place::At(Duration::from_nanos(at)), kind);
         self.queue.push(at, Event::Act(Act::Strike(fault)));
         fault
+    }
+
+    fn interrupt(&mut self, kinds: Vec<(NodeId, Kind)>, choice: u64) {
+        self.scheduled().interruption = Some((kinds, choice));
     }
 
     fn lift(&mut self, fault: usize, at: u64) {

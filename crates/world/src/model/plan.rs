@@ -108,6 +108,11 @@ impl Plan {
         self.fates.sort_unstable();
     }
 
+    /// Counts the matching effects that happened before a fault was added.
+    pub(crate) fn skip_effects(&mut self, fault: usize, count: u32) {
+        self.armed.iter_mut().filter(|it| it.fault == fault).for_each(|it| it.seen += count);
+    }
+
     /// Returns whether the plan has no faults.
     pub fn is_empty(&self) -> bool {
         self.faults.is_empty()

@@ -24,7 +24,7 @@ pub(crate) struct Arguments {
     /// How long to search each scenario, such as 30s or 1h30m
     #[arg(long, value_name = "TIME", conflicts_with = "seeds", value_parser = duration)]
     pub(super) budget: Option<Duration>,
-    /// Run the case of this seed once, such as 0x29 or portfolio-2051
+    /// Run the case of this seed once, such as 0x29 or sweep-417
     #[arg(long, value_name = "S", conflicts_with_all = ["seeds", "budget"])]
     pub(super) seed: Option<SeedToken>,
     /// With --seed: shrink a failure too, which runs many more cases

@@ -102,12 +102,10 @@ impl Scheduler {
 
     /// Crashes the client that has waited longest, if too few are idle. Returns whether it did.
     pub(super) fn evict(&mut self, at: u64, run: &mut dyn Control) -> bool {
-        let reserve = self.reserve();
-        let is_needed = self.style.evicts
-            && self.allowed.has(FaultKind::ClientCrash)
+        let idle = self.calls.idle(run);
+        let is_needed = self.allowed.has(FaultKind::ClientCrash)
             && self.calls.has_more()
-            && self.calls.idle(run) <= reserve
-            && (reserve == 0 || self.is_quiet);
+            && (idle == 0 || idle <= self.reserve() && self.is_quiet);
         let Some(oldest) = self.calls.open(run).next().filter(|_| is_needed) else { return false };
         run.disturb(oldest, |after| Kind::ClientCrash { after }, at);
         true

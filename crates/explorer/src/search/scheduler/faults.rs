@@ -35,6 +35,8 @@ pub(super) struct Faults {
     term: Option<Term>,
     /// A bit set of nodes, of which the first that acts by the given time restarts.
     doomed: Option<(u64, u64)>,
+    /// Whether the next broadcast is to be interrupted. That fault is already counted.
+    is_interrupting: bool,
     /// The node that has restarted since the last move.
     restarted: Option<NodeId>,
 }
@@ -49,6 +51,7 @@ impl Faults {
             leader: None,
             term: None,
             doomed: None,
+            is_interrupting: false,
             restarted: None,
         }
     }
@@ -129,6 +132,38 @@ impl Scheduler {
         (self.faults.leader, self.faults.term) = (Some(activity.node), Some(term));
         self.is_pending = false;
         true
+    }
+
+    /// After a broadcast, sometimes arranges a crash in the middle of the next. If no message can
+    /// be lost, only that keeps a broadcast from some of its receivers.
+    pub(super) fn plan_interruption(&mut self, activity: Activity, run: &mut dyn Control) {
+        let Activity { node, is_interrupted, .. } = activity;
+        let is_permanent = !self.allowed.has(FaultKind::Crash);
+        if is_interrupted {
+            (self.faults.is_interrupting, self.focus) = (false, Some(node));
+            self.faults.losable.0.retain(|other| !is_permanent || *other != node);
+        }
+        let can_lose = self.allowed.has(FaultKind::Retire) && self.faults.losable.1 > 0;
+        let is_due = !self.allowed.has(FaultKind::Loss)
+            && (!is_permanent || can_lose)
+            && self.faults.has_more()
+            && !self.faults.is_interrupting
+            && self.chance(self.style.interrupt);
+        if !is_due {
+            return;
+        }
+        let down = Duration::from_nanos(self.times.trouble >> self.pick(&[0, 2, 4]));
+        let kinds = match is_permanent {
+            true => {
+                self.faults.losable.0.iter().map(|&it| (it, Kind::Retire { node: it })).collect()
+            }
+            false => {
+                (0..self.nodes).map(NodeId).map(|it| (it, Kind::Crash { node: it, down })).collect()
+            }
+        };
+        run.interrupt(kinds, self.dice.below(1 << 16));
+        self.faults.losable.1 -= u16::from(is_permanent);
+        (self.faults.left, self.faults.is_interrupting) = (self.faults.left - 1, true);
     }
 
     /// Injects the faults that are due after a notable step.

@@ -174,6 +174,7 @@ impl Scheduler {
         let mut is_notable = writes || answers;
         if sends > 1 {
             self.choose_receivers(node, sends, now);
+            self.plan_interruption(activity, run);
             is_notable |= self.begins_term(activity);
         }
         let kind = signature ^ u64::from(node.0) << 1;

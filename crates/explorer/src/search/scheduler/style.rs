@@ -120,14 +120,14 @@ pub(super) struct Style {
     pub(super) restart_writer: Odds,
     /// The odds that a node restarts after a broadcast that others have missed.
     pub(super) restart_receiver: Odds,
+    /// On reliable links, the odds that a broadcast's sender crashes in the middle of it.
+    pub(super) interrupt: Odds,
     /// The odds that a call goes to the node that last led or answered.
     pub(super) to_leader: Odds,
     /// The odds of waiting for an answer or a failover before the next move.
     pub(super) patience: Odds,
     /// The number of clients that are kept idle for `visitors`.
     pub(super) reserve: usize,
-    /// Whether a client that waits in vain is crashed, so that it can make another call.
-    pub(super) evicts: bool,
     /// The weight of each move, indexed by [`Move`].
     pub(super) weights: [u64; 6],
 }
@@ -168,10 +168,10 @@ impl Style {
             late: c.pick(&[0, 32]),
             restart_writer: 0,
             restart_receiver: 0,
+            interrupt: c.pick(&[0, 16, 32]),
             to_leader: c.pick(&[0, 40]),
             patience: c.pick(&[32, 56]),
             reserve: 0,
-            evicts: c.below(2) == 0,
             weights: [c.pick(&[4, 8]), c.pick(&[1, 2]), c.pick(&[1, 4]), 0, 0, 0],
         }
     }

@@ -1,12 +1,14 @@
-//! Tests the scheduler on a small quorum protocol. `tests/tests/mutants.rs` tests its power.
+//! Tests the scheduler on a small quorum protocol. `tests/tests/search.rs` tests its power.
 
 use crate::case::runner::Runner;
-use crate::generate::{MAX_DELAY, Narrow, SeededChoices};
+use crate::generate::seeds::scheduled_seed;
+use crate::generate::{MAX_DELAY, Narrow, SeededChoices, case_of_seed};
+use crate::run::judge::judge;
 use crate::run::scenario::{Run, Scenario};
 use crate::run::shape::Shape;
-use crate::search::scheduled;
 use crate::search::space::Space;
 use crate::search::workload::Pool;
+use crate::search::{Search, scheduled};
 use checkers::Verdict;
 use history::Outcome;
 use node::{Cx, Map, Node, NodeId, RequestId, Set};
@@ -177,7 +179,7 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
         let (scenario, narrow) = (Agreement { shape }, Narrow::default());
         let (runner, space) = (Runner::new(&scenario, None), Space::new(&scenario, &narrow));
         let pool = Pool::new(&space, 40, &mut SeededChoices::new(0));
-        let (shape, mut kinds) = (&scenario.shape, Faults::NONE);
+        let (shape, mut kinds, mut interrupted) = (&scenario.shape, Faults::NONE, 0);
         for seed in (0..300).map(Seed) {
             let (case, outcome) = scheduled::run(&runner, &space, &pool, seed).expect("valid");
             let again = runner.judge(&case);
@@ -189,9 +191,11 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
             assert_eq!((case.check(), outcome.verdict), (Ok(()), Verdict::Holds));
             assert!(case.heal_at <= shape.trouble + Duration::from_micros(2), "{case:?}");
             assert!(case.lost().count() <= shape.may_lose.into());
-            let is_timed = |place: &Place| matches!(place, Place::At(at) if !at.is_zero());
-            let timed = case.faults.iter().filter(|fault| is_timed(&fault.place));
-            assert!(timed.count() <= shape.plan.into(), "{case:?}");
+            let places = || case.faults.iter().map(|fault| &fault.place);
+            let timed = places().filter(|place| matches!(place, Place::At(at) if !at.is_zero()));
+            let in_broadcast = places().filter(|it| matches!(it, Place::Effect { .. })).count();
+            assert!(timed.count() + in_broadcast <= shape.plan.into(), "{case:?}");
+            interrupted += in_broadcast;
             for fault in &case.faults {
                 if let Kind::Delay { by } | Kind::Duplicate { takes: by } = fault.kind {
                     assert!(by <= MAX_DELAY, "{fault:?}");
@@ -201,5 +205,23 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
         }
         assert_eq!(kinds.only(shape.kinds()), kinds, "{shape:?}");
         assert!(shape.faults.is_empty() || !kinds.is_empty(), "no fault for {shape:?}");
+        let needs_crashes = !shape.faults.is_empty() && !shape.faults.has(Loss);
+        assert_eq!(interrupted > 0, needs_crashes, "{shape:?}");
+    }
+}
+
+/// Programs rebuild a failing case from nothing but its seed.
+#[test]
+fn a_seed_identifies_a_scheduled_case() {
+    let scenario = Agreement { shape: Shape::default() };
+    let narrow = Narrow::default();
+    let mut search = Search::new(&scenario, &narrow);
+    for seed in (120..140).map(|index| scheduled_seed(1, index)) {
+        let (case, outcome) = search.run(seed, false);
+        assert_eq!(case.seed, seed);
+        assert_eq!(
+            judge(&scenario, &case_of_seed(&scenario, seed, &narrow)).digest,
+            outcome.digest
+        );
     }
 }

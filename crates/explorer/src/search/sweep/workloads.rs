@@ -2,7 +2,7 @@
 
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::generate::choices::seed_of;
+use crate::generate::seeds::seed_of;
 use crate::generate::{Choices, MAX_DELAY, SeededChoices};
 use crate::run::shape::after_heal;
 use crate::search::space::Space;

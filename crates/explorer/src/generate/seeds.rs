@@ -1,0 +1,44 @@
+//! Seeds. Each one identifies a case, whether it is random or scheduled.
+//!
+//! A scheduled case's seed has a tag in its top 16 bits. The next 41 bits select its pool of
+//! operations, and the last 7 distinguish the cases that share the pool.
+
+use node::mix;
+use world::Seed;
+
+/// The number of consecutive cases that share a pool of operations.
+pub(crate) const POOL_CASES: u64 = 128;
+
+const TAG: u64 = 0x5ced << 48;
+const TAG_MASK: u64 = 0xffff << 48;
+
+/// Returns the default campaign number for a scenario's name.
+pub fn campaign_of(name: &str) -> u64 {
+    name.bytes().fold(0x7472_6962_756e_616c, |hash, byte| mix(hash, byte.into()))
+}
+
+/// Returns the seed of the random case with this index in a campaign.
+pub fn seed_of(campaign: u64, index: u64) -> Seed {
+    let seed = mix(campaign, index);
+    Seed(if seed & TAG_MASK == TAG { !seed } else { seed })
+}
+
+/// Returns the seed of the scheduled case with this index in a campaign.
+pub(crate) fn scheduled_seed(campaign: u64, index: u64) -> Seed {
+    let pool = mix(!campaign, index / POOL_CASES) & !TAG_MASK & !(POOL_CASES - 1);
+    Seed(TAG | pool | (index % POOL_CASES))
+}
+
+/// Returns the key of a scheduled case's pool, or `None` for the seed of a random case.
+pub(crate) fn pool_of(Seed(seed): Seed) -> Option<u64> {
+    (seed & TAG_MASK == TAG).then_some(seed / POOL_CASES)
+}
+
+#[test]
+fn a_seed_shows_whether_its_case_is_scheduled() {
+    assert!((0..1 << 20).all(|index| pool_of(seed_of(7, index)).is_none()));
+    let pool = |campaign, index| pool_of(scheduled_seed(campaign, index)).expect("scheduled");
+    assert_eq!(pool(7, 128), pool(7, 255));
+    assert!(pool(7, 255) != pool(7, 256) && pool(7, 255) != pool(8, 255));
+    assert_ne!(scheduled_seed(7, 128), scheduled_seed(7, 255));
+}

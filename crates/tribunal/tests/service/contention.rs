@@ -1,0 +1,61 @@
+//! After its first random cases, a service's campaign also runs workloads on one key.
+
+use super::{failure, named, told};
+use std::io;
+use std::net::SocketAddr;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tribunal::prelude::*;
+use tribunal::service::Test;
+use tribunal::{Client, Failure, Trial};
+
+/// A case file lists the fields in alphabetical order, so it does not show which is the key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(crate = "tribunal::serde")]
+struct Add {
+    key: u8,
+    amount: u8,
+}
+
+/// Counts the requests for each key, in three bits.
+async fn serve(address: SocketAddr) -> io::Result<()> {
+    let (listener, mut counts) = (TcpListener::bind(address).await?, [0; 256]);
+    loop {
+        let (mut stream, _) = listener.accept().await?;
+        let count = &mut counts[usize::from(stream.read_u8().await?)];
+        *count = (*count + 1) % 8;
+        stream.write_u8(*count).await?;
+    }
+}
+
+async fn add(client: Client, op: Add) -> Result<u8, Failure> {
+    let mut stream = TcpStream::connect(client.server).await?;
+    stream.write_u8(op.key).await?;
+    Ok(stream.read_u8().await?)
+}
+
+async fn no_count_wraps(trial: Trial) -> Verdict {
+    for machine in trial.nodes("counter", 1..=1) {
+        machine.serve(serve);
+    }
+    let ops = || (0..12_u8, 0..200_u8).prop_map(|(key, amount)| Add { key, amount });
+    let history = trial.clients(2, ops, add).await;
+    match history.operations().iter().any(|it| matches!(it.outcome, Outcome::Ok(0))) {
+        true => Verdict::violated("counter", "wrapped", "a count is zero"),
+        false => Verdict::Holds,
+    }
+}
+
+#[test]
+fn random_cases_miss_a_bug_on_a_hot_key() {
+    let test = named("service::contention::random_cases_miss_a_bug_on_a_hot_key");
+    let text = told(&Test { seeds: 128, faults: "pause", ..test }, no_count_wraps);
+    assert!(text.contains("HOLDS"), "{text}");
+}
+
+#[test]
+fn the_default_number_of_cases_finds_it() {
+    let test = named("service::contention::the_default_number_of_cases_finds_it");
+    let text = failure(&Test { seeds: 200, faults: "pause", ..test }, no_count_wraps);
+    assert!(text.contains("VIOLATED   wrapped") && text.contains("seed 0x5ced"), "{text}");
+}
