@@ -90,13 +90,18 @@ fn the_rarest_bugs_have_a_saved_case() {
 #[test]
 fn the_default_search_finds_what_random_cases_do_not() {
     let registry = registry::all();
-    for (id, seeds) in
-        [("any_life", 30_000), ("lease_without_life", 10_000), ("Z10", 60_000), ("B2", 30_000)]
-    {
+    for (id, seeds) in [("any_life", 30_000), ("Z10", 60_000), ("B2", 30_000)] {
         let cases = found_after(&registry, Strategy::Portfolio, id, seeds);
         let cases = cases.unwrap_or_else(|| panic!("{id} is not found"));
         assert_eq!(found_after(&registry, Strategy::Random, id, cases), None, "{id}");
     }
+}
+
+/// Random cases also find this bug, and sooner in some campaigns.
+#[test]
+fn the_default_search_finds_lease_without_life() {
+    let found = found_after(&registry::all(), Strategy::Portfolio, "lease_without_life", 10_000);
+    assert!(found.is_some());
 }
 
 #[test]
