@@ -114,9 +114,11 @@ must_hold() {
 must_be_found() {
   local small
   explore
-  found=$(jq -r --arg it "$expected" \
-    'select(.kind == "report").findings[] | select(.signature == $it).cases' "$out.jsonl")
-  small=$(jq -r --arg it "$expected" 'select(.kind == "repro" and .signature == $it).saved' "$out.jsonl")
+  # Panics at different lines of one file are separate findings with one signature.
+  found=$(jq -r --arg it "$expected" 'select(.kind == "report") |
+    [.findings[] | select(.signature == $it).cases] | add // empty' "$out.jsonl")
+  small=$(jq -rn --arg it "$expected" \
+    'first(inputs | select(.kind == "repro" and .signature == $it)).saved' "$out.jsonl")
   [ -f "$small" ] || { complain "not found in $cases cases: $expected" && return; }
   echo "  found in $found of $cases cases, shrunk to $(size "$small")"
   if [ "$enough" != - ] && [ "$(count faults "$small")" -gt $((2 * enough)) ]; then
