@@ -7,9 +7,12 @@ use crate::fs::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};
 use crate::host::{settle, with_kernel};
 use crate::log::Record;
 use crate::machine::Id;
+use crate::program::signals::Info;
+use crate::program::{INIT, Program, ProgramCall};
 use crate::scheduler::{Preemption, Schedule};
 use crate::syscall::Trigger;
 use crate::watch::DiskHistory;
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use world::{Clock, Faults, Uses};
@@ -22,6 +25,37 @@ pub fn machine(ip: Ipv4Addr, name: &str) -> Id {
 /// Gives a machine an empty disk, and returns its mount point.
 pub fn disk(machine: Id) -> PathBuf {
     with_kernel(|kernel| kernel.add_disk(machine))
+}
+
+/// Starts a program as a machine's process, and restores the machine's power.
+///
+/// # Errors
+/// If the program cannot be found or executed, or this host cannot run programs.
+pub fn run(machine: Id, program: &Program) -> Result<(), String> {
+    with_kernel(|kernel| kernel.start_program(machine, program))
+}
+
+/// Resumes a machine's program if it is paused, and sends it `SIGTERM`.
+pub fn terminate(machine: Id) {
+    with_kernel(|kernel| {
+        kernel.machines[machine.0].paused = false;
+        kernel.signal_process(kernel.machines[machine.0].pid(), Info::sent(libc::SIGTERM, INIT));
+    });
+}
+
+/// Returns the last few lines that a machine's latest program has printed.
+pub fn last_output(machine: Id) -> Vec<String> {
+    with_kernel(|kernel| kernel.programs.last_lines.get(&machine).cloned().unwrap_or_default())
+}
+
+/// Takes the system calls that programs have completed since the last call.
+pub fn program_calls() -> Vec<ProgramCall> {
+    with_kernel(|kernel| std::mem::take(&mut kernel.programs.calls))
+}
+
+/// Returns the host's files that programs have executed or opened, by the paths that they saw.
+pub fn program_inputs() -> BTreeMap<String, PathBuf> {
+    with_kernel(|kernel| kernel.fs.inputs.clone())
 }
 
 /// Kills a machine's process. Its connections are closed, and its unsynced writes are kept.

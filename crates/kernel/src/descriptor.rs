@@ -1,7 +1,8 @@
 //! File descriptors, and the open files that they refer to.
 //!
-//! All machines share one table, because their closures share statics, which can hold descriptors.
-//! Each entry belongs to the machine that opened it, and is closed when its process ends.
+//! All closures share one table, because they share statics, which can hold descriptors. Each entry
+//! belongs to the machine that opened it, and is closed when its process ends. Each process of a
+//! program has its own table.
 
 use crate::epoll::{Epoll, Watcher};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
@@ -10,14 +11,15 @@ use crate::fs;
 use crate::machine::Id;
 use crate::net::Socket;
 use crate::pipe::{Pipe, PipeEnd};
+use crate::program::Pid;
 use crate::scheduler::{Channel, ThreadId};
 use crate::state::Kernel;
 use crate::timerfd::TimerFd;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// The lowest simulated descriptor. Lower ones, such as standard output, are the real process's.
-pub(crate) const FIRST_FD: i32 = 100;
+/// The closures' lowest descriptor. Lower ones, such as standard output, are the real process's.
+const FIRST_FD: i32 = 100;
 
 /// `RLIMIT_NOFILE`: the lowest number that a program cannot ask for, as with `dup2`.
 pub(crate) const FD_LIMIT: i32 = 1 << 20;
@@ -74,8 +76,14 @@ enum Slot {
     Stale,
 }
 
+/// The descriptors of a program's process, each with its file and its close-on-exec flag.
+type Table = BTreeMap<i32, (FileId, bool)>;
+
 #[derive(Default)]
 pub(crate) struct Descriptors {
+    /// The program's process whose call is being handled. Without one, the closures' table is used.
+    pub(crate) current: Option<Pid>,
+    tables: BTreeMap<Pid, Table>,
     slots: Vec<Slot>,
     /// The indices of the free slots.
     free: BTreeSet<usize>,
@@ -86,8 +94,27 @@ pub(crate) struct Descriptors {
 }
 
 impl Descriptors {
+    /// Returns the caller's lowest simulated descriptor.
+    pub(crate) fn first(&self) -> i32 {
+        if self.current.is_some() { 0 } else { FIRST_FD }
+    }
+
+    /// Returns whether a descriptor is a standard stream, or one of the real process's.
+    pub(crate) fn is_stream(&self, fd: i32) -> bool {
+        fd <= libc::STDERR_FILENO || fd < self.first()
+    }
+
+    /// Returns the caller's own table, if it is a program.
+    fn table(&mut self) -> Option<&mut Table> {
+        Some(self.tables.entry(self.current?).or_default())
+    }
+
     /// Returns the open file that a descriptor refers to.
     pub(crate) fn resolve(&self, fd: i32) -> SysResult<FileId> {
+        if let Some(pid) = self.current {
+            let entry = self.tables.get(&pid).and_then(|table| table.get(&fd));
+            return entry.map_or(fail(libc::EBADF), |(file, _)| Ok(*file));
+        }
         if (0..FIRST_FD).contains(&fd) {
             return Err(Stop::Native);
         }
@@ -109,11 +136,18 @@ impl Descriptors {
         let file = FileId(self.files.len());
         let watchers = Vec::new();
         self.files.push(Some(OpenFile { machine, flags, kind, watchers, references: 0 }));
-        (self.duplicate(file, machine, FIRST_FD, cloexec), file)
+        (self.duplicate(file, machine, 0, cloexec), file)
     }
 
     /// Gives a file another descriptor: the lowest free one that is at least `lowest`.
     pub(crate) fn duplicate(&mut self, file: FileId, owner: Id, lowest: i32, cloexec: bool) -> i32 {
+        self.retain(file);
+        if let Some(table) = self.table() {
+            let taken = table.range(lowest..).zip(lowest..).take_while(|((fd, _), it)| *fd == it);
+            let fd = lowest + taken.count() as i32;
+            table.insert(fd, (file, cloexec));
+            return fd;
+        }
         let lowest = index(lowest);
         let index = self.free.range(lowest..).next().copied().unwrap_or_else(|| {
             let index = lowest.max(self.slots.len());
@@ -123,13 +157,22 @@ impl Descriptors {
         });
         self.free.remove(&index);
         self.slots[index] = Slot::Open { file, owner, cloexec };
-        self.retain(file);
         FIRST_FD + index as i32
     }
 
     /// Returns a number that is above every descriptor so far.
     pub(crate) fn end(&self) -> usize {
-        FIRST_FD as usize + self.slots.len()
+        match self.current.and_then(|pid| self.tables.get(&pid)) {
+            Some(table) => table.last_key_value().map_or(0, |(fd, _)| *fd as usize) + 1,
+            None => FIRST_FD as usize + self.slots.len(),
+        }
+    }
+
+    /// Gives a new process a copy of its parent's table.
+    pub(crate) fn fork(&mut self, parent: Pid, child: Pid) {
+        let table = self.tables.get(&parent).cloned().unwrap_or_default();
+        table.values().for_each(|(file, _)| self.retain(*file));
+        self.tables.insert(child, table);
     }
 
     /// Keeps a file open until a matching [`Kernel::release`].
@@ -141,14 +184,28 @@ impl Descriptors {
 
     /// Returns the close-on-exec flag of an open descriptor.
     pub(crate) fn cloexec(&mut self, fd: i32) -> Result<&mut bool, Errno> {
+        if self.current.is_some() {
+            let entry = self.table().and_then(|table| table.get_mut(&fd));
+            return entry.map(|(_, cloexec)| cloexec).ok_or(Errno(libc::EBADF));
+        }
         match self.slots.get_mut(index(fd)) {
             Some(Slot::Open { cloexec, .. }) => Ok(cloexec),
             _ => fail(libc::EBADF),
         }
     }
 
-    /// Returns the descriptors in a range that a machine's process owns.
-    pub(crate) fn owned_by(&self, machine: Id, range: RangeInclusive<u32>) -> Vec<i32> {
+    /// Returns the descriptors in a range that the caller, on the machine `here`, owns.
+    pub(crate) fn owned(&mut self, here: Id, range: RangeInclusive<u32>) -> Vec<i32> {
+        match self.table() {
+            Some(table) => {
+                table.keys().copied().filter(|fd| range.contains(&(*fd as u32))).collect()
+            }
+            None => self.owned_by(here, range),
+        }
+    }
+
+    /// Returns the descriptors in a range that a machine's closure owns.
+    fn owned_by(&self, machine: Id, range: RangeInclusive<u32>) -> Vec<i32> {
         let owned = |slot: &Slot| matches!(slot, Slot::Open { owner, .. } if *owner == machine);
         let slots = (FIRST_FD..).zip(&self.slots);
         slots
@@ -166,13 +223,35 @@ fn index(fd: i32) -> usize {
 impl Kernel {
     /// Closes a simulated descriptor, if it is open.
     pub(crate) fn close(&mut self, fd: i32) {
-        if index(fd) < self.descriptors.slots.len() {
+        if let Some(pid) = self.current() {
+            self.close_entries(pid, Some(fd));
+        } else if index(fd) < self.descriptors.slots.len() {
             self.descriptors.free.insert(index(fd));
             self.close_slot(index(fd), Slot::Free);
         }
     }
 
-    /// Closes all descriptors of a machine's process.
+    /// Closes all descriptors of a program's process.
+    pub(crate) fn close_table(&mut self, pid: Pid) {
+        let table = self.descriptors.tables.remove(&pid).unwrap_or_default();
+        table.into_values().for_each(|(file, _)| self.drop_descriptor(file, pid));
+    }
+
+    pub(crate) fn close_on_exec(&mut self, pid: Pid) {
+        let table = self.descriptors.tables.get(&pid).into_iter().flatten();
+        let fds: Vec<i32> = table.filter(|(_, (_, cloexec))| *cloexec).map(|(fd, _)| *fd).collect();
+        self.close_entries(pid, fds);
+    }
+
+    fn close_entries(&mut self, pid: Pid, fds: impl IntoIterator<Item = i32>) {
+        for fd in fds {
+            if let Some((file, _)) = self.descriptors.tables.entry(pid).or_default().remove(&fd) {
+                self.drop_descriptor(file, pid);
+            }
+        }
+    }
+
+    /// Closes all descriptors of a machine's closure.
     pub(crate) fn close_all(&mut self, machine: Id) {
         for fd in self.descriptors.owned_by(machine, 0..=u32::MAX) {
             self.close_slot(index(fd), Slot::Stale);
@@ -188,7 +267,12 @@ impl Kernel {
 
     fn close_slot(&mut self, index: usize, replacement: Slot) {
         let slot = std::mem::replace(&mut self.descriptors.slots[index], replacement);
-        let Slot::Open { file: id, owner, .. } = slot else { return };
+        if let Slot::Open { file, owner, .. } = slot {
+            self.drop_descriptor(file, self.machines[owner.0].pid());
+        }
+    }
+
+    fn drop_descriptor(&mut self, id: FileId, owner: Pid) {
         if matches!(self.descriptors.file(id), Ok(OpenFile { kind: Kind::Inode(_), .. })) {
             self.inode_descriptor_closed(id, owner);
         }

@@ -15,7 +15,9 @@ pub(crate) enum Stop {
     Native,
     /// The call, or this use of it, is not modelled. The text names it, as in `fcntl(F_SETLEASE)`.
     Unsupported(String),
-    /// The calling process has ended.
+    /// The host has let the simulation down. The text says how.
+    Failure(String),
+    /// The calling thread has ended.
     Exit,
 }
 

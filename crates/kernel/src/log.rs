@@ -40,6 +40,8 @@ pub enum Activity {
     Preempt,
     /// An injected I/O error.
     Error,
+    /// A line of a program's output.
+    Output,
 }
 
 impl Kernel {

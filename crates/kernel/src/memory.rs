@@ -1,6 +1,6 @@
 //! The view that handlers have of their caller's memory.
 
-use crate::errno::{Errno, fail};
+use crate::errno::{Errno, SysResult, fail};
 use std::os::fd::BorrowedFd;
 
 /// An address in the caller's memory.
@@ -30,6 +30,7 @@ pub(crate) trait Memory: AddressSpace {
 }
 
 /// The arguments of an `mmap` call, with a real file in place of the simulated one.
+#[derive(Clone, Copy)]
 pub(crate) struct Mapping<'a> {
     pub(crate) address: Addr,
     pub(crate) len: usize,
@@ -44,7 +45,7 @@ pub(crate) trait AddressSpace {
     fn page_size(&self) -> usize;
 
     /// Carries out the caller's `mmap`. No other call may use this.
-    fn map(&self, mapping: Mapping<'_>) -> Result<Addr, Errno>;
+    fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr>;
 
     /// Carries out the caller's `mremap`. No other call may use this.
     fn remap(
@@ -54,7 +55,7 @@ pub(crate) trait AddressSpace {
         len: usize,
         flags: i32,
         target: Addr,
-    ) -> Result<Addr, Errno>;
+    ) -> SysResult<Addr>;
 }
 
 impl dyn Memory + '_ {
@@ -84,16 +85,25 @@ impl dyn Memory + '_ {
 
     /// Reads a string up to its terminating zero, which must be within `PATH_MAX` bytes.
     pub(crate) fn string(&self, address: Addr) -> Result<Vec<u8>, Errno> {
+        self.string_within(address, libc::PATH_MAX as usize)?.ok_or(Errno(libc::ENAMETOOLONG))
+    }
+
+    /// Reads a string, or returns `None` if its terminating zero is not within `limit` bytes.
+    pub(crate) fn string_within(
+        &self,
+        address: Addr,
+        limit: usize,
+    ) -> Result<Option<Vec<u8>>, Errno> {
         let mut string = Vec::new();
-        while string.len() < libc::PATH_MAX as usize {
+        while string.len() < limit {
             let mut byte = [0];
             self.read(address.offset(string.len()), &mut byte)?;
             if byte == [0] {
-                return Ok(string);
+                return Ok(Some(string));
             }
             string.push(byte[0]);
         }
-        fail(libc::ENAMETOOLONG)
+        Ok(None)
     }
 }
 

@@ -4,9 +4,11 @@
 //! order in which they became ready. A machine's [`Schedule`] departs from that at system calls.
 
 use crate::descriptor::FileId;
+use crate::fs::Ino;
 use crate::log::Activity;
 use crate::machine::Id;
 use crate::memory::Addr;
+use crate::program::Pid;
 use crate::state::{Event, Kernel, TimerId};
 use node::Dice;
 use std::collections::VecDeque;
@@ -53,8 +55,14 @@ pub(crate) type ThreadId = usize;
 /// What a thread can wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Channel {
-    /// A wake at a futex word.
+    /// A wake at a futex word in our own process.
     Futex(Addr),
+    /// A wake at a futex word of a program.
+    ProgramFutex(FutexKey),
+    /// A child of this process ends or calls `exec`.
+    Children(Pid),
+    /// A signal becomes pending in this process.
+    Signals(Pid),
     /// A change in an open file's readiness.
     File(FileId),
     /// The release of any file lock.
@@ -67,6 +75,15 @@ pub(crate) enum Channel {
     Stop,
     /// The harness has handled all stops.
     Resume,
+}
+
+/// Identifies a futex word in all the processes that share it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum FutexKey {
+    /// An address in the address space with this id.
+    Memory(u64, Addr),
+    /// An offset in a file.
+    File(Ino, u64),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -170,6 +187,13 @@ impl Kernel {
         }
     }
 
+    /// Stops one thread for good.
+    pub(crate) fn kill_thread(&mut self, id: ThreadId) {
+        self.cancel_wait(id);
+        self.scheduler.ready.retain(|ready| *ready != id);
+        self.scheduler.threads[id].status = Status::Killed;
+    }
+
     /// Blocks a thread until one of the channels is woken, or until the deadline.
     pub(crate) fn block(&mut self, id: ThreadId, channels: &[Channel], deadline: Option<u64>) {
         let timer = deadline.map(|at| self.set_timer(at, Event::Timeout(id)));
@@ -216,11 +240,16 @@ impl Kernel {
         self.unblock(id);
     }
 
-    fn unblock(&mut self, id: ThreadId) {
-        self.scheduler.waiters.retain(|(_, waiter)| *waiter != id);
-        self.scheduler.threads[id].status = Status::Runnable;
+    pub(crate) fn unblock(&mut self, id: ThreadId) {
+        self.cancel_wait(id);
         self.scheduler.ready.push_back(id);
         self.scheduler.last_readied = Some(id);
+    }
+
+    /// Ends a thread's wait, without putting it in the ready queue.
+    pub(crate) fn cancel_wait(&mut self, id: ThreadId) {
+        self.scheduler.waiters.retain(|(_, waiter)| *waiter != id);
+        self.scheduler.threads[id].status = Status::Runnable;
         if let Some(timer) = self.scheduler.threads[id].timer.take() {
             self.cancel_timer(timer);
         }
@@ -269,7 +298,8 @@ impl Kernel {
             None | Some(0) => self.yield_thread(id),
             Some(delay) => self.block(id, &[], Some(self.now.saturating_add(delay))),
         }
-        self.scheduler.threads[id].interrupted = delay.is_some();
+        self.scheduler.threads[id].interrupted =
+            delay.is_some() && self.programs.find(id).is_none();
         true
     }
 

@@ -1,6 +1,6 @@
-//! Signals that a process sends to itself. Nothing else ever sends one.
+//! Signal masks, and the signals that a closure sends to itself. `program::signals` has the rest.
 //!
-//! The handlers belong to all machines, like the statics that they use.
+//! The closures' handlers belong to all machines, like the statics that they use.
 
 use crate::memory::plain;
 use crate::scheduler::ThreadId;
@@ -10,6 +10,14 @@ plain! {
     /// The kernel's `struct sigaction`.
     struct Action { handler: usize, flags: u64, restorer: usize, mask: u64 }
 }
+
+impl Action {
+    pub(crate) fn has(&self, flag: i32) -> bool {
+        self.flags & u64::from(flag as u32) != 0
+    }
+}
+
+pub(crate) const MAX_SIGNAL: i32 = 64;
 
 #[derive(Default)]
 pub(crate) struct Signals {
@@ -39,13 +47,17 @@ impl Signals {
         self.masks.get(&thread).copied().unwrap_or(0)
     }
 
+    pub(crate) fn set_mask(&mut self, thread: ThreadId, mask: u64) {
+        self.masks.insert(thread, mask & !(bit(libc::SIGKILL) | bit(libc::SIGSTOP)));
+    }
+
     /// Takes a signal that the thread must handle now, with its action.
     pub(crate) fn take_pending(&mut self, thread: ThreadId) -> Option<(i32, Action)> {
         let due =
             |&(to, signal): &(ThreadId, i32)| to == thread && self.mask(to) & bit(signal) == 0;
         let (_, signal) = self.pending.remove(self.pending.iter().position(due)?);
         let action = self.action(signal);
-        if action.flags & u64::from(libc::SA_RESETHAND as u32) != 0 {
+        if action.has(libc::SA_RESETHAND) {
             self.actions.remove(&signal);
         }
         (action.handler > libc::SIG_IGN).then_some((signal, action))

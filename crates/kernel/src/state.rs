@@ -6,6 +6,7 @@ use crate::fs::{FileSystem, Loss, Unsynced};
 use crate::log::Record;
 use crate::machine::{Id, Machine};
 use crate::net::{self, Net};
+use crate::program::{Pid, Programs};
 use crate::scheduler::{Channel, Scheduler, ThreadId};
 use crate::signal::Signals;
 use crate::syscall::Triggers;
@@ -23,6 +24,7 @@ pub(crate) struct Kernel {
     pub(crate) machines: Vec<Machine>,
     pub(crate) scheduler: Scheduler,
     pub(crate) signals: Signals,
+    pub(crate) programs: Programs,
     pub(crate) descriptors: Descriptors,
     pub(crate) fs: FileSystem,
     pub(crate) net: Net,
@@ -43,6 +45,8 @@ pub(crate) enum Event {
     Net(net::Event),
     /// A `timerfd` expires.
     TimerFd(FileId),
+    /// A process's timer with this id expires.
+    ProgramTimer(Pid, i32),
 }
 
 /// A pending timer. Timers for the same time fire in the order in which they were set.
@@ -60,6 +64,7 @@ impl Kernel {
             machines: Vec::new(),
             scheduler: Scheduler::default(),
             signals: Signals::default(),
+            programs: Programs::default(),
             descriptors: Descriptors::default(),
             fs: FileSystem::new(config.seed),
             net: Net::default(),
@@ -119,6 +124,7 @@ impl Kernel {
 
     fn end_process(&mut self, machine: Id) {
         self.kill_threads(machine);
+        self.kill_programs(machine);
         self.close_all(machine);
         self.release_files(machine);
         self.machines[machine.0].end_incarnation();
@@ -143,6 +149,7 @@ impl Kernel {
                 Event::Timeout(thread) => self.time_out(thread),
                 Event::Net(event) => self.on_net_event(event),
                 Event::TimerFd(file) => self.expire_timerfd(file),
+                Event::ProgramTimer(pid, id) => self.expire_program_timer(pid, id),
             }
         }
     }

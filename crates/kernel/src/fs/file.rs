@@ -5,7 +5,7 @@ use crate::errno::{Errno, Stop, SysResult};
 use crate::host::files::{self as host, MemoryFile};
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Default)]
 pub(crate) struct File {
@@ -33,6 +33,11 @@ impl File {
         let mut file = Self { host: Some(path), ..Self::default() };
         file.pages.apply(&Write::Length(len));
         file
+    }
+
+    /// Returns the host's file that has the contents, unless they have been changed.
+    pub(super) fn host_path(&self) -> Option<&Path> {
+        self.host.as_deref()
     }
 
     pub(crate) fn len(&self) -> u64 {

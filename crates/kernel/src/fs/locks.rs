@@ -2,13 +2,13 @@
 
 use super::Ino;
 use crate::descriptor::FileId;
-use crate::machine::Id;
+use crate::program::Pid;
 
 /// Who holds a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Owner {
     /// A process, by `F_SETLK`.
-    Process(Id),
+    Process(Pid),
     /// An open file description, by `F_OFD_SETLK`.
     Description(FileId),
     /// An open file description, by `flock`. These locks do not interact with the other kinds.

@@ -5,6 +5,7 @@
 
 use super::Ino;
 use crate::machine::Id;
+use crate::program::Pid;
 use crate::state::Kernel;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -17,14 +18,18 @@ pub(crate) struct Map {
     /// The offset in the file of the first address.
     pub(crate) offset: u64,
     pub(crate) machine: Id,
+    /// The program's process that has it. All closures share one address space.
+    pub(crate) process: Option<Pid>,
     pub(crate) shared: bool,
     /// Whether the file was open for writing.
     pub(crate) may_write: bool,
 }
 
 impl Map {
-    fn overlaps(&self, addresses: &Range<usize>) -> bool {
-        self.addresses.start < addresses.end && addresses.start < self.addresses.end
+    fn overlaps(&self, process: Option<Pid>, addresses: &Range<usize>) -> bool {
+        self.process == process
+            && self.addresses.start < addresses.end
+            && addresses.start < self.addresses.end
     }
 
     /// Returns the part from one address to another, unless it is empty.
@@ -38,9 +43,11 @@ impl Map {
 pub(crate) struct Maps(Vec<Map>);
 
 impl Maps {
-    /// Iterates over the maps that overlap a range. This does not allocate.
-    pub(crate) fn within(&self, addresses: Range<usize>) -> impl Iterator<Item = &Map> {
-        self.0.iter().filter(move |map| map.overlaps(&addresses))
+    pub(super) fn fork(&mut self, parent: Pid, child: Pid) {
+        let inherited = self.0.iter().filter(|map| map.process == Some(parent));
+        let copies: Vec<_> =
+            inherited.map(|it| Map { process: Some(child), ..it.clone() }).collect();
+        self.0.extend(copies);
     }
 
     pub(super) fn contains(&self, inode: Ino) -> bool {
@@ -53,11 +60,17 @@ impl Maps {
 }
 
 impl Kernel {
+    /// Iterates over the caller's maps that overlap a range. This does not allocate.
+    pub(crate) fn maps_within(&self, addresses: Range<usize>) -> impl Iterator<Item = &Map> {
+        self.fs.maps.0.iter().filter(move |map| map.overlaps(self.current(), &addresses))
+    }
+
     /// Replaces the maps in a range of addresses, by `new` or by nothing. This does not allocate if
     /// there are none.
     pub(crate) fn replace_maps(&mut self, addresses: Range<usize>, new: Option<Map>) {
-        let maps = &mut self.fs.maps.0;
-        let removed: Vec<_> = maps.extract_if(.., |map| map.overlaps(&addresses)).collect();
+        let (process, maps) = (self.current(), &mut self.fs.maps.0);
+        let removed: Vec<_> =
+            maps.extract_if(.., |map| map.overlaps(process, &addresses)).collect();
         maps.extend(new);
         for map in &removed {
             maps.extend(map.part(map.addresses.start, addresses.start));
@@ -66,7 +79,13 @@ impl Kernel {
         removed.iter().for_each(|map| self.unmapped(map));
     }
 
-    /// Cuts the maps of an ended process off from their files. They stay in the address space,
+    /// Forgets the maps of a program's process.
+    pub(crate) fn release_program_maps(&mut self, pid: Pid) {
+        let ended = self.fs.maps.0.extract_if(.., |map| map.process == Some(pid));
+        ended.collect::<Vec<_>>().iter().for_each(|map| self.unmapped(map));
+    }
+
+    /// Cuts the maps of an ended closure off from their files. They stay in the address space,
     /// because a static may still point into them.
     pub(super) fn release_maps(&mut self, machine: Id) {
         let ended: Vec<_> = self.fs.maps.0.extract_if(.., |map| map.machine == machine).collect();

@@ -15,6 +15,7 @@ mod overlay;
 mod pages;
 mod path;
 mod system;
+mod views;
 
 pub(crate) use data::{Mark, SyncTarget};
 pub(crate) use disk::DiskFaults;
@@ -30,6 +31,7 @@ pub(crate) use path::Parent;
 use crate::descriptor::{FileId, Kind};
 use crate::machine::Id;
 use crate::memory::Timespec;
+use crate::program::Pid;
 use crate::scheduler::Channel;
 use crate::state::Kernel;
 use disk::Disk;
@@ -56,7 +58,9 @@ pub(crate) struct FileSystem {
     disks: BTreeMap<Id, Disk>,
     /// The number of changes that the disks have logged.
     pub(crate) changes: u64,
-    processes: BTreeMap<Id, Process>,
+    settings: BTreeMap<Pid, Settings>,
+    /// The host's files that programs have opened, by the paths at which they saw them.
+    pub(crate) inputs: BTreeMap<String, PathBuf>,
     host: crate::host::files::Environment,
     /// The directory that holds the disks' mount points.
     mount_points: Ino,
@@ -68,7 +72,8 @@ pub(crate) struct FileSystem {
 }
 
 /// The settings of a process.
-pub(crate) struct Process {
+#[derive(Clone, Copy)]
+pub(crate) struct Settings {
     /// `None` stands for the real process's.
     pub(crate) working_directory: Option<Ino>,
     pub(crate) umask: u32,
@@ -108,7 +113,8 @@ impl FileSystem {
             links_made: 0,
             disks: BTreeMap::new(),
             changes: 0,
-            processes: BTreeMap::new(),
+            settings: BTreeMap::new(),
+            inputs: BTreeMap::new(),
             host: crate::host::files::Environment::current(),
             mount_points: ROOT,
             descriptor_links: ROOT,
@@ -138,8 +144,10 @@ impl FileSystem {
         self.stray_writes.iter().cloned().collect()
     }
 
-    pub(crate) fn process(&mut self, machine: Id) -> &mut Process {
-        self.processes.entry(machine).or_insert(Process { working_directory: None, umask: 0o022 })
+    /// Gives a new process its parent's settings and maps.
+    pub(crate) fn fork(&mut self, parent: Pid, child: Pid) {
+        self.settings.extend(self.settings.get(&parent).map(|settings| (child, *settings)));
+        self.maps.fork(parent, child);
     }
 
     /// Returns whether an inode is on a machine's own disk. Only there do faults affect it.
@@ -234,6 +242,12 @@ impl FileSystem {
 }
 
 impl Kernel {
+    /// Returns the settings of the calling process, which is on the machine `here`.
+    pub(crate) fn settings(&mut self, here: Id) -> &mut Settings {
+        let default = Settings { working_directory: None, umask: 0o022 };
+        self.fs.settings.entry(self.pid(here)).or_insert(default)
+    }
+
     /// Gives a machine an empty disk, and returns its mount point.
     pub(crate) fn add_disk(&mut self, machine: Id) -> PathBuf {
         let fs = &mut self.fs;
@@ -258,8 +272,8 @@ impl Kernel {
         Timespec::from_nanos(self.machines[machine.0].clock.wall(self.now))
     }
 
-    /// Handles the close of one of an inode's descriptors, by the process of `owner`.
-    pub(crate) fn inode_descriptor_closed(&mut self, file: FileId, owner: Id) {
+    /// Handles the close of one of an inode's descriptors, by the process `owner`.
+    pub(crate) fn inode_descriptor_closed(&mut self, file: FileId, owner: Pid) {
         if let Ok(file) = self.descriptors.file(file)
             && let Kind::Inode(Handle { inode, .. }) = file.kind
             && file.flags & libc::O_PATH == 0
@@ -275,11 +289,17 @@ impl Kernel {
         self.fs.evict(handle.inode);
     }
 
-    /// Drops what a process holds besides descriptors: maps, locks and its working directory.
+    /// Drops what a machine's closure holds besides descriptors: maps, locks and settings.
     pub(crate) fn release_files(&mut self, machine: Id) {
         self.release_maps(machine);
-        self.unlock(|lock| lock.owner == Owner::Process(machine));
-        self.fs.processes.remove(&machine);
+        self.release_program_files(self.machines[machine.0].pid());
+    }
+
+    /// Drops what a program's process holds besides descriptors.
+    pub(crate) fn release_program_files(&mut self, pid: Pid) {
+        self.release_program_maps(pid);
+        self.unlock(|lock| lock.owner == Owner::Process(pid));
+        self.fs.settings.remove(&pid);
     }
 
     fn unlock(&mut self, released: impl Fn(&Lock) -> bool) {

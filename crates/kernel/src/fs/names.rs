@@ -29,7 +29,7 @@ impl Kernel {
             (matches!(body, Body::Directory(_)), matches!(body, Body::Symlink(_)));
         self.check_vacant(here, at, directory)?;
         self.permit_change(at)?;
-        let mode = if link { mode } else { mode & !self.fs.process(here).umask };
+        let mode = if link { mode } else { mode & !self.settings(here).umask };
         let (mount, now) = (self.fs[at.slot.directory].mount, self.timestamp(here));
         let inode = self.fs.allocate(body, mount, mode, now);
         // The creation of a file is not logged, because its first write names it.
@@ -49,7 +49,7 @@ impl Kernel {
         linkable: bool,
     ) -> SysResult<Ino> {
         self.fs[directory].permit(libc::W_OK | libc::X_OK)?;
-        let mode = mode & !self.fs.process(here).umask;
+        let mode = mode & !self.settings(here).umask;
         let (mount, now) = (self.fs[directory].mount, self.timestamp(here));
         let inode = self.fs.allocate(Body::File(File::default()), mount, mode, now);
         let name = format!("#{}", self.fs[inode].number).into();

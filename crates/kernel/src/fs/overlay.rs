@@ -53,8 +53,7 @@ impl FileSystem {
 
     fn import(&mut self, slot: Slot, path: PathBuf) -> Result<Option<Ino>, Errno> {
         let Some((entry, mut mode)) = host::inspect(&path).map_err(errno)? else { return Ok(None) };
-        // A number from the path does not depend on what else has been imported.
-        let number = hash(0, path.as_os_str().as_bytes()) >> 16 | 1 << 48;
+        let number = number(&self.slot_path(&slot));
         let mut kept = Vec::new();
         let body = match entry {
             Entry::File { len } => Body::File(File::on_host(path, len)),
@@ -75,6 +74,11 @@ impl FileSystem {
         }
         Ok(Some(inode))
     }
+}
+
+/// Returns an inode number for a path. It does not depend on what else has been imported.
+pub(super) fn number(path: &[u8]) -> u64 {
+    hash(0, path) >> 16 | 1 << 48
 }
 
 fn hash(key: u64, bytes: &[u8]) -> u64 {

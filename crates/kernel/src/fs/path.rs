@@ -145,17 +145,20 @@ impl Kernel {
         if path.starts_with(b"/") {
             return Ok(ROOT);
         }
-        if let Some(directory) = self.fs.process(here).working_directory {
+        if let Some(directory) = self.settings(here).working_directory {
             return Ok(directory);
         }
         let path = self.fs.host.working_directory.as_os_str().as_bytes().to_vec();
         let directory = self.find(here, ROOT, &path, true)?;
-        self.fs.process(here).working_directory = Some(directory);
+        self.settings(here).working_directory = Some(directory);
         Ok(directory)
     }
 
     /// Looks up one component of a path, and refuses the parts of `/proc` that are not modelled.
     fn step(&mut self, here: Id, slot: &Slot) -> SysResult<Option<Ino>> {
+        if let Some(entry) = self.current().and_then(|pid| self.view(here, pid, slot)) {
+            return Ok(entry);
+        }
         let entry = self.child(here, slot)?;
         if entry.is_none() && self.fs.is_unmodelled(slot) {
             return unsupported(format!("`{}` in /proc", String::from_utf8_lossy(&slot.name)));
@@ -175,7 +178,7 @@ impl Kernel {
                 Some(fd) if *directory == self.fs.descriptor_links => {
                     self.refresh_descriptor_link(here, fd);
                 }
-                Some(pid) if pid == self.machines[here.0].pid() => {
+                Some(pid) if pid == self.pid(here) => {
                     return self.fs.entry(*directory, b"self");
                 }
                 _ => {}

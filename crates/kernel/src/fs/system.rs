@@ -2,8 +2,6 @@
 
 use super::inode::{ProcLink, Slot};
 use super::{Body, Device, File, FileSystem, Ino, LONG_AGO, Mount, ROOT, Write};
-use crate::descriptor::FIRST_FD;
-use crate::errno::Stop;
 use crate::machine::Id;
 use crate::state::Kernel;
 use std::os::unix::ffi::OsStrExt as _;
@@ -99,6 +97,16 @@ impl FileSystem {
         self[shared_memory].mode = 0o1777;
     }
 
+    /// Returns what a program's first three descriptors are opened on, and in which mode.
+    pub(crate) fn standard_streams(&mut self) -> [(Ino, i32); 3] {
+        let devices = self.system_directory("dev");
+        [("null", libc::O_RDONLY), ("stdout", libc::O_WRONLY), ("stderr", libc::O_WRONLY)].map(
+            |(name, mode)| {
+                (self.entry(devices, name.as_bytes()).ok().flatten().unwrap_or(ROOT), mode)
+            },
+        )
+    }
+
     /// Returns whether a missing name is one that a real `/proc` would have.
     pub(super) fn is_unmodelled(&self, slot: &Slot) -> bool {
         let proc = self.parent(self.parent(self.descriptor_links));
@@ -129,10 +137,10 @@ impl FileSystem {
 impl Kernel {
     /// Brings the entry for one descriptor in `/proc/self/fd` up to date.
     pub(super) fn refresh_descriptor_link(&mut self, here: Id, fd: i32) {
-        let file = match self.descriptors.resolve(fd) {
-            Err(Stop::Native) => return,
-            file => file.ok().and_then(|file| self.descriptors.file(file).ok()),
-        };
+        if fd <= libc::STDERR_FILENO {
+            return;
+        }
+        let file = self.descriptors.resolve(fd).ok().and_then(|it| self.descriptors.file(it).ok());
         let open = file.is_some_and(|file| file.machine == here);
         let slot = Slot { directory: self.fs.descriptor_links, name: fd.to_string().into() };
         if !open {
@@ -146,6 +154,6 @@ impl Kernel {
 
     /// Brings all of `/proc/self/fd` up to date.
     pub(super) fn refresh_descriptor_links(&mut self, here: Id) {
-        (FIRST_FD..LISTED_DESCRIPTORS).for_each(|fd| self.refresh_descriptor_link(here, fd));
+        (0..LISTED_DESCRIPTORS).for_each(|fd| self.refresh_descriptor_link(here, fd));
     }
 }

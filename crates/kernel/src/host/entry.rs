@@ -70,6 +70,7 @@ unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) ->
                 let what = if what.is_empty() { syscall::name(number) } else { what };
                 halt(simulation, Reason::Unsupported(what))
             }
+            Ok(Err(Stop::Failure(why))) => halt(simulation, Reason::Failure(why)),
             Err(reason) => halt(simulation, reason),
         };
         return (simulation, value);

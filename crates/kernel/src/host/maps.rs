@@ -1,7 +1,7 @@
 //! Maps files into this process.
 
 use super::memory::LocalMemory;
-use crate::errno::Errno;
+use crate::errno::{SysResult, fail};
 use crate::memory::{Addr, AddressSpace, Mapping};
 use libc::c_void;
 use std::io;
@@ -15,7 +15,7 @@ impl AddressSpace for LocalMemory {
         unsafe { libc::getauxval(libc::AT_PAGESZ) as usize }
     }
 
-    fn map(&self, mapping: Mapping<'_>) -> Result<Addr, Errno> {
+    fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {
         let Mapping { address, len, protection, flags, file } = mapping;
         let (flags, fd, offset) = match file {
             Some((fd, offset)) => (flags, fd.as_raw_fd(), offset as i64),
@@ -34,7 +34,7 @@ impl AddressSpace for LocalMemory {
         len: usize,
         flags: i32,
         target: Addr,
-    ) -> Result<Addr, Errno> {
+    ) -> SysResult<Addr> {
         let [address, target] = [address.0, target.0].map(without_provenance_mut::<c_void>);
         // SAFETY: this is the `mremap` call that `self` was made for, with its own arguments, so
         // its caller answers for both ranges.
@@ -42,9 +42,9 @@ impl AddressSpace for LocalMemory {
     }
 }
 
-fn mapped(address: *mut c_void) -> Result<Addr, Errno> {
+fn mapped(address: *mut c_void) -> SysResult<Addr> {
     if address == libc::MAP_FAILED {
-        return Err(Errno(io::Error::last_os_error().raw_os_error().unwrap_or(libc::ENOMEM)));
+        return fail(io::Error::last_os_error().raw_os_error().unwrap_or(libc::ENOMEM));
     }
     Ok(Addr(address.expose_provenance()))
 }

@@ -1,7 +1,8 @@
 //! The real processes in which simulations run, and what the host allows them.
 
 use super::raw;
-use std::io::{self, Write as _};
+use std::io::{self, PipeReader, Write as _};
+use std::os::fd::AsRawFd as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, ExitStatus};
@@ -65,6 +66,8 @@ pub fn exit(status: i32) -> ! {
 /// Runs `job` in one forked child after another, until it returns `false` or a child dies. Returns
 /// how that child ended. Every child starts from the same memory, with fresh statics.
 ///
+/// Jobs come through standard input. If its other end closes during one, the child is killed.
+///
 /// The other threads of this process must be idle and hold no locks, as libtest's main thread is.
 ///
 /// # Errors
@@ -74,6 +77,7 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     io::stdout().flush()?;
     super::simulation::prepare(&crate::Config::default());
     loop {
+        let (has_ended, is_alive) = io::pipe()?;
         // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock
         // that another thread held could only block it.
         let child = unsafe { libc::fork() };
@@ -91,6 +95,10 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
             // SAFETY: `_exit` has no preconditions.
             unsafe { libc::_exit(status) }
         }
+        if child > 0 {
+            drop(is_alive);
+            kill_on_hangup(child, &has_ended);
+        }
         let mut status = 0;
         // SAFETY: the pointer is to a local.
         while child < 0 || unsafe { libc::waitpid(child, &raw mut status, 0) } < 0 {
@@ -100,6 +108,21 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
         }
         if ExitStatus::from_raw(status).code() != Some(MORE) {
             return Ok(ExitStatus::from_raw(status));
+        }
+    }
+}
+
+/// Waits until a child has closed its pipe. Kills it if our standard input is closed first.
+fn kill_on_hangup(child: i32, pipe: &PipeReader) {
+    /// The time that a child without a job gets to exit by itself.
+    const IDLE_EXIT_MS: i32 = 500;
+    let mut fds =
+        [pipe.as_raw_fd(), libc::STDIN_FILENO].map(|fd| libc::pollfd { fd, events: 0, revents: 0 });
+    // SAFETY: the array has two entries. The child has not been reaped, so its id is still its own.
+    unsafe {
+        while libc::poll(fds.as_mut_ptr(), 2, -1) < 0 && raw::errno() == libc::EINTR {}
+        if libc::poll(fds.as_mut_ptr(), 1, IDLE_EXIT_MS) == 0 {
+            libc::kill(child, libc::SIGKILL);
         }
     }
 }

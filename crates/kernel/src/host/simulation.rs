@@ -37,6 +37,8 @@ pub(super) enum Reason {
     Unsupported(String),
     /// The simulation itself has failed.
     Failure(String),
+    /// A program's thread cannot go on.
+    Program(Halt),
     /// Every thread waits, and no timer is set.
     Deadlock,
     /// The deadline has passed while threads were still making calls.
@@ -187,6 +189,7 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
     let summary = match reason {
         Reason::Unsupported(what) => format!("not simulated: {what}"),
         Reason::Failure(what) => what,
+        Reason::Program(halt) => return halt,
         Reason::Deadlock => "deadlock: every thread waits, and no timer is set".to_owned(),
         Reason::TooSlow => format!(
             "the case has not ended within {deadline:?} of real time, though its threads still \

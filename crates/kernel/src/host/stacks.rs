@@ -167,6 +167,8 @@ pub(super) fn dump(only: Option<i32>) -> String {
             }
         }
     }
+    let all = (0..kernel.scheduler.threads.len()).filter(|_| only.is_none());
+    text.extend(all.filter_map(|thread| kernel.describe_task(thread)));
     text
 }
 

@@ -1,8 +1,9 @@
 //! Runs simulated threads on real ones. The running thread wakes its successor and parks itself.
 
 use super::raw::{self, Gate, real};
-use super::simulation::{Reason, halt};
+use super::simulation::{Reason, halt, is_out_of_time};
 use super::stacks::{self, object_at};
+use crate::errno::Stop;
 use crate::machine::Id;
 use crate::scheduler::{Channel, Status, ThreadId};
 use crate::state::Kernel;
@@ -32,7 +33,7 @@ static THREAD_HOOK: OnceLock<fn()> = OnceLock::new();
 
 pub(super) struct Simulation {
     pub(super) kernel: Kernel,
-    /// The real thread behind each simulated one.
+    /// The real thread behind each simulated one. The entries for programs' threads are unused.
     pub(super) threads: Vec<RealThread>,
 }
 
@@ -142,12 +143,33 @@ impl Locked {
         self
     }
 
-    /// Returns the next thread to run, or ends the simulation if there is none.
+    /// Runs a program's thread until it gives up the processor.
+    fn run_program(mut self, thread: ThreadId) -> Self {
+        while !is_out_of_time() {
+            let summary = match super::entry::guarded(|| self.kernel.step_program(thread)) {
+                Ok(Ok(true)) => continue,
+                Ok(Ok(false)) => return self,
+                Ok(Err(Stop::Unsupported(what))) => format!("not simulated: {what}"),
+                Ok(Err(Stop::Failure(why))) => why,
+                Ok(Err(stop)) => format!("a program's thread cannot go on ({stop:?})"),
+                Err(reason) => halt(self, reason),
+            };
+            let stacks = self.kernel.describe_task(thread).unwrap_or_default();
+            halt(self, Reason::Program(super::Halt { summary, stacks }));
+        }
+        halt(self, Reason::TooSlow)
+    }
+
+    /// Returns the next of our threads to run, or ends the simulation if there is none. The threads
+    /// of programs that come before it run meanwhile.
     fn pick(mut self) -> (Self, ThreadId) {
         // A thread outside the simulation may hold a lock, such as one of the allocator's.
         for _ in 0..20 {
-            if let Some(next) = self.kernel.next_thread() {
-                return (self, next);
+            while let Some(next) = self.kernel.next_thread() {
+                if self.kernel.programs.find(next).is_none() {
+                    return (self, next);
+                }
+                self = self.run_program(next);
             }
             std::thread::sleep(Duration::from_millis(25));
             self.kernel.wake_changed_futexes(|address, expected| {
@@ -230,7 +252,7 @@ pub(super) unsafe fn create(
     let mut simulation = inside.lock();
     let machine = SPAWN_ON.take().unwrap_or(simulation.machine());
     let thread = simulation.kernel.spawn(machine);
-    simulation.threads.push(RealThread::default());
+    simulation.threads.resize_with(thread + 1, RealThread::default);
     let gate = simulation.threads[thread].gate.clone();
     let launch = Box::into_raw(Box::new(Launch { thread, gate, routine, argument }));
     // SAFETY: the caller vouches for `handle` and `attributes`, and `run` expects this box.

@@ -10,6 +10,7 @@ use crate::descriptor::{FileId, Kind};
 use crate::errno::{Errno, fail};
 use crate::machine::Id;
 use crate::payload::Payload;
+use crate::program::Pid;
 use crate::readiness::{ERR, Events, HUP, RDHUP, READABLE, when};
 use crate::state::Kernel;
 use std::net::{IpAddr, SocketAddr};
@@ -24,6 +25,8 @@ pub(crate) enum Socket {
 
 pub(crate) struct Common {
     pub(crate) machine: Id,
+    /// The process that created it, or its listener.
+    pub(super) pid: Pid,
     /// An `AF_*` constant.
     pub(crate) family: i32,
     /// A `SOCK_*` constant.
@@ -53,14 +56,14 @@ impl Shutdown {
 }
 
 impl Common {
-    fn new(machine: Id, family: i32, kind: i32) -> Self {
+    fn new(machine: Id, pid: Pid, family: i32, kind: i32) -> Self {
         let (options, shutdown) = Default::default();
-        Self { machine, family, kind, options, error: None, file: None, shutdown }
+        Self { machine, pid, family, kind, options, error: None, file: None, shutdown }
     }
 
     /// Returns the state for a socket that this one accepts.
     pub(super) fn child(&self) -> Self {
-        Self::new(self.machine, self.family, self.kind)
+        Self::new(self.machine, self.pid, self.family, self.kind)
     }
 
     /// Fails with the pending error, if there is one, and clears it.
@@ -143,8 +146,8 @@ impl Net {
     }
 
     /// Creates a socket that has no descriptor yet. The family and the type must be supported.
-    pub(crate) fn create(&mut self, machine: Id, family: i32, kind: i32) -> Socket {
-        let common = Common::new(machine, family, kind);
+    pub(crate) fn create(&mut self, machine: Id, pid: Pid, family: i32, kind: i32) -> Socket {
+        let common = Common::new(machine, pid, family, kind);
         if family == libc::AF_UNIX {
             self.unix.push(Unix::new(common));
             Socket::Unix(self.unix.len() - 1)

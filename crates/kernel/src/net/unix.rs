@@ -7,8 +7,8 @@ use crate::descriptor::FileId;
 use crate::errno::{Errno, fail};
 use crate::fs::Ino;
 use crate::log::Activity;
-use crate::machine::Id;
 use crate::payload::Payload;
+use crate::program::Pid;
 use crate::readiness::{ANY, ERR, Events, HUP, READABLE, WRBAND, WRITABLE, when};
 use crate::state::Kernel;
 use std::collections::VecDeque;
@@ -114,11 +114,11 @@ impl Net {
         }
     }
 
-    /// Returns the machine whose credentials `SO_PEERCRED` reports.
-    pub(crate) fn peer_credentials(&self, socket: Socket) -> Option<Id> {
+    /// Returns the process whose credentials `SO_PEERCRED` reports.
+    pub(crate) fn peer_credentials(&self, socket: Socket) -> Option<Pid> {
         let Socket::Unix(id) = socket else { return None };
-        let socket = &self.unix[id];
-        (socket.peer.is_some() || socket.backlog.is_some()).then_some(socket.common.machine)
+        let Unix { peer, backlog, .. } = self.unix[id];
+        peer.or(backlog.and(Some(id))).map(|socket| self.unix[socket].common.pid)
     }
 
     /// Returns whether `sender` must wait for room in the queue of `receiver`, and if so, arranges

@@ -3,7 +3,7 @@
 use super::Call;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, Timespec};
-use crate::scheduler::Channel;
+use crate::scheduler::{Channel, FutexKey};
 
 pub(super) fn futex(
     call: &mut Call<'_>,
@@ -15,30 +15,46 @@ pub(super) fn futex(
     extra: u32,
 ) -> SysResult {
     let wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
+    let key = channel(call, word, operation);
     match operation & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
-        libc::FUTEX_WAIT => wait(call, word, value, timeout, None),
+        libc::FUTEX_WAIT => wait(call, (word, key), value, timeout, None),
         libc::FUTEX_WAIT_BITSET if extra == u32::MAX => {
-            wait(call, word, value, timeout, Some(wall))
+            wait(call, (word, key), value, timeout, Some(wall))
         }
-        libc::FUTEX_WAKE => wake(call, word, value),
-        libc::FUTEX_WAKE_BITSET if extra == u32::MAX => wake(call, word, value),
+        libc::FUTEX_WAKE => wake(call, key, value),
+        libc::FUTEX_WAKE_BITSET if extra == u32::MAX => wake(call, key, value),
         libc::FUTEX_CMP_REQUEUE if call.memory.get::<u32>(word)? != extra => fail(libc::EAGAIN),
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-            let woken = call.kernel.wake(Channel::Futex(word), value as usize);
+            let other = channel(call, other_word, operation);
+            let woken = call.kernel.wake(key, value as usize);
             let waiters = call.kernel.scheduler.waiters.iter_mut();
-            let rest = waiters.filter(|(channel, _)| *channel == Channel::Futex(word));
+            let rest = waiters.filter(|(channel, _)| *channel == key);
             // This operation takes a count in place of the timeout.
             let moved = rest.take(timeout.0 as u32 as usize);
-            Ok(woken + moved.map(|(channel, _)| *channel = Channel::Futex(other_word)).count())
+            Ok(woken + moved.map(|(channel, _)| *channel = other).count())
         }
         operation => unsupported(format!("futex operation {operation}")),
     }
 }
 
+/// Returns the channel on which threads wait for a word.
+fn channel(call: &mut Call<'_>, word: Addr, operation: i32) -> Channel {
+    let Some(pid) = call.kernel.current() else { return Channel::Futex(word) };
+    let space = &call.kernel.programs.processes[&pid].space;
+    if operation & libc::FUTEX_PRIVATE_FLAG != 0 {
+        return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
+    }
+    let mut maps = call.kernel.maps_within(word.0..word.0.saturating_add(1));
+    Channel::ProgramFutex(match maps.find(|map| map.shared) {
+        Some(map) => FutexKey::File(map.inode, map.offset + (word.0 - map.addresses.start) as u64),
+        None => FutexKey::Memory(space.owner(word), word),
+    })
+}
+
 /// Waits at a word. `absolute` is whether a timeout is on the wall clock, if it is not relative.
 fn wait(
     call: &mut Call<'_>,
-    word: Addr,
+    (word, key): (Addr, Channel),
     expected: u32,
     timeout: Addr,
     absolute: Option<bool>,
@@ -57,18 +73,18 @@ fn wait(
         None => call.after(time),
     });
     call.kernel.scheduler.threads[call.thread].futex_value = expected;
-    call.block(&[Channel::Futex(word)], deadline)
+    call.block(&[key], deadline)
 }
 
-fn wake(call: &mut Call<'_>, word: Addr, limit: u32) -> SysResult {
-    match call.kernel.wake(Channel::Futex(word), limit.max(1) as usize) {
-        0 => {
+fn wake(call: &mut Call<'_>, key: Channel, limit: u32) -> SysResult {
+    match (call.kernel.wake(key, limit.max(1) as usize), key) {
+        (0, Channel::Futex(word)) => {
             if call.kernel.scheduler.abandoned.contains(&(word, call.here)) {
                 call.kernel.scheduler.woke_killed = true;
             }
             // A thread outside the simulation may be waiting for a lock that this one held.
             Err(Stop::Native)
         }
-        woken => Ok(woken),
+        (woken, _) => Ok(woken),
     }
 }

@@ -1,7 +1,7 @@
 //! The calls that work on any descriptor.
 
 use super::{Call, files, sockets};
-use crate::descriptor::{FD_LIMIT, FIRST_FD, FileId, Kind};
+use crate::descriptor::{FD_LIMIT, FileId, Kind};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, Buffers, Plain};
 use crate::payload::Payload;
@@ -10,7 +10,11 @@ use crate::scheduler::Channel;
 
 /// The error of an operation that would have to wait.
 pub(super) const WOULD_BLOCK: Errno = Errno(libc::EAGAIN);
-const STANDARD_STREAMS: std::ops::RangeInclusive<i32> = 0..=2;
+
+/// Returns whether a descriptor is a closure's standard stream, which belongs to the harness.
+fn is_shared_stream(call: &Call<'_>, fd: i32) -> bool {
+    call.kernel.current().is_none() && (0..=2).contains(&fd)
+}
 
 /// Runs a handler on a descriptor's file. As on Linux, a call that blocks keeps that file, even if
 /// another thread closes the descriptor.
@@ -71,14 +75,14 @@ impl Wait {
 }
 
 pub(super) fn read(call: &mut Call<'_>, fd: i32, buffer: Addr, len: usize) -> SysResult {
-    if fd == libc::STDIN_FILENO {
+    if fd == libc::STDIN_FILENO && is_shared_stream(call, fd) {
         return Ok(0);
     }
     with_file(call, fd, |call, file| read_file(call, file, &Buffers::single(buffer, len)))
 }
 
 pub(super) fn readv(call: &mut Call<'_>, fd: i32, vector: Addr, count: usize) -> SysResult {
-    if fd == libc::STDIN_FILENO {
+    if fd == libc::STDIN_FILENO && is_shared_stream(call, fd) {
         return Ok(0);
     }
     with_file(call, fd, |call, file| {
@@ -164,8 +168,7 @@ pub(super) fn write_all(
 }
 
 pub(super) fn close(call: &mut Call<'_>, fd: i32) -> SysResult {
-    // The standard streams belong to the harness.
-    if !STANDARD_STREAMS.contains(&fd) {
+    if !is_shared_stream(call, fd) {
         call.kernel.descriptors.resolve(fd)?;
         call.kernel.close(fd);
     }
@@ -180,7 +183,7 @@ pub(super) fn close_range(call: &mut Call<'_>, first: u32, last: u32, flags: u32
     if flags & libc::CLOSE_RANGE_UNSHARE != 0 {
         return unsupported("close_range(CLOSE_RANGE_UNSHARE)");
     }
-    for fd in call.kernel.descriptors.owned_by(call.here, first..=last) {
+    for fd in call.kernel.descriptors.owned(call.here, first..=last) {
         match flags {
             0 => call.kernel.close(fd),
             _ => *call.kernel.descriptors.cloexec(fd)? = true,
@@ -209,9 +212,8 @@ pub(super) fn dup3(call: &mut Call<'_>, old: i32, new: i32, flags: i32) -> SysRe
         return fail(libc::EBADF);
     }
     match call.kernel.descriptors.resolve(old) {
-        // The standard streams belong to the harness, and are not redirected.
-        Ok(_) | Err(Stop::Native) if STANDARD_STREAMS.contains(&new) => {}
-        Ok(file) if new >= FIRST_FD => {
+        Ok(_) | Err(Stop::Native) if is_shared_stream(call, new) => {}
+        Ok(file) if new >= call.kernel.descriptors.first() => {
             call.kernel.close(new);
             call.kernel.descriptors.duplicate(file, call.here, new, flags != 0);
         }

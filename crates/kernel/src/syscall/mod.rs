@@ -4,8 +4,10 @@ mod faults;
 mod files;
 mod futex;
 mod io;
+mod names;
 mod poll;
 mod process;
+pub(crate) mod program;
 mod signals;
 mod sockets;
 mod special;
@@ -37,6 +39,8 @@ pub(crate) struct Call<'a> {
 pub(crate) struct Progress {
     /// Whether the call has blocked before.
     pub(crate) restarted: bool,
+    /// Whether a signal can end its current wait.
+    pub(crate) interruptible: bool,
     /// The number of bytes or messages transferred so far.
     pub(crate) done: usize,
     deadline: Option<u64>,
@@ -60,6 +64,16 @@ impl Call<'_> {
     /// Waits until one of the channels is woken, or until the deadline. The first deadline that a
     /// call gives stays in force for its later attempts.
     pub(crate) fn block<T>(&mut self, channels: &[Channel], deadline: Option<u64>) -> SysResult<T> {
+        self.progress.interruptible = true;
+        self.block_uninterruptibly(channels, deadline)
+    }
+
+    /// Like [`block`](Self::block), for a wait that no signal ends.
+    pub(crate) fn block_uninterruptibly<T>(
+        &mut self,
+        channels: &[Channel],
+        deadline: Option<u64>,
+    ) -> SysResult<T> {
         self.progress.restarted = true;
         self.progress.deadline = self.progress.deadline.or(deadline);
         self.kernel.block(self.thread, channels, self.progress.deadline);

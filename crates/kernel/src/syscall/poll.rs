@@ -1,4 +1,6 @@
-//! The calls that wait for readiness: `epoll`, `poll` and `select`. Signal masks are ignored.
+//! The calls that wait for readiness: `epoll`, `poll` and `select`.
+//!
+//! Their signal masks matter only to programs, for which `program::interrupts` handles them.
 
 use super::Call;
 use super::io::with_file;

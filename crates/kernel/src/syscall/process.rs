@@ -7,6 +7,8 @@ use crate::machine::{Id, Purpose};
 use crate::memory::{Addr, Buffers, SECOND, Timeval, plain};
 
 const MEMORY: u64 = 8 << 30;
+/// Copies the auxiliary vector, as `rustix` does to find the vDSO.
+pub(super) const PR_GET_AUXV: i32 = 0x4155_5856;
 
 pub(super) fn exit(call: &mut Call<'_>, status: i32) -> SysResult {
     if call.here == Id::TEST {
@@ -17,7 +19,7 @@ pub(super) fn exit(call: &mut Call<'_>, status: i32) -> SysResult {
 }
 
 pub(super) fn getpid(call: &mut Call<'_>) -> SysResult {
-    Ok(call.machine().pid() as usize)
+    Ok(call.pid() as usize)
 }
 
 pub(super) fn gettid(call: &mut Call<'_>) -> SysResult {
@@ -65,8 +67,9 @@ pub(super) fn uname(call: &mut Call<'_>, buffer: Addr) -> SysResult {
 pub(super) fn getrandom(call: &mut Call<'_>, buffer: Addr, len: usize) -> SysResult {
     let (seed, buffers) = (call.kernel.config.seed, Buffers::single(buffer, len));
     let mut dice = call.machine().dice(seed, Purpose::Program);
-    for done in (0..buffers.len()).step_by(8) {
-        buffers.scatter(call.memory, done, &dice.bits().to_le_bytes())?;
+    for done in (0..buffers.len()).step_by(256) {
+        let words: [_; 32] = std::array::from_fn(|_| dice.bits().to_le_bytes());
+        buffers.scatter(call.memory, done, words.as_flattened())?;
     }
     Ok(buffers.len())
 }
@@ -126,6 +129,14 @@ pub(super) fn prlimit(
     Ok(0)
 }
 
+pub(super) fn getrlimit(call: &mut Call<'_>, resource: u32, old: Addr) -> SysResult {
+    prlimit(call, 0, resource, Addr(0), old)
+}
+
+pub(super) fn setrlimit(call: &mut Call<'_>, resource: u32, new: Addr) -> SysResult {
+    prlimit(call, 0, resource, new, Addr(0))
+}
+
 pub(super) fn getrusage(call: &mut Call<'_>, _who: i32, usage: Addr) -> SysResult {
     call.memory.put(usage, &[0; size_of::<libc::rusage>()])?;
     call.memory.put(usage, &Timeval::from_nanos(call.kernel.now))?;
@@ -158,8 +169,6 @@ pub(super) fn sysinfo(call: &mut Call<'_>, buffer: Addr) -> SysResult {
 }
 
 pub(super) fn prctl(_: &mut Call<'_>, option: i32) -> SysResult {
-    /// Copies the auxiliary vector, as `rustix` does to find the vDSO.
-    const PR_GET_AUXV: i32 = 0x4155_5856;
     match option {
         libc::PR_SET_NAME | libc::PR_GET_NAME | libc::PR_SET_VMA | PR_GET_AUXV => Err(Stop::Native),
         libc::PR_SET_PDEATHSIG

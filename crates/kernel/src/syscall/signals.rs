@@ -3,16 +3,20 @@
 use super::{Call, process};
 use crate::errno::{SysResult, fail, unsupported};
 use crate::memory::Addr;
-use crate::signal::{Action, bit};
+use crate::signal::{Action, MAX_SIGNAL, bit};
 
-const MAX_SIGNAL: i32 = 64;
-
-pub(super) fn sigaction(call: &mut Call<'_>, signal: i32, new: Addr, old: Addr) -> SysResult {
+/// Checks the arguments of `rt_sigaction`, and reads the new action if there is one.
+pub(super) fn read_action(call: &Call<'_>, signal: i32, new: Addr) -> SysResult<Option<Action>> {
     let new: Option<Action> = call.memory.get_optional(new)?;
     let fixed = matches!(signal, libc::SIGKILL | libc::SIGSTOP) && new.is_some();
     if !(1..=MAX_SIGNAL).contains(&signal) || fixed {
         return fail(libc::EINVAL);
     }
+    Ok(new)
+}
+
+pub(super) fn sigaction(call: &mut Call<'_>, signal: i32, new: Addr, old: Addr) -> SysResult {
+    let new = read_action(call, signal, new)?;
     call.memory.put_optional(old, &call.kernel.signals.action(signal))?;
     if let Some(new) = new {
         call.kernel.signals.set_action(signal, new);
@@ -29,7 +33,7 @@ pub(super) fn sigprocmask(call: &mut Call<'_>, how: i32, set: Addr, old: Addr) -
         (libc::SIG_SETMASK, Some(set)) => set,
         _ => return fail(libc::EINVAL),
     };
-    call.kernel.signals.masks.insert(call.thread, new & !(bit(libc::SIGKILL) | bit(libc::SIGSTOP)));
+    call.kernel.signals.set_mask(call.thread, new);
     call.memory.put_optional(old, &mask)?;
     Ok(0)
 }

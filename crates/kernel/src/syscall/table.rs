@@ -3,24 +3,35 @@
 use super::*;
 use crate::errno::{fail, unsupported};
 
-/// The numbers of the calls. `libc` lacks a few of them on arm64 and RISC-V.
-mod numbers {
+/// The numbers of the calls.
+pub(super) mod numbers {
     #[cfg(not(target_arch = "x86_64"))]
-    pub(super) use self::missing::{SYS_fchmodat2, SYS_renameat, SYS_sync_file_range};
-    pub(super) use libc::*;
+    pub(crate) use self::missing::{
+        SYS_epoll_wait, SYS_fchmodat2, SYS_getrlimit, SYS_pause, SYS_poll, SYS_renameat,
+        SYS_select, SYS_setrlimit, SYS_sync_file_range,
+    };
+    pub(crate) use libc::*;
 
+    /// What `libc` lacks on arm64 and RISC-V. A call that they do not have gets a negative number.
     #[cfg(not(target_arch = "x86_64"))]
     #[expect(non_upper_case_globals, reason = "they are named as in libc")]
     mod missing {
         pub(crate) const SYS_renameat: i64 = 38;
         pub(crate) const SYS_sync_file_range: i64 = 84;
+        pub(crate) const SYS_getrlimit: i64 = 163;
+        pub(crate) const SYS_setrlimit: i64 = 164;
         pub(crate) const SYS_fchmodat2: i64 = 452;
+        pub(crate) const SYS_epoll_wait: i64 = -1;
+        pub(crate) const SYS_pause: i64 = -2;
+        pub(crate) const SYS_poll: i64 = -3;
+        pub(crate) const SYS_select: i64 = -4;
     }
 }
 
-/// Defines [`dispatch`] and [`name`]. `legacy` marks a call that only x86-64 has.
+/// Defines [`dispatch`] and [`name`]. `legacy` marks a call that only x86-64 has. A second handler,
+/// after `|`, is for programs.
 macro_rules! table {
-    ($($(#[$legacy:ident])? $number:ident => $handler:expr,)*) => {
+    ($($(#[$legacy:ident])? $number:ident => $handler:path $(| $program:path)?,)*) => {
         /// Makes one attempt at a system call.
         pub(crate) fn dispatch(
             call: &mut Call<'_>,
@@ -29,7 +40,12 @@ macro_rules! table {
         ) -> SysResult {
             match number {
                 $($(#[cfg(target_arch = "x86_64")] #[cfg_attr(any(), $legacy)])?
-                numbers::$number => $handler.handle(call, registers),)*
+                numbers::$number => {
+                    $(if call.kernel.current().is_some() {
+                        return Handler::handle($program, call, registers);
+                    })?
+                    Handler::handle($handler, call, registers)
+                })*
                 _ => unsupported(""),
             }
         }
@@ -39,7 +55,7 @@ macro_rules! table {
             let constant = match number {
                 $($(#[cfg(target_arch = "x86_64")] #[cfg_attr(any(), $legacy)])?
                 numbers::$number => stringify!($number),)*
-                _ => return format!("system call {number}"),
+                _ => return names::unlisted(number),
             };
             constant["SYS_".len()..].to_owned()
         }
@@ -210,14 +226,14 @@ table! {
     SYS_mount => refuse,
 
     // Memory.
-    SYS_mmap => files::mmap,
+    SYS_mmap => files::mmap | program::mmap,
     SYS_munmap => files::munmap,
-    SYS_mremap => files::mremap,
+    SYS_mremap => files::mremap | program::mremap,
     SYS_mprotect => files::mprotect,
-    SYS_madvise => files::madvise,
+    SYS_madvise => files::madvise | program::madvise,
     SYS_msync => files::msync,
     SYS_mincore => files::mincore,
-    SYS_brk => native,
+    SYS_brk => native | program::brk,
     SYS_mlock => ignore,
     SYS_mlock2 => ignore,
     SYS_munlock => ignore,
@@ -243,13 +259,13 @@ table! {
     // Threads and processes.
     SYS_futex => futex::futex,
     SYS_sched_yield => process::sched_yield,
-    SYS_exit_group => process::exit,
+    SYS_exit_group => process::exit | program::exit_group,
     SYS_getrandom => process::getrandom,
     SYS_getpid => process::getpid,
-    SYS_getpgid => process::getpid,
-    SYS_getsid => process::getpid,
-    SYS_gettid => process::gettid,
-    SYS_getppid => process::getppid,
+    SYS_getpgid => process::getpid | program::getpgid,
+    SYS_getsid => process::getpid | program::getsid,
+    SYS_gettid => process::gettid | program::gettid,
+    SYS_getppid => process::getppid | program::getppid,
     SYS_getuid => process::getuid,
     SYS_geteuid => process::getuid,
     SYS_getgid => process::getuid,
@@ -260,9 +276,11 @@ table! {
     SYS_uname => process::uname,
     SYS_sysinfo => process::sysinfo,
     SYS_prlimit64 => process::prlimit,
+    SYS_getrlimit => process::getrlimit,
+    SYS_setrlimit => process::setrlimit,
     SYS_getrusage => process::getrusage,
     SYS_times => process::times,
-    SYS_prctl => process::prctl,
+    SYS_prctl => process::prctl | program::prctl,
     SYS_getcpu => process::getcpu,
     SYS_sched_getaffinity => process::sched_getaffinity,
     SYS_sched_setaffinity => ignore,
@@ -277,18 +295,25 @@ table! {
     SYS_ioprio_set => ignore,
     SYS_membarrier => ignore,
     SYS_rseq => absent,
-    SYS_clone => refuse,
-    SYS_clone3 => refuse,
-    #[legacy] SYS_fork => refuse,
-    #[legacy] SYS_vfork => refuse,
-    SYS_execve => refuse,
-    SYS_exit => refuse,
-    SYS_wait4 => refuse,
-    SYS_waitid => refuse,
-    SYS_pidfd_open => refuse,
-    SYS_setsid => refuse,
-    SYS_setuid => refuse,
-    SYS_setgid => refuse,
+    SYS_clone => refuse | program::clone,
+    SYS_clone3 => refuse | absent,
+    #[legacy] SYS_fork => refuse | program::fork,
+    #[legacy] SYS_vfork => refuse | program::vfork,
+    SYS_execve => refuse | program::execve,
+    SYS_exit => refuse | program::exit,
+    SYS_wait4 => refuse | program::wait4,
+    SYS_waitid => refuse | program::waitid,
+    SYS_pidfd_open => refuse | absent,
+    SYS_set_tid_address => refuse | program::set_tid_address,
+    SYS_set_robust_list => refuse | ignore,
+    #[legacy] SYS_arch_prctl => refuse | program::arch_prctl,
+    #[legacy] SYS_getpgrp => process::getpid | program::getpgrp,
+    SYS_setpgid => refuse | program::setpgid,
+    SYS_setresuid => refuse | program::setresuid,
+    SYS_setresgid => refuse | program::setresuid,
+    SYS_setsid => refuse | program::setsid,
+    SYS_setuid => refuse | program::setuid,
+    SYS_setgid => refuse | program::setuid,
     SYS_unshare => refuse,
     SYS_ptrace => refuse,
     SYS_seccomp => refuse,
@@ -302,16 +327,23 @@ table! {
     SYS_mq_open => refuse,
 
     // Signals.
-    SYS_rt_sigaction => signals::sigaction,
+    SYS_rt_sigaction => signals::sigaction | program::sigaction,
     SYS_rt_sigprocmask => signals::sigprocmask,
-    SYS_kill => signals::kill,
-    SYS_tgkill => signals::tgkill,
-    SYS_sigaltstack => native,
-    SYS_rt_sigsuspend => refuse,
-    SYS_rt_sigtimedwait => refuse,
-    SYS_rt_sigpending => refuse,
+    SYS_kill => signals::kill | program::kill,
+    SYS_tgkill => signals::tgkill | program::tgkill,
+    SYS_sigaltstack => native | program::sigaltstack,
+    SYS_rt_sigsuspend => refuse | program::pause,
+    SYS_rt_sigtimedwait => refuse | program::sigtimedwait,
+    SYS_rt_sigpending => refuse | program::sigpending,
+    SYS_rt_sigreturn => refuse | program::sigreturn,
+    SYS_tkill => refuse | program::tkill,
+    #[legacy] SYS_pause => refuse | program::pause,
     SYS_signalfd4 => refuse,
-    #[legacy] SYS_alarm => refuse,
-    SYS_setitimer => refuse,
-    SYS_timer_create => refuse,
+    #[legacy] SYS_alarm => refuse | program::alarm,
+    SYS_setitimer => refuse | program::setitimer,
+    SYS_getitimer => refuse | program::getitimer,
+    SYS_timer_create => refuse | program::timer_create,
+    SYS_timer_settime => refuse | program::timer_settime,
+    SYS_timer_gettime => refuse | program::timer_gettime,
+    SYS_timer_delete => refuse | program::timer_delete,
 }

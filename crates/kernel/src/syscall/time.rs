@@ -1,7 +1,6 @@
 //! Clocks and sleeps, and the virtual time that calls take.
 
 use super::Call;
-use crate::descriptor::FIRST_FD;
 use crate::errno::{SysResult, fail};
 use crate::machine::Id;
 use crate::memory::{Addr, Timespec, Timeval};
@@ -29,7 +28,9 @@ impl Kernel {
         let first = registers[0] as i32;
         let reads_wall = match number {
             _ if self.scheduler.threads[thread].shielded => return false,
-            libc::SYS_write | libc::SYS_writev | libc::SYS_ioctl if first < FIRST_FD => {
+            libc::SYS_write | libc::SYS_writev | libc::SYS_ioctl
+                if self.descriptors.is_stream(first) =>
+            {
                 return false;
             }
             libc::SYS_brk
@@ -65,7 +66,6 @@ impl Kernel {
     }
 
     /// Reads a machine's time-stamp counter, which runs at 1 GHz.
-    #[cfg(target_arch = "x86_64")]
     pub(crate) fn read_tsc(&mut self, machine: Id) -> u64 {
         self.now += 10;
         self.uses.clock |= machine != Id::TEST;

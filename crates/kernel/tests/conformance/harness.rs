@@ -1,5 +1,6 @@
 //! Runs a test body on both kernels. A body gets an empty directory, and returns what it saw.
 
+use crate::program;
 use kernel::{Config, Halt, control};
 use std::fmt::Debug;
 use std::net::Ipv4Addr;
@@ -31,13 +32,24 @@ pub fn simulated<T: Send + 'static>(
     Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
+/// Asserts that the current comparison's body sees this as a program, if the host can run one.
+#[track_caller]
+pub fn as_program(linux: &impl Debug) {
+    if let Some(simulated) = program::simulated() {
+        program::assert_same(&simulated, &format!("{linux:#?}"));
+    }
+}
+
 /// Asserts that a body returns the same on both kernels, and returns that.
 #[track_caller]
 pub fn compare<T: PartialEq + Debug + Send + 'static>(body: fn(&Path) -> T) -> T {
+    // The closure goes first, while no library that the body needs is loaded yet.
+    let closure = program::begin(body).then(|| simulated(body));
     let linux = on_linux(body);
-    match simulated(body) {
-        Ok(simulated) => assert_eq!(simulated, linux, "left: simulated, right: Linux"),
-        Err(halt) => panic!("{halt}"),
+    if let Some(closure) = closure {
+        let closure = closure.unwrap_or_else(|halt| panic!("{halt}"));
+        assert_eq!(closure, linux, "left: simulated, right: Linux");
+        as_program(&linux);
     }
     linux
 }

@@ -164,11 +164,13 @@ fn a_raised_signal_waits_until_it_is_unblocked() {
 
 #[test]
 fn child_processes_are_a_gap() {
-    known_gap("a machine has one process", |_| std::process::Command::new("true").status().is_ok());
+    known_gap("a closure cannot start a process", |_| {
+        std::process::Command::new("true").status().is_ok()
+    });
 }
 
 #[test]
 fn interval_timers_are_a_gap() {
     // SAFETY: `alarm(0)` only cancels a timer.
-    known_gap("no signal is ever sent asynchronously", |_| unsafe { libc::alarm(0) });
+    known_gap("a closure gets no asynchronous signals", |_| unsafe { libc::alarm(0) });
 }

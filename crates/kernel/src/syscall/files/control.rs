@@ -19,7 +19,7 @@ plain! {
 pub(crate) fn fcntl(call: &mut Call<'_>, file: FileId, command: i32, argument: usize) -> SysResult {
     let (opened, address) = (call.opened(file, libc::EINVAL)?, Addr(argument));
     let owner = match command {
-        F_GETLK | F_SETLK | F_SETLKW => Owner::Process(call.here),
+        F_GETLK | F_SETLK | F_SETLKW => Owner::Process(call.pid()),
         F_OFD_GETLK | F_OFD_SETLK | F_OFD_SETLKW => Owner::Description(file),
         libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => return fail(libc::EBADF),
         libc::F_ADD_SEALS => return unsupported("fcntl(F_ADD_SEALS)"),
@@ -87,7 +87,7 @@ fn describe_conflict(call: &Call<'_>, wanted: &Lock, request: Flock) -> Flock {
         start: held.start as i64,
         len: if held.end == Lock::END { 0 } else { (held.end - held.start) as i64 },
         pid: match held.owner {
-            Owner::Process(machine) => call.kernel.machines[machine.0].pid(),
+            Owner::Process(pid) => pid,
             Owner::Description(_) | Owner::Flock(_) => -1,
         },
         ..request

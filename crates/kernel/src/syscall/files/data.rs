@@ -180,7 +180,11 @@ fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u
         }
         _ => return Ok(len),
     };
-    host::files::write_stream(stream, &buffers.gather(call.memory, 0, len)?);
+    let bytes = buffers.gather(call.memory, 0, len)?;
+    match call.kernel.current() {
+        Some(pid) => call.kernel.print(pid, &bytes),
+        None => host::files::write_stream(stream, &bytes),
+    }
     Ok(len)
 }
 

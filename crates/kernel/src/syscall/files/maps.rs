@@ -63,8 +63,8 @@ pub(crate) fn mmap(
     let address = call.memory.map(Mapping { address, len, protection, flags, file })?;
     let addresses = pages(call, address, len)?;
     let map = backing.map(|_| {
-        let (addresses, machine) = (addresses.clone(), call.here);
-        Map { addresses, inode, offset, machine, shared, may_write }
+        let (addresses, machine, process) = (addresses.clone(), call.here, call.kernel.current());
+        Map { addresses, inode, offset, machine, process, shared, may_write }
     });
     if stores && let Ok(file) = call.kernel.fs[inode].file() {
         file.expect_stores();
@@ -91,7 +91,7 @@ pub(crate) fn mremap(
     target: Addr,
 ) -> SysResult {
     let old = pages(call, address, old_len)?;
-    let Some(map) = call.kernel.fs.maps.within(old.start..old.start + 1).next().cloned() else {
+    let Some(map) = call.kernel.maps_within(old.start..old.start + 1).next().cloned() else {
         return if flags & libc::MREMAP_FIXED == 0 {
             Err(Stop::Native)
         } else {
@@ -134,13 +134,13 @@ pub(crate) fn mprotect(
 /// Returns the files that have shared maps in a range, and whether those may be written. This does
 /// not allocate if there are none.
 fn shared_files(call: &Call<'_>, addresses: Range<usize>) -> Vec<(Ino, bool)> {
-    let maps = call.kernel.fs.maps.within(addresses);
+    let maps = call.kernel.maps_within(addresses);
     maps.filter(|map| map.shared).map(|map| (map.inode, map.may_write)).collect()
 }
 
 pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i32) -> SysResult {
     let addresses = pages(call, address, len)?;
-    let of_file = call.kernel.fs.maps.within(addresses).next().is_some();
+    let of_file = call.kernel.maps_within(addresses).next().is_some();
     match advice {
         // Linux frees such pages when memory is short. Here, it never is.
         libc::MADV_FREE if !of_file => Ok(0),

@@ -92,6 +92,9 @@ fn open_existing(call: &mut Call<'_>, inode: Ino, flags: i32) -> SysResult<Ino> 
     if truncates {
         call.kernel.write_file(call.here, inode, Write::Length(0))?;
     }
+    if call.kernel.current().is_some() {
+        call.kernel.fs.note_input(inode);
+    }
     Ok(inode)
 }
 
@@ -134,7 +137,7 @@ pub(crate) fn fchdir(call: &mut Call<'_>, fd: i32) -> SysResult {
 fn enter(call: &mut Call<'_>, directory: Ino) -> SysResult {
     call.kernel.fs[directory].directory()?;
     call.kernel.fs[directory].permit(libc::X_OK)?;
-    call.kernel.fs.process(call.here).working_directory = Some(directory);
+    call.kernel.settings(call.here).working_directory = Some(directory);
     Ok(0)
 }
 
@@ -153,5 +156,5 @@ pub(crate) fn getcwd(call: &mut Call<'_>, buffer: Addr, size: usize) -> SysResul
 }
 
 pub(crate) fn umask(call: &mut Call<'_>, mask: u32) -> SysResult {
-    Ok(std::mem::replace(&mut call.kernel.fs.process(call.here).umask, mask & 0o777) as usize)
+    Ok(std::mem::replace(&mut call.kernel.settings(call.here).umask, mask & 0o777) as usize)
 }

@@ -82,9 +82,9 @@ pub(super) fn wait_for_sync(
             call.enter(Syscall::Sync)?;
             let (mark, end) = call.kernel.start_sync(call.here, target);
             (call.progress.sync, call.progress.deadline) = (Some(mark), None);
-            call.block(&[], Some(end))
+            call.block_uninterruptibly(&[], Some(end))
         }
-        Some(_) if !call.timed_out() => call.block(&[], None),
+        Some(_) if !call.timed_out() => call.block_uninterruptibly(&[], None),
         Some(mark) => {
             call.stop_at(&[Edge::During])?;
             let doomed = fallible && call.progress.faults.errno().is_some();
@@ -100,7 +100,7 @@ pub(super) fn wait_for_sync(
 pub(super) fn wait_for_write(call: &mut Call<'_>, inode: Ino) -> SysResult<()> {
     call.enter_disk(Syscall::Write, inode)?;
     if call.kernel.fs.is_own(call.here, inode) && !call.timed_out() {
-        return call.block(&[], Some(call.kernel.now + WRITE_TIME));
+        return call.block_uninterruptibly(&[], Some(call.kernel.now + WRITE_TIME));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! The control messages of `sendmsg` and `recvmsg`.
 
 use super::{Open, address};
-use crate::descriptor::{FIRST_FD, FileId};
+use crate::descriptor::FileId;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, Plain, plain};
 use crate::net::{Address, Ancillary, options};
@@ -148,7 +148,7 @@ impl Writer {
     pub(super) fn install(&mut self, call: &mut Call<'_>, files: &[FileId], cloexec: bool) {
         let fitting = (self.room - self.bytes.len()).saturating_sub(Header::SIZE) / i32::SIZE;
         let duplicate = |file: &FileId| {
-            call.kernel.descriptors.duplicate(*file, call.here, FIRST_FD, cloexec).to_ne_bytes()
+            call.kernel.descriptors.duplicate(*file, call.here, 0, cloexec).to_ne_bytes()
         };
         let fds: Vec<u8> = files.iter().take(fitting).flat_map(duplicate).collect();
         if !fds.is_empty() {

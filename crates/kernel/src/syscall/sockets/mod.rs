@@ -83,8 +83,8 @@ fn check_type(family: i32, kind: i32, protocol: i32) -> SysResult<(i32, i32)> {
 }
 
 pub(super) fn socket(call: &mut Call<'_>, family: i32, kind: i32, protocol: i32) -> SysResult {
-    let (kind, flags) = check_type(family, kind, protocol)?;
-    let socket = call.kernel.net.create(call.here, family, kind);
+    let ((kind, flags), pid) = (check_type(family, kind, protocol)?, call.pid());
+    let socket = call.kernel.net.create(call.here, pid, family, kind);
     Ok(call.kernel.open_socket(call.here, socket, flags) as usize)
 }
 
@@ -95,11 +95,11 @@ pub(super) fn socketpair(
     protocol: i32,
     fds: Addr,
 ) -> SysResult {
-    let (kind, flags) = check_type(family, kind, protocol)?;
+    let ((kind, flags), pid) = (check_type(family, kind, protocol)?, call.pid());
     if family != libc::AF_UNIX {
         return fail(libc::EOPNOTSUPP);
     }
-    let ends = [(); 2].map(|()| call.kernel.net.create(call.here, family, kind));
+    let ends = [(); 2].map(|()| call.kernel.net.create(call.here, pid, family, kind));
     call.kernel.net.pair(ends[0], ends[1]);
     let [first, second] = ends.map(|end| call.kernel.open_socket(call.here, end, flags));
     call.memory.put(fds, &FdPair { first, second })?;

@@ -97,7 +97,7 @@ fn get(call: &mut Call<'_>, open: Open, level: i32, name: i32) -> SysResult<Vec<
             return Ok(encoded(&Linger { on: on.into(), seconds }));
         }
         (SOL_SOCKET, libc::SO_PEERCRED) => {
-            let pid = peer.map_or(0, |machine| call.kernel.machines[machine.0].pid());
+            let pid = peer.unwrap_or(0);
             let id = if peer.is_some() { USER } else { -1 };
             return Ok(encoded(&Credentials { pid, uid: id, gid: id }));
         }

@@ -1,4 +1,4 @@
-//! The calls that send and receive. `SIGPIPE` is never raised, as in a Rust program.
+//! The calls that send and receive. A closure never gets `SIGPIPE`, which Rust programs ignore.
 
 use super::address::{self, Purpose};
 use super::control::{self, Writer};

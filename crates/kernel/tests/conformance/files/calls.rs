@@ -383,7 +383,10 @@ fn the_files_of_the_host_can_be_read() {
         let mut names: Vec<_> = names.collect();
         names.sort();
         let places = [std::env::current_dir(), std::env::current_exe(), fs::canonicalize("src/..")];
-        (fs::read_to_string("Cargo.toml").unwrap(), names, places.map(Result::unwrap))
+        // A program sees the package and its build at fixed paths.
+        let [directory, binary, parent] = places.map(Result::unwrap);
+        let places = (directory == parent, binary.file_name().map(ToOwned::to_owned));
+        (fs::read_to_string("Cargo.toml").unwrap(), names, places)
     });
     assert!(seen.0.contains("kernel") && !seen.1.is_empty());
 }

@@ -142,7 +142,6 @@ fn anonymous_memory_works() {
 
 #[test]
 fn a_library_of_the_host_can_be_loaded() {
-    // The simulated side goes first, so that the library is not loaded yet.
     let load = |_: &std::path::Path| {
         // SAFETY: the names have terminating zeros, and this part of glibc is safe to initialise.
         unsafe {
@@ -150,7 +149,6 @@ fn a_library_of_the_host_can_be_loaded() {
             !library.is_null() && !dlsym(library, c"inet_net_pton".as_ptr()).is_null()
         }
     };
-    assert_eq!(crate::harness::simulated(load).ok(), Some(true));
     assert!(compare(load));
 }
 

@@ -52,6 +52,9 @@ use see;
 /// Like [`harness::compare`], for long transcripts: it shows the lines before the first difference.
 #[track_caller]
 fn compare_transcripts(body: impl Fn(&Path) -> Vec<String> + Send + 'static) {
+    if !crate::program::begin(&body) {
+        return;
+    }
     let linux = harness::on_linux(&body);
     let simulated = harness::simulated(body).unwrap_or_else(|halt| panic!("{halt}"));
     assert!(!linux.is_empty());
@@ -61,4 +64,5 @@ fn compare_transcripts(body: impl Fn(&Path) -> Vec<String> + Send + 'static) {
         panic!("{before}\nLinux:     {}\nsimulated: {}", linux[index], simulated[index]);
     }
     assert_eq!(linux.len(), simulated.len());
+    harness::as_program(&linux);
 }

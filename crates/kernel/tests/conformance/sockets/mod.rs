@@ -31,6 +31,9 @@ fn compare(body: fn(&mut Log, &std::path::Path)) {
         body(&mut log, directory);
         log
     };
+    if !crate::program::begin(run) {
+        return;
+    }
     let linux = crate::harness::on_linux(run);
     let simulated = crate::harness::simulated(run).unwrap_or_else(|halt| panic!("{halt}"));
     let differences: Vec<_> = (linux.iter().zip(&simulated).enumerate())
@@ -41,6 +44,7 @@ fn compare(body: fn(&mut Log, &std::path::Path)) {
         .collect();
     assert!(differences.is_empty(), "\n{}", differences.join("\n"));
     assert_eq!(linux.len(), simulated.len());
+    crate::harness::as_program(&linux);
 }
 
 fn pause(millis: u64) {

@@ -1,0 +1,276 @@
+//! The loader: the only code of Tribunal's in a program's process.
+//!
+//! It decides nothing. It makes every system call and fault trap, reports each trap to the
+//! simulation, and carries out the simulation's orders ([`protocol`]). The simulation uses those to
+//! map the program, too. There is no C library, and no thread-local storage is used.
+//!
+//! It starts with the shared memory as descriptor 1, and with a pipe as descriptor 0 whose other
+//! end the simulation holds.
+
+#![no_std]
+#![no_main]
+#![no_builtins]
+
+mod protocol;
+mod vdso;
+
+use core::arch::{asm, global_asm};
+use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, RESUME};
+use protocol::{CONTEXT_WORDS, INTERRUPT, SLOTS, Shared, Slot, VDSO};
+
+/// The address of the shared memory.
+const SHARED: usize = VDSO + 0x1000_0000;
+/// The address of the stacks on which traps are handled. Each slot has one.
+const STACKS: usize = VDSO + 0x2000_0000;
+const STACK_SIZE: usize = 32 << 10;
+
+/// The numbers of system calls.
+mod nr {
+    pub const READ: usize = 0;
+    pub const OPEN: usize = 2;
+    pub const CLOSE: usize = 3;
+    pub const MMAP: usize = 9;
+    pub const SIGACTION: usize = 13;
+    pub const SIGPROCMASK: usize = 14;
+    pub const GETPID: usize = 39;
+    pub const FCNTL: usize = 72;
+    pub const SIGALTSTACK: usize = 131;
+    pub const PRCTL: usize = 157;
+    pub const FUTEX: usize = 202;
+    pub const EXIT_GROUP: usize = 231;
+    pub const CLOSE_RANGE: usize = 436;
+}
+
+/// The start of `ucontext_t`.
+#[repr(C)]
+struct Context {
+    flags_and_link: [usize; 2],
+    signal_stack: [usize; 3],
+    words: [u64; CONTEXT_WORDS],
+}
+
+// Only the `syscall` instructions between `gate_start` and `gate_end` reach the real kernel.
+global_asm!(
+    ".globl _start, gate_start, gate_end, real_call, real_clone, real_exit, return_from_trap",
+    "_start: call {start}",
+    "gate_start:",
+    "real_call: mov rax, [rdi]; mov rsi, [rdi + 16]; mov rdx, [rdi + 24]; mov r10, [rdi + 32]",
+    "  mov r8, [rdi + 40]; mov r9, [rdi + 48]; mov rdi, [rdi + 8]; syscall; ret",
+    // The child's stack starts with a copy of its parent's signal frame.
+    "real_clone: mov r8, rdx; mov eax, 56; syscall; test rax, rax; jz 2f; ret",
+    "2: mov rdi, rsp; call {cloned}",
+    "return_from_trap: mov eax, 15; syscall",
+    // Another thread may get this one's stack as soon as the turn is passed.
+    "real_exit: mov dword ptr [rdi], {host}; mov esi, 1; mov edx, 1; mov eax, 202; syscall",
+    "  xor edi, edi; mov eax, 60; syscall; ud2",
+    "gate_end:",
+    start = sym start,
+    cloned = sym cloned,
+    host = const HOST,
+);
+
+unsafe extern "C" {
+    fn gate_start();
+    fn gate_end();
+    fn real_call(number_and_arguments: &[usize; 7]) -> isize;
+    fn real_clone(flags: usize, stack: *mut Context, thread_pointer: usize) -> isize;
+    fn real_exit(turn: *mut u32) -> !;
+    fn return_from_trap();
+}
+
+/// Makes a real system call. This expands to an unsafe call.
+macro_rules! call {
+    ($($word:expr),*) => { call!(@pad $($word as usize,)* 0, 0, 0, 0, 0, 0,) };
+    (@pad $n:expr, $a:expr, $b:expr, $c:expr, $d:expr, $e:expr, $f:expr, $($rest:expr,)*) => {
+        real_call(&[$n, $a, $b, $c, $d, $e, $f])
+    };
+}
+
+/// Exits with the error number if a call has failed.
+fn check(result: isize) {
+    if result < 0 {
+        // SAFETY: the call takes no pointers.
+        unsafe { call!(nr::EXIT_GROUP, -result) };
+    }
+}
+
+fn shared() -> &'static Shared {
+    // SAFETY: `start` maps it before any other use, and it consists of atomics.
+    unsafe { &*(SHARED as *const Shared) }
+}
+
+extern "C" fn start() -> ! {
+    const READ_WRITE: usize = 3;
+    const SHARED_FIXED: usize = 0x11;
+    const PRIVATE_FIXED_ANONYMOUS_NORESERVE: usize = 0x4032;
+    const SIGINFO_RESTORER_ONSTACK: usize = 0x0c00_0004;
+    const SIG_SETMASK: usize = 2;
+    const PR_SET_TSC: usize = 26;
+    const PR_SET_THP_DISABLE: usize = 41;
+    /// `SIGILL`, `SIGTRAP`, `SIGBUS`, `SIGFPE`, `SIGSEGV` and `SIGSYS`, and ours.
+    const TRAPS: [usize; 7] = [4, 5, 7, 8, 11, 31, INTERRUPT];
+    die_with_host();
+    let (handler, restorer) = (on_trap as *const (), return_from_trap as *const ());
+    let blocked = 1 << (INTERRUPT - 1);
+    let action = [handler as usize, SIGINFO_RESTORER_ONSTACK, restorer as usize, blocked];
+    // SAFETY: nothing is mapped at the two fixed addresses yet. The pointers are to locals of the
+    // right layout, and the handler is sound for these signals.
+    unsafe {
+        check(call!(nr::MMAP, SHARED, size_of::<Shared>(), READ_WRITE, SHARED_FIXED, 1));
+        let flags = PRIVATE_FIXED_ANONYMOUS_NORESERVE;
+        check(call!(nr::MMAP, STACKS, SLOTS * STACK_SIZE, READ_WRITE, flags, -1_isize));
+        call!(nr::CLOSE_RANGE, 1, u32::MAX);
+        call!(nr::PRCTL, PR_SET_THP_DISABLE, 1);
+        for signal in TRAPS {
+            check(call!(nr::SIGACTION, signal, action.as_ptr(), 0, 8));
+        }
+        check(call!(nr::SIGPROCMASK, SIG_SETMASK, [0_u64].as_ptr(), 0, 8));
+        // With this, `rdtsc` faults.
+        check(call!(nr::PRCTL, PR_SET_TSC, 2));
+    }
+    trap_this_thread(0);
+    // SAFETY: the call traps, and the simulation resumes the thread at the program's entry point.
+    unsafe { asm!("syscall", "ud2", in("rax") nr::GETPID, options(noreturn)) }
+}
+
+/// Has the real kernel kill this process group, which includes all forks, when the simulation's end
+/// of the pipe closes. Unlike `PR_SET_PDEATHSIG`, this does not depend on one of its threads.
+fn die_with_host() {
+    const F_SETFL: usize = 4;
+    const F_SETOWN: usize = 8;
+    const F_SETSIG: usize = 10;
+    const ASYNC_NONBLOCK: usize = 0o24000;
+    const SIGKILL: usize = 9;
+    let mut byte = 0_u8;
+    // SAFETY: only `read` takes a pointer, which is to one local byte.
+    unsafe {
+        check(call!(nr::FCNTL, 0, F_SETOWN, -call!(nr::GETPID)));
+        check(call!(nr::FCNTL, 0, F_SETSIG, SIGKILL));
+        check(call!(nr::FCNTL, 0, F_SETFL, ASYNC_NONBLOCK));
+        if call!(nr::READ, 0, &raw mut byte, 1) == 0 {
+            call!(nr::EXIT_GROUP, 0);
+        }
+    }
+}
+
+/// Makes this thread's calls trap to its slot's stack. Threads and forks inherit neither setting.
+fn trap_this_thread(slot: usize) {
+    const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
+    let stack = [STACKS + slot * STACK_SIZE, 0, STACK_SIZE];
+    let (start, end) = (gate_start as *const () as usize, gate_end as *const () as usize);
+    // SAFETY: the stack is mapped, and belongs to this thread's slot. The other call takes no
+    // pointer that is ever followed.
+    unsafe {
+        check(call!(nr::SIGALTSTACK, stack.as_ptr()));
+        check(call!(nr::PRCTL, PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start));
+    }
+}
+
+/// Returns the number of the slot on whose stack a signal frame is.
+fn slot_of(context: *const Context) -> usize {
+    (context as usize).wrapping_sub(STACKS) / STACK_SIZE % SLOTS
+}
+
+/// Handles a system call or a fault.
+///
+/// # Safety
+/// Only the real kernel may call it.
+unsafe extern "C" fn on_trap(_: i32, info: &[u64; 4], context: *mut Context) {
+    let slot = &shared().slots[slot_of(context)];
+    slot.words.iter().zip(info).for_each(|(to, word)| to.store(*word, Relaxed));
+    // SAFETY: the real kernel passes this thread's signal frame.
+    unsafe {
+        slot.context.iter().zip(&(*context).words).for_each(|(to, word)| to.store(*word, Relaxed));
+        pass(slot);
+        serve(slot, context);
+    }
+}
+
+/// Starts a new thread or fork.
+///
+/// # Safety
+/// `context` must be a signal frame on the stack of an unused slot.
+unsafe extern "C" fn cloned(context: *mut Context) {
+    trap_this_thread(slot_of(context));
+    // SAFETY: the frame is now this thread's.
+    unsafe { serve(&shared().slots[slot_of(context)], context) }
+}
+
+fn pass(slot: &Slot) {
+    const FUTEX_WAKE: usize = 1;
+    slot.turn.store(HOST, Release);
+    // SAFETY: a wake does not access the word.
+    unsafe { call!(nr::FUTEX, slot.turn.as_ptr(), FUTEX_WAKE, 1) };
+}
+
+/// Carries out orders until one resumes the thread.
+///
+/// # Safety
+/// `context` must be this thread's signal frame, and `slot` its slot.
+unsafe fn serve(slot: &Slot, context: *mut Context) {
+    const FUTEX_WAIT: usize = 0;
+    /// The general registers, the instruction pointer and the flags.
+    const WRITABLE_WORDS: usize = 18;
+    loop {
+        while slot.turn.load(Acquire) != PROGRAM {
+            // SAFETY: a wait only reads the word.
+            unsafe { call!(nr::FUTEX, slot.turn.as_ptr(), FUTEX_WAIT, HOST) };
+        }
+        let word = |index: usize| slot.words[index].load(Relaxed) as usize;
+        let mut words = [word(0), word(1), word(2), word(3), word(4), word(5), word(6)];
+        // SAFETY: the simulation orders only what the program has asked Linux for, and what `exec`
+        // would do. So the program answers for the effects, which are confined to its process.
+        let result = unsafe {
+            match slot.order.load(Relaxed) {
+                RESUME => {
+                    let registers = (*context).words.iter_mut().take(WRITABLE_WORDS);
+                    registers.zip(&slot.context).for_each(|(to, word)| *to = word.load(Relaxed));
+                    return;
+                }
+                CALL => real_call(&words),
+                MAP => {
+                    let file = call!(nr::OPEN, shared().path.as_ptr(), words[5]);
+                    check(file);
+                    words[5] = file as usize;
+                    let address = real_call(&words);
+                    call!(nr::CLOSE, file);
+                    address
+                }
+                CLONE => real_clone(words[0], copy_frame(context, words[1] % SLOTS), words[2]),
+                EXIT => real_exit(slot.turn.as_ptr()),
+                _ => -1,
+            }
+        };
+        slot.words[0].store(result as u64, Relaxed);
+        pass(slot);
+    }
+}
+
+/// Copies a signal frame to another slot's stack, and returns the copy.
+///
+/// # Safety
+/// `context` must be this thread's signal frame, and `slot` must be unused.
+unsafe fn copy_frame(context: *mut Context, slot: usize) -> *mut Context {
+    const VECTOR_REGISTERS: usize = CONTEXT_WORDS - 1;
+    let shift = slot.wrapping_sub(slot_of(context)).wrapping_mul(STACK_SIZE);
+    let len = STACK_SIZE - context as usize % STACK_SIZE;
+    let copy = (context as usize).wrapping_add(shift) as *mut Context;
+    // SAFETY: the frame extends to the top of its stack, and the copy is at the same offset in a
+    // stack that nothing uses.
+    let frame = unsafe {
+        asm!("rep movsb", inout("rdi") copy => _, inout("rsi") context => _, inout("rcx") len => _);
+        &mut *copy
+    };
+    frame.signal_stack[0] = frame.signal_stack[0].wrapping_add(shift);
+    frame.words[VECTOR_REGISTERS] = frame.words[VECTOR_REGISTERS].wrapping_add(shift as u64);
+    shared().slots[slot].context[VECTOR_REGISTERS].store(frame.words[VECTOR_REGISTERS], Relaxed);
+    copy
+}
+
+#[panic_handler]
+fn panic(_: &core::panic::PanicInfo<'_>) -> ! {
+    loop {
+        check(-1);
+    }
+}

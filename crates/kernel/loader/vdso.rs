@@ -1,0 +1,114 @@
+//! The vDSO that programs get in place of Linux's. It reads the virtual clocks without a trap.
+
+use crate::protocol::READ_TIME;
+use crate::shared;
+use core::arch::{asm, global_asm};
+use core::sync::atomic::Ordering::Relaxed;
+
+const SECOND: u64 = 1_000_000_000;
+const MONOTONIC: usize = 0;
+const WALL: usize = 1;
+/// The number of reads after which a thread that only watches the clock lets others run.
+const MAX_READS: u64 = 256;
+
+// A shared object. glibc expects it to have one segment, and Go expects symbol versions. The parts
+// are the ELF header, the program headers, the dynamic section, and the tables that it points to.
+global_asm!(
+    r#".pushsection .vdso, "ax"
+    .macro symbol name, code
+      .long \name - .Lnames; .byte 0x12, 0; .short 1; .quad \code - .Lelf, 5
+    .endm
+    .Lelf: .byte 0x7f, 0x45, 0x4c, 0x46, 2, 1, 1, 0; .quad 0
+      .short 3, 62; .long 1; .quad 0, .Lsegments - .Lelf, 0; .long 0; .short 64, 56, 2, 64, 0, 0
+    .Lsegments: .long 1, 5; .quad 0, 0, 0, .Lend - .Lelf, .Lend - .Lelf, 4096
+      .long 2, 4; .quad .Ldynamic - .Lelf, .Ldynamic - .Lelf, .Ldynamic - .Lelf, 160, 160, 8
+    .Ldynamic: .quad 4, .Lhash - .Lelf, 5, .Lnames - .Lelf, 6, .Lsymbols - .Lelf
+      .quad 10, .Lcode - .Lnames, 11, 24, 14, .Lsoname - .Lnames
+      .quad 0x6ffffff0, .Lsymbol_versions - .Lelf, 0x6ffffffc, .Lversions - .Lelf
+      .quad 0x6ffffffd, 2, 0, 0
+    .Lhash: .long 1, 5, 1, 0, 2, 3, 4, 0
+    .Lsymbols: .quad 0, 0, 0
+      symbol .Lname1, .Lcode; symbol .Lname2, .Lcode2; symbol .Lname3, .Lcode3
+      symbol .Lname4, .Lcode4
+    .Lversions: .short 1, 1, 1, 1; .long 0x0deebfa1, 20, 28, .Lsoname - .Lnames, 0
+      .short 1, 0, 2, 1; .long 0x03ae75f6, 20, 0, .Lversion - .Lnames, 0
+    .Lsymbol_versions: .short 0, 2, 2, 2, 2
+    .Lnames: .byte 0
+    .Lversion: .asciz "LINUX_2.6"
+    .Lsoname: .asciz "linux-vdso.so.1"
+    .Lname1: .asciz "__vdso_clock_gettime"
+    .Lname2: .asciz "__vdso_gettimeofday"
+    .Lname3: .asciz "__vdso_time"
+    .Lname4: .asciz "__vdso_getcpu"
+    .Lcode: jmp {clock_gettime}
+    .Lcode2: jmp {gettimeofday}
+    .Lcode3: jmp {time}
+    .Lcode4: jmp {getcpu}
+    .Lend: .popsection"#,
+    clock_gettime = sym clock_gettime,
+    gettimeofday = sym gettimeofday,
+    time = sym time,
+    getcpu = sym getcpu,
+);
+
+/// Makes a simulated system call.
+///
+/// # Safety
+/// The call must be sound with these arguments.
+unsafe fn trap(mut number: isize, first: usize, second: usize) -> isize {
+    // SAFETY: the caller vouches for it.
+    unsafe {
+        asm!("syscall", inout("rax") number, in("rdi") first, in("rsi") second,
+            out("rcx") _, out("r11") _);
+    }
+    number
+}
+
+fn read(clock: usize) -> u64 {
+    const SCHED_YIELD: isize = 24;
+    let (clocks, reads) = (&shared().clocks, &shared().reads);
+    let total = || reads[MONOTONIC].load(Relaxed) + reads[WALL].load(Relaxed);
+    if total() >= MAX_READS {
+        // SAFETY: the call has no arguments.
+        unsafe { trap(SCHED_YIELD, 0, 0) };
+    }
+    let reading = clocks[clock].load(Relaxed) + total() * READ_TIME;
+    reads[clock].store(reads[clock].load(Relaxed) + 1, Relaxed);
+    reading
+}
+
+extern "C" fn clock_gettime(clock: i32, time: Option<&mut [u64; 2]>) -> isize {
+    const CLOCK_GETTIME: isize = 228;
+    let (clock, time) = match (clock, time) {
+        // `CLOCK_REALTIME`, coarse or not.
+        (0 | 5, Some(time)) => (WALL, time),
+        // `CLOCK_MONOTONIC`, raw, coarse or neither, and `CLOCK_BOOTTIME`.
+        (1 | 4 | 6 | 7, Some(time)) => (MONOTONIC, time),
+        (_, time) => {
+            let address = time.map_or(0, |time| time.as_mut_ptr() as usize);
+            // SAFETY: the address is null, or that of a writable `timespec`.
+            return unsafe { trap(CLOCK_GETTIME, clock as usize, address) };
+        }
+    };
+    let now = read(clock);
+    *time = [now / SECOND, now % SECOND];
+    0
+}
+
+extern "C" fn gettimeofday(time: Option<&mut [u64; 2]>, zone: Option<&mut [i32; 2]>) -> isize {
+    let now = read(WALL);
+    time.into_iter().for_each(|time| *time = [now / SECOND, now % SECOND / 1000]);
+    zone.into_iter().for_each(|zone| *zone = [0; 2]);
+    0
+}
+
+extern "C" fn time(result: Option<&mut u64>) -> u64 {
+    let seconds = read(WALL) / SECOND;
+    result.into_iter().for_each(|result| *result = seconds);
+    seconds
+}
+
+extern "C" fn getcpu(cpu: Option<&mut u32>, node: Option<&mut u32>) -> isize {
+    cpu.into_iter().chain(node).for_each(|number| *number = 0);
+    0
+}

@@ -1,0 +1,161 @@
+//! How programs see the file system, so that a case runs the same way on any host and in any
+//! directory.
+
+use super::inode::{ProcLink, Slot};
+use super::{Body, Directory, File, FileSystem, Ino, LONG_AGO, Mount, Write};
+use crate::machine::Id;
+use crate::program::Pid;
+use crate::program::memory::STACK;
+use crate::state::Kernel;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+/// The host's files that a program never sees.
+const HIDDEN: [&str; 5] =
+    ["/etc/localtime", "/etc/timezone", "/etc/gai.conf", "/etc/host.conf", "/etc/ld.so.preload"];
+
+const FIXED: [(&str, &str); 8] = [
+    ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\nservices: files\n"),
+    ("/etc/resolv.conf", "nameserver 127.0.0.1\n"),
+    ("/etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh\n"),
+    ("/etc/group", "root:x:0:\nuser:x:1000:\n"),
+    ("/proc/self/smaps", ""),
+    ("/proc/self/io", "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\n"),
+    (
+        "/proc/self/limits",
+        "Limit                     Soft Limit           Hard Limit           Units\n\
+         Max open files            1048576              1048576              files\n",
+    ),
+    ("/proc/version", "Linux version 6.1.0 #1 SMP\n"),
+];
+
+fn file(bytes: impl Into<Vec<u8>>) -> Body {
+    let (mut file, bytes) = (File::default(), bytes.into());
+    if !bytes.is_empty() {
+        file.apply(&Write::Data { offset: 0, bytes });
+    }
+    Body::File(file)
+}
+
+fn joined(strings: &[Vec<u8>]) -> Body {
+    file(strings.iter().flat_map(|string| string.iter().chain(&[0])).copied().collect::<Vec<_>>())
+}
+
+impl Kernel {
+    /// Returns what a program finds at a name, if that is not what closures find.
+    pub(super) fn view(&mut self, here: Id, pid: Pid, slot: &Slot) -> Option<Option<Ino>> {
+        let directory = &self.fs[slot.directory];
+        let is_etc = directory.names.first().is_some_and(|(_, it)| it.name == b"etc");
+        if directory.mount != Mount::System && !is_etc {
+            return None;
+        }
+        let path = String::from_utf8(self.fs.slot_path(slot)).ok()?;
+        let image = self.programs.processes.get(&pid).map(|process| &process.image);
+        let (name, descriptor) = (&self.machines[here.0].name, |fd| ProcLink::Descriptor(fd));
+        let body = match &*path {
+            path if HIDDEN.contains(&path) => return Some(None),
+            "/etc/hosts" => {
+                let hosts = self.machines.iter().map(|it| format!("{} {}\n", it.ip, it.name));
+                file(format!("127.0.0.1 localhost\n{}", hosts.collect::<String>()))
+            }
+            "/etc/hostname" | "/proc/sys/kernel/hostname" => file(format!("{name}\n")),
+            "/etc/machine-id" => file(format!("{:032x}\n", here.0)),
+            "/dev/stdin" | "/proc/self/fd/0" => Body::ProcLink(descriptor(0)),
+            "/dev/stdout" | "/proc/self/fd/1" => Body::ProcLink(descriptor(1)),
+            "/dev/stderr" | "/proc/self/fd/2" => Body::ProcLink(descriptor(2)),
+            "/proc/self/exe" => Body::Symlink(image?.executable.clone()),
+            "/proc/self/cmdline" => joined(&image?.arguments),
+            "/proc/self/environ" => joined(&image?.environment),
+            "/proc/self/auxv" => file(image?.auxiliary.clone()),
+            // C libraries read this to find the first thread's stack.
+            "/proc/self/maps" => {
+                file(format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", STACK.start, STACK.end))
+            }
+            path => file(FIXED.iter().find(|(fixed, _)| *fixed == path)?.1),
+        };
+        let number = super::overlay::number(path.as_bytes());
+        let inode = self.fs.push(body, Mount::System, number, 0o444, LONG_AGO);
+        self.fs[inode].names.push((super::LinkId(0), slot.clone()));
+        Some(Some(inode))
+    }
+}
+
+impl FileSystem {
+    /// Returns a path that is relative to the real process's working directory as an absolute one.
+    pub(crate) fn host_path(&self, path: &Path) -> PathBuf {
+        self.host.working_directory.join(path).components().collect()
+    }
+
+    /// Replaces the paths of the build directory and of the package in a text, with fixed paths at
+    /// which those also appear.
+    pub(crate) fn portable(&mut self, text: &OsStr) -> Vec<u8> {
+        let build = self.host.program.ancestors().skip(1).find(|it| !it.ends_with("deps"));
+        let aliases = [(".target", build), (".package", Some(&self.host.working_directory))];
+        let aliases = aliases.map(|(name, path)| (name, path.unwrap_or("/".as_ref()).to_owned()));
+        let mut text = text.as_bytes().to_vec();
+        for (name, host) in aliases.into_iter().filter(|(_, host)| host.parent().is_some()) {
+            let alias = format!("/tribunal/{name}");
+            let replaced = replace_directory(&text, host.as_os_str().as_bytes(), alias.as_bytes());
+            if replaced != text && self.entry(self.mount_points, name.as_bytes()) == Ok(None) {
+                let directory = Directory { host: Some(host), ..Directory::default() };
+                let number = super::overlay::number(alias.as_bytes());
+                let body = Body::Directory(directory);
+                let inode = self.push(body, Mount::Overlay, number, 0o755, LONG_AGO);
+                self.set_entry(
+                    &Slot { directory: self.mount_points, name: name.into() },
+                    Some(inode),
+                );
+            }
+            text = replaced;
+        }
+        text
+    }
+
+    /// Notes that a program reads a file, if that is the host's.
+    pub(crate) fn note_input(&mut self, inode: Ino) {
+        if let Ok(file) = self[inode].file()
+            && let Some(host) = file.host_path().map(Path::to_owned)
+        {
+            self.inputs.insert(String::from_utf8_lossy(&self.path(inode)).into_owned(), host);
+        }
+    }
+}
+
+/// Replaces a directory wherever a path starts with it, unless the path leaves it again.
+fn replace_directory(mut text: &[u8], directory: &[u8], alias: &[u8]) -> Vec<u8> {
+    let mut result = Vec::new();
+    while let Some((first, after_first)) = text.split_first() {
+        let starts_path = result.last().is_none_or(|byte| b"=:,@ ".contains(byte));
+        let stays = |rest: &&[u8]| {
+            rest.first().is_none_or(|byte| b"/:, ".contains(byte))
+                && !rest.windows(3).any(|three| three == b"/..")
+        };
+        match text.strip_prefix(directory).filter(|rest| starts_path && stays(rest)) {
+            Some(rest) => {
+                result.extend(alias);
+                text = rest;
+            }
+            None => {
+                result.push(*first);
+                text = after_first;
+            }
+        }
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_directories_at_the_start_of_paths_are_replaced() {
+        let replaced = |text: &str| replace_directory(text.as_bytes(), b"/app", b"/x");
+        assert_eq!(replaced("--config=/app/a.toml"), b"--config=/x/a.toml");
+        assert_eq!(replaced("/app:/app/lib"), b"/x:/x/lib");
+        for kept in ["/apple", "/srv/app/a", "/app/../a", "http://host/app"] {
+            assert_eq!(replaced(kept), kept.as_bytes());
+        }
+    }
+}

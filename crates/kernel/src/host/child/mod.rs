@@ -1,0 +1,354 @@
+//! The real processes in which programs run. Each starts as the loader, and does as it is told.
+//!
+//! A program can overwrite the memory that it shares with us. So that is accessed only through
+//! atomics, and nothing in it is used as an index or as an address in this process.
+
+#[path = "../../../loader/protocol.rs"]
+mod protocol;
+mod spin;
+
+pub(crate) use protocol::{CONTEXT_WORDS, READ_TIME, VDSO};
+
+use super::files::MemoryFile;
+use super::raw;
+use super::simulation::is_out_of_time;
+use crate::errno::{Errno, Stop, SysResult, fail};
+use crate::memory::{Addr, Mapping};
+use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, SLOTS, Shared, Slot};
+use spin::Watch;
+use std::io::{self, PipeWriter};
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::process::{Command, ExitStatus, Stdio};
+use std::ptr::{null_mut, without_provenance_mut};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
+
+/// How long to wait for a thread, before checking that it is alive.
+const POLL_INTERVAL: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 10_000_000 };
+/// The number of such waits that a thread gets, even once the deadline has passed.
+const MIN_POLLS: u32 = 30;
+
+/// Checks that programs can run on this host.
+///
+/// # Errors
+/// Says what they need.
+pub fn programs_are_supported() -> Result<(), &'static str> {
+    #[cfg(target_arch = "x86_64")]
+    if !LOADER.is_empty() && super::traps::are_available() {
+        return Ok(());
+    }
+    Err("`machine.run` needs x86-64 Linux 5.11 or later, with Syscall User Dispatch")
+}
+
+/// A process and its forks, which share one memory with us.
+struct Family {
+    /// The address of that memory.
+    shared: usize,
+    /// Whether each slot is in use.
+    used: Mutex<Vec<bool>>,
+    /// The real kernel kills the family when this closes, however our process ends.
+    _lifeline: PipeWriter,
+}
+
+impl Family {
+    fn shared(&self) -> &Shared {
+        // SAFETY: `launch` has mapped this many bytes there, and only `drop` unmaps them. The type
+        // consists of atomics, for which all bit patterns are valid.
+        unsafe { &*std::ptr::with_exposed_provenance(self.shared) }
+    }
+
+    fn take_slot(&self) -> Option<usize> {
+        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        let slot = used.iter().position(|used| !used)?;
+        used[slot] = true;
+        Some(slot)
+    }
+}
+
+impl Drop for Family {
+    fn drop(&mut self) {
+        // SAFETY: the map is ours, and every reference to it borrows `self`.
+        unsafe { libc::munmap(without_provenance_mut(self.shared), size_of::<Shared>()) };
+    }
+}
+
+/// A child of our process. It is killed and reaped on drop, so its id is never anyone else's.
+struct Child(i32);
+
+impl Child {
+    /// Returns how the process has ended, if it has, without reaping it.
+    fn status(&self) -> Option<ExitStatus> {
+        let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT | libc::__WALL;
+        // SAFETY: all zeros is a valid `siginfo_t`, which the call fills in for a child's end.
+        let (pid, code, status) = unsafe {
+            let mut info: libc::siginfo_t = std::mem::zeroed();
+            libc::waitid(libc::P_PID, self.0 as u32, &raw mut info, flags);
+            (info.si_pid(), info.si_code, info.si_status())
+        };
+        let shift = if code == libc::CLD_EXITED { 8 } else { 0 };
+        (pid != 0).then(|| ExitStatus::from_raw(status << shift))
+    }
+}
+
+impl Drop for Child {
+    fn drop(&mut self) {
+        // SAFETY: neither call is given any memory.
+        unsafe {
+            libc::kill(self.0, libc::SIGKILL);
+            while libc::waitpid(self.0, null_mut(), libc::__WALL) < 0 && raw::errno() == libc::EINTR
+            {
+            }
+        }
+    }
+}
+
+/// A real thread of a program. It runs only during the methods that give it an order. Its process
+/// is killed when the last of its threads is dropped.
+pub(crate) struct Thread {
+    process: Arc<Child>,
+    family: Arc<Family>,
+    slot: usize,
+    id: i32,
+}
+
+/// A thread's registers, in the order of `gregset_t`, and the address of its vector registers.
+pub(crate) type Context = [u64; CONTEXT_WORDS];
+
+/// Why a thread has stopped running: a system call (`SIGSYS`), a fault, or a spin.
+pub(crate) struct Trap {
+    /// Whether it is in a loop that only another thread can end. Then there is no signal.
+    pub(crate) spins: bool,
+    pub(crate) signal: i32,
+    pub(crate) code: i32,
+    pub(crate) address: Addr,
+    /// For a system call, its `AUDIT_ARCH_*`.
+    pub(crate) architecture: u32,
+    /// How often the thread has read the monotonic clock and the wall clock.
+    pub(crate) clock_reads: [u64; 2],
+}
+
+fn refused(what: &str, error: &io::Error) -> Stop {
+    Stop::Failure(format!("the host cannot {what}: {error}"))
+}
+
+impl Thread {
+    /// Starts a process that contains only the loader.
+    pub(crate) fn launch() -> SysResult<Self> {
+        let thread = Self::spawn().map_err(|error| refused("start a program", &error))?;
+        thread.wait(None)?;
+        let probe = thread.read(Addr(VDSO), &mut [0]);
+        let error = |Errno(errno)| io::Error::from_raw_os_error(errno);
+        probe.map_err(|errno| refused("read a child's memory", &error(errno)))?;
+        Ok(thread)
+    }
+
+    fn spawn() -> io::Result<Self> {
+        static EXECUTABLE: OnceLock<MemoryFile> = OnceLock::new();
+        let executable = match EXECUTABLE.get() {
+            Some(file) => file,
+            None => {
+                let file = MemoryFile::new()?;
+                file.write(0, LOADER);
+                EXECUTABLE.get_or_init(|| file)
+            }
+        };
+        let (memory, (pipe, lifeline)) = (MemoryFile::new()?, io::pipe()?);
+        let (len, fd) = (size_of::<Shared>(), memory.as_fd().as_raw_fd());
+        memory.set_len(len as u64);
+        let protection = libc::PROT_READ | libc::PROT_WRITE;
+        // SAFETY: without `MAP_FIXED`, no existing memory is affected.
+        let shared = unsafe { libc::mmap(null_mut(), len, protection, libc::MAP_SHARED, fd, 0) };
+        if shared == libc::MAP_FAILED {
+            return Err(io::Error::last_os_error());
+        }
+        let used = Mutex::new((0..SLOTS).map(|slot| slot == 0).collect());
+        let family = Family { shared: shared.expose_provenance(), used, _lifeline: lifeline };
+        family.shared().slots[0].turn.store(PROGRAM, Release);
+        let mut command = Command::new(format!("/proc/self/fd/{}", executable.as_fd().as_raw_fd()));
+        // In a process group of its own, it does not get the terminal's Ctrl-C.
+        command.arg0("tribunal-program").env_clear().process_group(0);
+        command.stdin(pipe).stdout(memory.share()?).stderr(Stdio::null());
+        let id = command.spawn()?.id() as i32;
+        Ok(Self { process: Arc::new(Child(id)), family: Arc::new(family), slot: 0, id })
+    }
+
+    fn slot(&self) -> &Slot {
+        &self.family.shared().slots[self.slot]
+    }
+
+    /// Gives the thread an order, and returns the first word of its answer.
+    fn order(&self, order: u32, words: &[usize]) -> SysResult<isize> {
+        self.watched_order(order, words, None)
+    }
+
+    fn watched_order(
+        &self,
+        order: u32,
+        words: &[usize],
+        watch: Option<&mut Watch>,
+    ) -> SysResult<isize> {
+        let slot = self.slot();
+        slot.words.iter().zip(words).for_each(|(to, word)| to.store(*word as u64, Relaxed));
+        slot.order.store(order, Relaxed);
+        slot.turn.store(PROGRAM, Release);
+        self.futex(libc::FUTEX_WAKE, 1);
+        self.wait(watch)?;
+        Ok(self.word(0) as isize)
+    }
+
+    fn word(&self, index: usize) -> u64 {
+        self.slot().words[index].load(Relaxed)
+    }
+
+    fn futex(&self, operation: i32, value: u32) -> isize {
+        let (word, timeout) = (self.slot().turn.as_ptr() as usize, &POLL_INTERVAL);
+        let timeout = std::ptr::from_ref(timeout) as usize;
+        let arguments = [word, operation as usize, value as usize, timeout, 0, 0];
+        // SAFETY: a wait or a wake only reads the word and the timeout, which are both alive.
+        unsafe { raw::syscall(libc::SYS_futex, arguments) }
+    }
+
+    fn wait(&self, mut watch: Option<&mut Watch>) -> SysResult<()> {
+        let mut polls = 0;
+        while self.slot().turn.load(Acquire) != HOST {
+            if self.futex(libc::FUTEX_WAIT, PROGRAM) != -(libc::ETIMEDOUT as isize) {
+                continue;
+            }
+            polls += 1;
+            if let Some(status) = self.process.status() {
+                return Err(Stop::Failure(format!("the host has ended the process ({status})")));
+            }
+            watch.iter_mut().for_each(|watch| watch.check(self));
+            if polls >= MIN_POLLS && is_out_of_time() {
+                return Err(Stop::Unsupported(
+                    "a thread that spins or computes without system calls until the deadline"
+                        .into(),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the thread until its next trap. `clocks` has the monotonic time and the wall time.
+    pub(crate) fn resume(&self, context: &mut Context, clocks: [u64; 2]) -> SysResult<Trap> {
+        let shared = self.family.shared();
+        for clock in 0..2 {
+            shared.clocks[clock].store(clocks[clock], Relaxed);
+            shared.reads[clock].store(0, Relaxed);
+        }
+        let spins = self.run(context)?;
+        Ok(Trap {
+            spins,
+            signal: self.word(0) as i32,
+            code: self.word(1) as i32,
+            address: Addr(self.word(2) as usize),
+            architecture: (self.word(3) >> 32) as u32,
+            clock_reads: [shared.reads[0].load(Relaxed), shared.reads[1].load(Relaxed)],
+        })
+    }
+
+    /// Returns the registers of the last trap. For a new thread, only the last word is set.
+    pub(crate) fn context(&self) -> Context {
+        self.slot().context.each_ref().map(|word| word.load(Relaxed))
+    }
+
+    fn set_context(&self, context: &Context) {
+        self.slot().context.iter().zip(context).for_each(|(to, word)| to.store(*word, Relaxed));
+    }
+
+    /// Has the thread make a real system call.
+    pub(crate) fn call(&self, number: i64, [a, b, c, d, e, f]: [usize; 6]) -> SysResult {
+        result(self.order(CALL, &[number as usize, a, b, c, d, e, f])?)
+    }
+
+    /// Has the thread make a real `mmap`.
+    pub(crate) fn map(&self, mapping: &Mapping<'_>) -> SysResult {
+        let Mapping { address: Addr(address), len, protection, flags, file } = *mapping;
+        let (protection, flags) = (protection as usize, flags as usize);
+        let Some((file, offset)) = file else {
+            let flags = flags | libc::MAP_ANONYMOUS as usize;
+            return self.call(libc::SYS_mmap, [address, len, protection, flags, usize::MAX, 0]);
+        };
+        let path = format!("/proc/{}/fd/{}\0", std::process::id(), file.as_raw_fd());
+        let shared = &self.family.shared().path;
+        shared.iter().zip(path.bytes()).for_each(|(to, byte)| to.store(byte, Relaxed));
+        // SAFETY: the call takes no pointers.
+        let mode = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_GETFL) } & libc::O_ACCMODE;
+        let (number, mode, offset) = (libc::SYS_mmap as usize, mode as usize, offset as usize);
+        result(self.order(MAP, &[number, address, len, protection, flags, mode, offset])?)
+    }
+
+    /// Has the thread make a real `clone`, and returns the new thread, which waits for its first
+    /// order. Only the flags for memory, threads and the thread pointer are used.
+    pub(crate) fn clone(&self, flags: i32, thread_pointer: Addr) -> SysResult<Self> {
+        let Some(slot) = self.family.take_slot() else {
+            return Err(Stop::Unsupported(format!("more than {SLOTS} threads at once")));
+        };
+        let is_thread = flags & libc::CLONE_THREAD != 0;
+        let kind = match is_thread {
+            true => libc::CLONE_THREAD | libc::CLONE_SIGHAND | libc::CLONE_FILES | libc::CLONE_FS,
+            false => libc::CLONE_PARENT,
+        };
+        let flags = kind | flags & (libc::CLONE_VM | libc::CLONE_SETTLS);
+        self.family.shared().slots[slot].turn.store(HOST, Release);
+        let id = match self.order(CLONE, &[flags as usize, slot, thread_pointer.0])? as i32 {
+            id @ 1.. => id,
+            errno => return Err(refused("clone", &io::Error::from_raw_os_error(-errno))),
+        };
+        let process = if is_thread { self.process.clone() } else { Arc::new(Child(id)) };
+        Ok(Self { process, family: self.family.clone(), slot, id })
+    }
+
+    /// Ends the thread, and leaves the rest of its process alive.
+    pub(crate) fn exit(&self) -> SysResult<()> {
+        self.order(EXIT, &[]).map(drop)
+    }
+
+    /// Fills `into` from the process's memory.
+    pub(crate) fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno> {
+        // SAFETY: the local range is `into`, which may be overwritten.
+        unsafe { self.copy(libc::SYS_process_vm_readv, into.as_mut_ptr(), address, into.len()) }
+    }
+
+    /// Copies bytes to the process's memory.
+    pub(crate) fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno> {
+        // SAFETY: the local range is `bytes`, which this call only reads.
+        unsafe { self.copy(libc::SYS_process_vm_writev, bytes.as_ptr(), address, bytes.len()) }
+    }
+
+    /// # Safety
+    /// The `len` bytes at `local` must be valid for what the call does to them.
+    unsafe fn copy(
+        &self,
+        number: i64,
+        local: *const u8,
+        remote: Addr,
+        len: usize,
+    ) -> Result<(), Errno> {
+        if len == 0 {
+            return Ok(());
+        }
+        let (local, remote) = ([local.expose_provenance(), len], [remote.0, len]);
+        let (local, remote) = (local.as_ptr() as usize, remote.as_ptr() as usize);
+        // SAFETY: both vectors are alive, and the caller vouches for the local range. The real
+        // kernel checks the remote one.
+        match unsafe { raw::syscall(number, [self.id as usize, local, 1, remote, 1, 0]) } {
+            count if count == len as isize => Ok(()),
+            0.. => fail(libc::EFAULT),
+            errno => fail(-errno as i32),
+        }
+    }
+}
+
+impl Drop for Thread {
+    fn drop(&mut self) {
+        self.family.used.lock().unwrap_or_else(PoisonError::into_inner)[self.slot] = false;
+    }
+}
+
+fn result(value: isize) -> SysResult {
+    if value < 0 { fail(-value as i32) } else { Ok(value as usize) }
+}

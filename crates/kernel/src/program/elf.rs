@@ -1,0 +1,109 @@
+//! Reads ELF executables, and maps them as Linux does.
+
+use super::memory::{PAGE, Remote};
+use crate::errno::{SysResult, fail, unsupported};
+use crate::fs::File;
+use crate::memory::{Addr, AddressSpace as _, Mapping, Memory as _, Plain, plain};
+use libc::{PF_R, PF_W, PF_X, PROT_EXEC, PROT_READ, PROT_WRITE, PT_INTERP, PT_LOAD};
+use std::os::fd::{AsFd as _, OwnedFd};
+
+plain! {
+    /// The start of `Elf64_Ehdr`.
+    struct Header {
+        magic: [u8; 4], class: u8, identity: [u8; 11], kind: u16, machine: u16, version: u32,
+        entry: usize, segments_at: usize, sections_at: u64, flags: u32, size: u16,
+        segment_size: u16, segments: u16,
+    }
+}
+
+plain! {
+    /// `Elf64_Phdr`.
+    struct Segment {
+        kind: u32, flags: u32, offset: usize, address: usize, physical: u64, file_len: usize,
+        len: usize, alignment: u64,
+    }
+}
+
+pub(super) struct Elf {
+    file: OwnedFd,
+    header: Header,
+    segments: Vec<Segment>,
+    /// The path of the dynamic linker, unless the executable is static.
+    pub(super) interpreter: Option<Vec<u8>>,
+}
+
+/// Where an executable has been mapped.
+pub(super) struct Loaded {
+    pub(super) base: usize,
+    pub(super) entry: usize,
+    /// The address of the program headers, their size and their number.
+    pub(super) headers: [usize; 3],
+}
+
+fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
+    let bytes = file.read(offset as u64, len as u64)?;
+    if bytes.len() == len { Ok(bytes) } else { fail(libc::ENOEXEC) }
+}
+
+impl Elf {
+    pub(super) fn parse(file: &mut File) -> SysResult<Self> {
+        /// The loader and the addresses that we hand out are above this.
+        const MAX_ADDRESS: usize = 1 << 38;
+        let header = Header::decode(&read_exact(file, 0, Header::SIZE)?);
+        if header.magic != *b"\x7fELF" || ![libc::ET_EXEC, libc::ET_DYN].contains(&header.kind) {
+            return fail(libc::ENOEXEC);
+        }
+        if (header.class, header.machine) != (libc::ELFCLASS64, libc::EM_X86_64) {
+            return unsupported("an executable that is not for x86-64");
+        }
+        let len = usize::from(header.segments) * Segment::SIZE;
+        let table = read_exact(file, header.segments_at, len)?;
+        let mut segments: Vec<_> = table.chunks(Segment::SIZE).map(Segment::decode).collect();
+        let interpreter = segments.iter().find(|segment| segment.kind == PT_INTERP);
+        let interpreter = interpreter.map(|it| read_exact(file, it.offset, it.file_len.min(PAGE)));
+        let interpreter = interpreter.transpose()?;
+        let interpreter = interpreter.map(|it| it.into_iter().take_while(|b| *b != 0).collect());
+        segments.retain(|segment| segment.kind == PT_LOAD);
+        let is_valid = |it: &Segment| {
+            it.file_len <= it.len
+                && it.address.saturating_add(it.len) < MAX_ADDRESS
+                && it.offset.saturating_add(it.file_len) as u64 <= file.len()
+                && it.offset % PAGE == it.address % PAGE
+        };
+        if segments.is_empty() || !segments.iter().all(is_valid) {
+            return fail(libc::ENOEXEC);
+        }
+        Ok(Self { file: file.backing(false)?, header, segments, interpreter })
+    }
+
+    /// Maps the segments. `base` is used only if they are position-independent.
+    pub(super) fn load(&self, memory: &Remote, base: usize) -> SysResult<Loaded> {
+        let base = if self.header.kind == libc::ET_DYN { base } else { 0 };
+        for segment in &self.segments {
+            let rights = [(PF_R, PROT_READ), (PF_W, PROT_WRITE), (PF_X, PROT_EXEC)];
+            let protection = rights.iter().filter(|it| segment.flags & it.0 != 0).map(|it| it.1);
+            let protection = protection.sum();
+            let (start, skew) = (base + segment.address, segment.address % PAGE);
+            let (file_end, end) = (start + segment.file_len, start + segment.len);
+            let mut mapped = start - skew;
+            if segment.file_len > 0 {
+                let file = Some((self.file.as_fd(), (segment.offset - skew) as u64));
+                let (address, len) = (Addr(mapped), file_end - mapped);
+                let flags = libc::MAP_PRIVATE | libc::MAP_FIXED;
+                memory.map(Mapping { address, len, protection, flags, file })?;
+                mapped = file_end.next_multiple_of(PAGE);
+            }
+            if end > file_end && mapped > file_end && protection & PROT_WRITE != 0 {
+                memory.write(Addr(file_end), &vec![0; mapped - file_end])?;
+            }
+            if end > mapped {
+                memory.map_zeros(mapped..end, protection)?;
+            }
+        }
+        let Header { entry, segments_at, segments, .. } = self.header;
+        let first = self.segments[0];
+        let headers = (base + first.address + segments_at).wrapping_sub(first.offset);
+        let headers = [headers, Segment::SIZE, segments.into()];
+        Ok(Loaded { base, entry: base.wrapping_add(entry), headers })
+    }
+}

@@ -1,0 +1,116 @@
+//! Enters and leaves signal handlers, with the stack frames of x86-64 Linux.
+
+use super::registers::Register::{Flags, Rax, Rdi, Rdx, Rip, Rsi, Rsp, Vectors};
+use super::registers::Registers;
+use super::signals::{Effect, Info, SignalStack};
+use crate::errno::{Errno, Stop, SysResult, unsupported};
+use crate::memory::{Addr, Memory, Plain};
+use crate::scheduler::ThreadId;
+use crate::signal::bit;
+use crate::state::Kernel;
+
+/// The offsets in a frame, which starts with the handler's return address.
+const CONTEXT: usize = 8;
+const SIGNAL_STACK: usize = CONTEXT + 16;
+const REGISTERS: usize = SIGNAL_STACK + SignalStack::SIZE;
+const MASK: usize = REGISTERS + 256;
+const INFO: usize = MASK + 8;
+const VECTORS: usize = INFO + Info::FULL_SIZE;
+/// The part of the vector registers that `fxsave` covers. The rest is kept outside the frame,
+/// because its size depends on the processor.
+const VECTORS_LEN: usize = 464;
+const FRAME_LEN: usize = VECTORS + 512;
+
+/// The bytes below the stack pointer that a function may use.
+const RED_ZONE: usize = 128;
+
+/// Reads a thread's vector registers, from the loader's signal frame.
+fn read_vectors(memory: &dyn Memory, address: Addr) -> Result<Vec<u8>, Errno> {
+    const XSAVE_MAGIC: u32 = 0x4650_5853;
+    const MAX_LEN: usize = 16 << 10;
+    let is_extended = memory.get::<u32>(address.offset(VECTORS_LEN))? == XSAVE_MAGIC;
+    let len = if is_extended { memory.get::<u32>(address.offset(VECTORS_LEN + 4))? } else { 512 };
+    let mut bytes = vec![0; (len as usize).clamp(512, MAX_LEN)];
+    memory.read(address, &mut bytes)?;
+    Ok(bytes)
+}
+
+impl Kernel {
+    /// Has a thread take a signal. Fails with [`Stop::Exit`] if that ends its process.
+    pub(super) fn deliver_signal(&mut self, thread: ThreadId, info: Info) -> SysResult<()> {
+        let pid = self.programs.task(thread).pid;
+        let fatal = match self.programs.process(pid).effect(info.signal) {
+            Effect::Ignore => return Ok(()),
+            Effect::Stop => return unsupported("a signal that stops a process"),
+            Effect::Terminate => info.signal,
+            Effect::Handle => match self.enter_handler(thread, info) {
+                Ok(()) => return Ok(()),
+                Err(_) => libc::SIGSEGV,
+            },
+        };
+        self.exit_process(pid, fatal);
+        Err(Stop::Exit)
+    }
+
+    fn enter_handler(&mut self, thread: ThreadId, info: Info) -> Result<(), Errno> {
+        const DIRECTION_AND_TRAP_FLAGS: u64 = 0x500;
+        let (memory, mask) = (self.programs.memory(thread), self.signals.mask(thread));
+        let pid = self.programs.task(thread).pid;
+        let action = self.programs.process(pid).action(info.signal);
+        if action.has(libc::SA_RESETHAND) {
+            self.programs.process(pid).actions.remove(&info.signal);
+        }
+        let task = self.programs.task(thread);
+        let (registers, stack) = (&mut task.registers, task.signal_stack);
+        let pointer = registers.address(Rsp);
+        let top = match action.has(libc::SA_ONSTACK) && stack.len > 0 && !stack.holds(pointer) {
+            true => stack.start.offset(stack.len).0,
+            false => pointer.0.wrapping_sub(RED_ZONE),
+        };
+        // The vector registers are aligned, and so is the stack as after a call.
+        let start = (top.wrapping_sub(FRAME_LEN - VECTORS) & !63).wrapping_sub(VECTORS);
+        let vectors = read_vectors(&memory, registers.address(Vectors))?;
+        let mut saved = *registers;
+        saved[Vectors] = start.wrapping_add(VECTORS) as u64;
+
+        let mut frame = [0; FRAME_LEN];
+        let mut put =
+            |offset: usize, bytes: &[u8]| frame[offset..][..bytes.len()].copy_from_slice(bytes);
+        put(0, &action.restorer.to_le_bytes());
+        put(REGISTERS, saved.0.map(u64::to_le_bytes).as_flattened());
+        put(MASK, &task.saved_mask.take().unwrap_or(mask).to_le_bytes());
+        put(VECTORS, &vectors[..VECTORS_LEN]);
+        stack.seen_from(pointer).encode(&mut frame[SIGNAL_STACK..REGISTERS]);
+        info.encode(&mut frame[INFO..][..Info::SIZE]);
+        memory.write(Addr(start), &frame)?;
+
+        task.saved_vectors.insert(start, vectors);
+        let arguments = [info.signal as usize, start + INFO, start + CONTEXT];
+        [registers[Rdi], registers[Rsi], registers[Rdx]] = arguments.map(|word| word as u64);
+        (registers[Rip], registers[Rsp], registers[Rax]) = (action.handler as u64, start as u64, 0);
+        registers[Flags] &= !DIRECTION_AND_TRAP_FLAGS;
+        let own = if action.has(libc::SA_NODEFER) { 0 } else { bit(info.signal) };
+        self.signals.set_mask(thread, mask | action.mask | own);
+        Ok(())
+    }
+
+    /// Restores what a handler has interrupted, as `rt_sigreturn` does. Returns `rax`.
+    pub(crate) fn leave_handler(&mut self, thread: ThreadId) -> SysResult {
+        let memory = self.programs.memory(thread);
+        let task = self.programs.task(thread);
+        let start = task.registers.address(Rsp).0.wrapping_sub(CONTEXT);
+        let Some(mut vectors) = task.saved_vectors.remove(&start) else {
+            return unsupported("rt_sigreturn to a frame that the program has made or moved");
+        };
+        let mut frame = [0; FRAME_LEN];
+        memory.read(Addr(start), &mut frame)?;
+        let word = |offset: usize| u64::decode(&frame[offset..offset + 8]);
+        let mut registers = Registers(std::array::from_fn(|index| word(REGISTERS + 8 * index)));
+        registers[Vectors] = task.registers[Vectors];
+        vectors[..VECTORS_LEN].copy_from_slice(&frame[VECTORS..][..VECTORS_LEN]);
+        memory.write(registers.address(Vectors), &vectors)?;
+        task.registers = registers;
+        self.signals.set_mask(thread, word(MASK));
+        Ok(registers[Rax] as usize)
+    }
+}

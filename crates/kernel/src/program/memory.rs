@@ -1,0 +1,202 @@
+//! A program's address space. We choose every address, so they are the same in every run.
+
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::host::child;
+use crate::memory::{Addr, AddressSpace, Mapping, Memory};
+use libc::{MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE};
+use std::cell::RefCell;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+pub(super) const PAGE: usize = 4096;
+/// Where a position-independent executable goes.
+pub(super) const EXECUTABLE: usize = 0x5555_0000_0000;
+/// The range of `brk`.
+const HEAP: Range<usize> = 0x5600_0000_0000..0x5700_0000_0000;
+/// Where the dynamic linker goes.
+pub(super) const LINKER: Range<usize> = 0x5f00_0000_0000..0x6000_0000_0000;
+/// The range for `mmap`. No address in it is used twice.
+const MAPS: Range<usize> = 0x6000_0000_0000..0x6c00_0000_0000;
+/// The first thread's stack.
+pub(crate) const STACK: Range<usize> = 0x6d00_0000_0000..0x6d00_0080_0000;
+/// The alignment of file maps. With it, addresses rarely depend on the size of a host's file.
+const FILE_ALIGNMENT: usize = 2 << 20;
+/// The number of bytes that a small read fetches.
+const READ_AHEAD: usize = 256;
+
+pub(crate) struct Space {
+    pub(crate) id: u64,
+    layout: Mutex<Layout>,
+}
+
+#[derive(Clone)]
+struct Layout {
+    next_map: usize,
+    brk: usize,
+    /// The anonymous shared maps, each with the id of the space that made it.
+    shared: Vec<(Range<usize>, u64)>,
+}
+
+impl Space {
+    pub(super) fn new(id: u64) -> Self {
+        let layout = Layout { next_map: MAPS.start, brk: HEAP.start, shared: Vec::new() };
+        Self { id, layout: Mutex::new(layout) }
+    }
+
+    pub(super) fn fork(&self, id: u64) -> Self {
+        Self { id, layout: Mutex::new(self.layout().clone()) }
+    }
+
+    fn layout(&self) -> MutexGuard<'_, Layout> {
+        self.layout.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns an id for the memory at an address, which is the same in all forks that share it.
+    pub(crate) fn owner(&self, Addr(address): Addr) -> u64 {
+        let layout = self.layout();
+        let shared = layout.shared.iter().rfind(|(range, _)| range.contains(&address));
+        shared.map_or(self.id, |(_, owner)| *owner)
+    }
+
+    fn allocate(&self, len: usize, alignment: usize) -> SysResult<Addr> {
+        let next = &mut self.layout().next_map;
+        let Some(len) = len.checked_next_multiple_of(alignment).filter(|len| *len < MAPS.len())
+        else {
+            return fail(libc::ENOMEM);
+        };
+        let start = next.next_multiple_of(alignment);
+        if start + len > MAPS.end {
+            return unsupported("more than 12 TiB of memory maps in one process");
+        }
+        *next = start + len;
+        Ok(Addr(start))
+    }
+}
+
+/// The memory of a program's process, while none of its threads runs.
+pub(crate) struct Remote {
+    thread: Arc<child::Thread>,
+    space: Arc<Space>,
+    /// The last small read, with its address. Strings and arrays are read piece by piece.
+    cache: RefCell<(usize, Vec<u8>)>,
+}
+
+impl Remote {
+    pub(super) fn new(thread: Arc<child::Thread>, space: Arc<Space>) -> Self {
+        Self { thread, space, cache: RefCell::default() }
+    }
+
+    /// Maps private memory that is filled with zeros, in place of whatever is there.
+    pub(super) fn map_zeros(&self, range: Range<usize>, protection: i32) -> SysResult<()> {
+        let (address, len) = (Addr(range.start), range.len());
+        let flags = MAP_PRIVATE | MAP_FIXED | MAP_NORESERVE;
+        self.map(Mapping { address, len, protection, flags, file: None }).map(drop)
+    }
+
+    /// Moves the end of the heap, as `brk` does.
+    pub(crate) fn set_break(&self, Addr(wanted): Addr) -> SysResult {
+        let current = self.space.layout().brk;
+        if !HEAP.contains(&wanted) {
+            return Ok(current);
+        }
+        let (old, new) = (current.next_multiple_of(PAGE), wanted.next_multiple_of(PAGE));
+        if new > old {
+            self.map_zeros(old..new, PROT_READ | PROT_WRITE)?;
+        } else if new < old {
+            self.thread.call(libc::SYS_munmap, [new, old - new, 0, 0, 0, 0])?;
+        }
+        self.space.layout().brk = wanted;
+        Ok(wanted)
+    }
+
+    fn place(&self, mapping: &Mapping<'_>) -> SysResult {
+        let Mapping { address: Addr(hint), len, flags, file, .. } = *mapping;
+        if flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) != 0 {
+            return self.thread.map(mapping);
+        }
+        let flags = flags | MAP_FIXED_NOREPLACE;
+        if hint >= PAGE && hint.saturating_add(len) < HEAP.start {
+            match self.thread.map(&Mapping { address: Addr(hint / PAGE * PAGE), flags, ..*mapping })
+            {
+                Err(Stop::Error(_)) => {}
+                result => return result,
+            }
+        }
+        let alignment = if file.is_some() { FILE_ALIGNMENT } else { PAGE };
+        self.thread.map(&Mapping {
+            address: self.space.allocate(len, alignment)?,
+            flags,
+            ..*mapping
+        })
+    }
+}
+
+impl Memory for Remote {
+    fn read(&self, address: Addr, into: &mut [u8]) -> Result<(), Errno> {
+        let ahead = READ_AHEAD.min(PAGE - address.0 % PAGE);
+        if into.is_empty() || into.len() >= ahead {
+            return self.thread.read(address, into);
+        }
+        let (start, cached) = &mut *self.cache.borrow_mut();
+        if address.0 < *start || address.0 - *start + into.len() > cached.len() {
+            let mut bytes = vec![0; ahead];
+            self.thread.read(address, &mut bytes)?;
+            (*start, *cached) = (address.0, bytes);
+        }
+        into.copy_from_slice(&cached[address.0 - *start..][..into.len()]);
+        Ok(())
+    }
+
+    fn write(&self, address: Addr, bytes: &[u8]) -> Result<(), Errno> {
+        self.cache.borrow_mut().1.clear();
+        self.thread.write(address, bytes)
+    }
+}
+
+impl AddressSpace for Remote {
+    fn page_size(&self) -> usize {
+        PAGE
+    }
+
+    fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {
+        /// A host that refuses a smaller map is short of memory, which is not the program's fault.
+        const PLAUSIBLE_LEN: usize = 1 << 30;
+        const MAP_32BIT: i32 = 0x40;
+        if mapping.flags & (MAP_32BIT | libc::MAP_GROWSDOWN) != 0 {
+            return unsupported("mmap with MAP_32BIT or MAP_GROWSDOWN");
+        }
+        if mapping.flags & libc::MAP_HUGETLB != 0 {
+            return fail(libc::ENOMEM);
+        }
+        let start = match self.place(&mapping) {
+            Err(Stop::Error(Errno(libc::ENOMEM))) if mapping.len < PLAUSIBLE_LEN => {
+                return Err(Stop::Failure("the host has no memory for a program's map".into()));
+            }
+            result => result?,
+        };
+        if mapping.file.is_none() && mapping.flags & libc::MAP_SHARED != 0 {
+            self.space.layout().shared.push((start..start + mapping.len, self.space.id));
+        }
+        Ok(Addr(start))
+    }
+
+    /// A map never grows in place, where it could take addresses that `allocate` has yet to give.
+    fn remap(
+        &self,
+        Addr(address): Addr,
+        old_len: usize,
+        len: usize,
+        mut flags: i32,
+        mut target: Addr,
+    ) -> SysResult<Addr> {
+        let grows = len.div_ceil(PAGE) > old_len.div_ceil(PAGE);
+        if flags & libc::MREMAP_FIXED == 0 && (grows || flags & libc::MREMAP_DONTUNMAP != 0) {
+            if flags & libc::MREMAP_MAYMOVE == 0 {
+                return fail(libc::ENOMEM);
+            }
+            (flags, target) = (flags | libc::MREMAP_FIXED, self.space.allocate(len, PAGE)?);
+        }
+        let arguments = [address, old_len, len, flags as usize, target.0, 0];
+        self.thread.call(libc::SYS_mremap, arguments).map(Addr)
+    }
+}

@@ -1,0 +1,317 @@
+//! Unmodified programs, each in a real process of its own.
+//!
+//! A program's thread is a thread of the scheduler like any other, but no thread of our process
+//! stands behind it. Whichever thread finds it next in line runs it, one `step` at a time. Its
+//! calls enter the same table as a closure's, and reach its memory through `memory::Remote`.
+//!
+//! The real process has only memory and registers. Descriptors, signals, timers, process ids and
+//! addresses are all modelled here. So `exec` simply starts another real process.
+
+mod elf;
+mod exec;
+mod frame;
+pub(crate) mod memory;
+mod output;
+pub(crate) mod registers;
+pub(crate) mod signals;
+mod start;
+mod step;
+pub(crate) mod timers;
+
+pub(crate) use exec::Image;
+pub use start::Program;
+pub use step::ProgramCall;
+
+use crate::errno::SysResult;
+use crate::host::child;
+use crate::machine::Id;
+use crate::memory::Addr;
+use crate::scheduler::{Channel, FutexKey, ThreadId};
+use crate::signal::Action;
+use crate::state::Kernel;
+use memory::{Remote, Space};
+use registers::Registers;
+use signals::{Info, SignalStack};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A process id. It is that of the process's first thread, and unique among live processes.
+pub(crate) type Pid = i32;
+
+/// The parent of a machine's first process, and of orphans.
+pub(crate) const INIT: Pid = 1;
+
+#[derive(Default)]
+pub(crate) struct Programs {
+    pub(crate) processes: BTreeMap<Pid, Process>,
+    /// The programs' threads, by [`ThreadId`].
+    tasks: Vec<Option<Box<Task>>>,
+    /// The number of address spaces so far.
+    spaces: u64,
+    /// The calls so far, except the dynamic linker's.
+    pub(crate) calls: Vec<ProgramCall>,
+    /// The last lines that each machine's latest program has printed.
+    pub(crate) last_lines: BTreeMap<Id, Vec<String>>,
+}
+
+pub(crate) struct Process {
+    pub(crate) machine: Id,
+    pub(crate) parent: Pid,
+    pub(crate) group: Pid,
+    pub(crate) session: Pid,
+    /// Its wait status, once it is a zombie.
+    pub(crate) status: Option<i32>,
+    /// Its live threads, oldest first.
+    pub(crate) threads: Vec<ThreadId>,
+    pub(crate) image: Arc<Image>,
+    pub(crate) space: Arc<Space>,
+    /// The actions that are not the default.
+    pub(crate) actions: BTreeMap<i32, Action>,
+    /// The signals that any of its threads may take.
+    pub(crate) pending: Vec<Info>,
+    pub(crate) timers: BTreeMap<i32, timers::Timer>,
+    /// Whether its parent is suspended in `vfork`.
+    pub(crate) suspends_parent: bool,
+    /// The signal that it gets when its parent exits, or 0.
+    pub(crate) death_signal: i32,
+    /// Its output since the last newline.
+    line: Vec<u8>,
+}
+
+/// A program's thread.
+pub(crate) struct Task {
+    pub(crate) pid: Pid,
+    pub(crate) tid: Pid,
+    pub(crate) real: Arc<child::Thread>,
+    pub(crate) registers: Registers,
+    state: step::State,
+    /// How often it has been found spinning since its last trap.
+    spins: u32,
+    pub(crate) name: [u8; 16],
+    /// The word to clear and wake when the thread exits.
+    pub(crate) clear_tid: Addr,
+    /// The signals that only this thread may take.
+    pub(crate) pending: Vec<Info>,
+    pub(crate) signal_stack: SignalStack,
+    /// The mask to restore after a call that has replaced it, such as `ppoll`.
+    saved_mask: Option<u64>,
+    /// The vector registers of each running signal handler's caller, by the address of its frame.
+    saved_vectors: BTreeMap<usize, Vec<u8>>,
+}
+
+impl Task {
+    fn new(pid: Pid, tid: Pid, real: Arc<child::Thread>, registers: Registers) -> Self {
+        Self {
+            pid,
+            tid,
+            real,
+            registers,
+            state: step::State::New,
+            spins: 0,
+            name: [0; 16],
+            clear_tid: Addr(0),
+            pending: Vec::new(),
+            signal_stack: SignalStack::DISABLED,
+            saved_mask: None,
+            saved_vectors: BTreeMap::new(),
+        }
+    }
+}
+
+impl Process {
+    fn new(machine: Id, pid: Pid, image: Arc<Image>, space: Arc<Space>) -> Self {
+        Self {
+            machine,
+            parent: INIT,
+            group: pid,
+            session: pid,
+            status: None,
+            threads: Vec::new(),
+            image,
+            space,
+            actions: BTreeMap::new(),
+            pending: Vec::new(),
+            timers: BTreeMap::new(),
+            suspends_parent: false,
+            death_signal: 0,
+            line: Vec::new(),
+        }
+    }
+}
+
+impl Programs {
+    /// Returns a thread's task, if it is a live thread of a program.
+    pub(crate) fn find(&self, thread: ThreadId) -> Option<&Task> {
+        self.tasks.get(thread)?.as_deref()
+    }
+
+    pub(crate) fn task(&mut self, thread: ThreadId) -> &mut Task {
+        self.tasks[thread].as_mut().expect("a live thread of a program")
+    }
+
+    pub(crate) fn process(&mut self, pid: Pid) -> &mut Process {
+        self.processes.get_mut(&pid).expect("a process that has not been reaped")
+    }
+
+    /// Returns the memory of a thread's process.
+    pub(crate) fn memory(&mut self, thread: ThreadId) -> Remote {
+        let Task { pid, real, .. } = self.task(thread);
+        let (pid, real) = (*pid, real.clone());
+        Remote::new(real, self.process(pid).space.clone())
+    }
+
+    fn add_task(&mut self, thread: ThreadId, task: Task) {
+        self.process(task.pid).threads.push(thread);
+        self.tasks.resize_with(thread + 1, || None);
+        self.tasks[thread] = Some(Box::new(task));
+    }
+
+    fn next_space(&mut self) -> u64 {
+        self.spaces += 1;
+        self.spaces
+    }
+}
+
+/// The arguments of `clone` that outlive the call.
+pub(crate) struct CloneOptions {
+    pub(crate) flags: i32,
+    pub(crate) stack: Addr,
+    pub(crate) thread_pointer: Addr,
+}
+
+impl Kernel {
+    /// Returns the process whose call is being handled, if that is a program's.
+    pub(crate) fn current(&self) -> Option<Pid> {
+        self.descriptors.current
+    }
+
+    /// Returns the id of the calling process, which is on the machine `here`.
+    pub(crate) fn pid(&self, here: Id) -> Pid {
+        self.current().unwrap_or_else(|| self.machines[here.0].pid())
+    }
+
+    /// Adds a thread to the scheduler, and returns it with the id that programs know it by.
+    fn spawn_task(&mut self, machine: Id) -> SysResult<(ThreadId, Pid)> {
+        let Ok(ordinal) = u16::try_from(self.machines[machine.0].threads) else {
+            return crate::errno::unsupported("more than 65,536 threads in one incarnation");
+        };
+        Ok((self.spawn(machine), self.machines[machine.0].pid() + Pid::from(ordinal)))
+    }
+
+    /// Starts a thread or a process as a copy of `parent`.
+    pub(crate) fn clone_task(
+        &mut self,
+        parent: ThreadId,
+        options: &CloneOptions,
+    ) -> SysResult<ThreadId> {
+        let has = |flag| options.flags & flag != 0;
+        let (thread, tid) = self.spawn_task(self.scheduler.threads[parent].machine)?;
+        let original = self.programs.task(parent);
+        let real = child::Thread::clone(&original.real, options.flags, options.thread_pointer)?;
+        let registers = original.registers.of_child(&real.context(), options.stack);
+        let (parent_pid, is_thread) = (original.pid, has(libc::CLONE_THREAD));
+        let pid = if is_thread { parent_pid } else { tid };
+        let mut task = Task::new(pid, tid, Arc::new(real), registers);
+        task.name = original.name;
+        if !is_thread {
+            task.signal_stack = original.signal_stack;
+            task.saved_vectors = original.saved_vectors.clone();
+            self.fork(parent_pid, tid, has(libc::CLONE_VM)).suspends_parent =
+                has(libc::CLONE_VFORK);
+        }
+        self.programs.add_task(thread, task);
+        self.signals.masks.insert(thread, self.signals.mask(parent));
+        Ok(thread)
+    }
+
+    fn fork(&mut self, parent: Pid, pid: Pid, shares_memory: bool) -> &mut Process {
+        self.descriptors.fork(parent, pid);
+        self.fs.fork(parent, pid);
+        let id = self.programs.next_space();
+        let Process { machine, group, session, image, space, actions, .. } =
+            self.programs.process(parent);
+        let space = if shares_memory { space.clone() } else { Arc::new(space.fork(id)) };
+        let (group, session, actions) = (*group, *session, actions.clone());
+        let process = Process::new(*machine, pid, image.clone(), space);
+        let process = Process { parent, group, session, actions, ..process };
+        self.programs.processes.entry(pid).or_insert(process)
+    }
+
+    /// Ends one thread, as `exit` does. The last one ends its process.
+    pub(crate) fn exit_task(&mut self, thread: ThreadId, code: i32) -> SysResult<()> {
+        let Task { pid, clear_tid, .. } = *self.programs.task(thread);
+        if self.programs.process(pid).threads == [thread] {
+            self.exit_process(pid, (code & 0xff) << 8);
+            return Ok(());
+        }
+        let memory: &dyn crate::memory::Memory = &self.programs.memory(thread);
+        if memory.put(clear_tid, &0_u32).is_ok() {
+            let key = FutexKey::Memory(self.programs.process(pid).space.id, clear_tid);
+            self.wake(Channel::ProgramFutex(key), 1);
+        }
+        self.programs.task(thread).real.exit()?;
+        self.remove_task(thread);
+        self.offer_signals(pid);
+        Ok(())
+    }
+
+    fn remove_task(&mut self, thread: ThreadId) {
+        let pid = self.programs.task(thread).pid;
+        self.programs.process(pid).threads.retain(|other| *other != thread);
+        self.programs.tasks[thread] = None;
+        self.signals.masks.remove(&thread);
+        self.kill_thread(thread);
+        if let Some(file) = self.descriptors.held.remove(&thread) {
+            self.release(file);
+        }
+    }
+
+    /// Ends a process with a wait status. A machine's first process takes the others with it.
+    pub(crate) fn exit_process(&mut self, pid: Pid, status: i32) {
+        let Process { machine, parent, .. } = *self.programs.process(pid);
+        if pid == self.machines[machine.0].pid() {
+            let signal = libc::WTERMSIG(status);
+            return self.exit(machine, Some(if signal == 0 { status >> 8 } else { 128 + signal }));
+        }
+        self.release_process(pid);
+        self.programs.process(pid).status = Some(status);
+        let children = self.programs.processes.iter().filter(|(_, child)| child.parent == pid);
+        for orphan in children.map(|(pid, _)| *pid).collect::<Vec<_>>() {
+            let Some(process) = self.programs.processes.get_mut(&orphan) else { continue };
+            process.parent = INIT;
+            match (process.status, process.death_signal) {
+                (Some(_), _) => drop(self.programs.processes.remove(&orphan)),
+                (None, 0) => {}
+                (None, signal) => self.signal_process(orphan, Info::sent(signal, pid)),
+            }
+        }
+        let action = self.programs.processes.get(&parent).map(|it| it.action(libc::SIGCHLD));
+        let reaps = |it: Action| it.handler == libc::SIG_IGN || it.has(libc::SA_NOCLDWAIT);
+        if action.is_none_or(reaps) {
+            self.programs.processes.remove(&pid);
+        }
+        self.wake_all(Channel::Children(parent));
+        self.signal_process(parent, Info::child_ended(pid, status));
+    }
+
+    /// Kills a process's threads, and releases everything that it holds.
+    fn release_process(&mut self, pid: Pid) {
+        self.flush_output(pid);
+        for thread in self.programs.process(pid).threads.clone() {
+            self.remove_task(thread);
+        }
+        self.delete_timers(pid, |_| true);
+        self.close_table(pid);
+        self.release_program_files(pid);
+        self.programs.process(pid).suspends_parent = false;
+    }
+
+    /// Ends all processes of a machine.
+    pub(crate) fn kill_programs(&mut self, machine: Id) {
+        let own = self.programs.processes.iter().filter(|(_, it)| it.machine == machine);
+        for pid in own.map(|(pid, _)| *pid).collect::<Vec<_>>() {
+            self.release_process(pid);
+            self.programs.processes.remove(&pid);
+        }
+    }
+}

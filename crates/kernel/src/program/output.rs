@@ -1,0 +1,65 @@
+//! The standard output and standard error of programs, which are logged line by line.
+
+use super::Pid;
+use crate::host::files::write_stream;
+use crate::log::Activity;
+use crate::state::Kernel;
+
+/// The length at which a line is broken.
+const MAX_LINE: usize = 4096;
+/// The number of lines that are kept to explain a program's exit.
+const LAST_LINES: usize = 5;
+
+impl Kernel {
+    pub(crate) fn print(&mut self, pid: Pid, bytes: &[u8]) {
+        for piece in bytes.split_inclusive(|byte| *byte == b'\n').flat_map(|it| it.chunks(MAX_LINE))
+        {
+            let line = &mut self.programs.process(pid).line;
+            line.extend_from_slice(piece);
+            if piece.ends_with(b"\n") || line.len() >= MAX_LINE {
+                self.flush_output(pid);
+            }
+        }
+    }
+
+    pub(super) fn flush_output(&mut self, pid: Pid) {
+        let process = self.programs.process(pid);
+        let (machine, bytes) = (process.machine, std::mem::take(&mut process.line));
+        let text = plain_text(&String::from_utf8_lossy(bytes.trim_ascii_end()));
+        if text.is_empty() {
+            return;
+        }
+        if self.config.echo {
+            let name = &self.machines[machine.0].name;
+            write_stream(libc::STDERR_FILENO, format!("{name}: {text}\n").as_bytes());
+        }
+        let last = self.programs.last_lines.entry(machine).or_default();
+        last.drain(..(last.len() + 1).saturating_sub(LAST_LINES));
+        last.push(text.clone());
+        self.record(machine, Activity::Output, None, text, &bytes);
+    }
+}
+
+/// Removes colour codes, and replaces other control characters with spaces.
+fn plain_text(line: &str) -> String {
+    let mut pieces = line.split("\x1b[");
+    let first = pieces.next().unwrap_or_default();
+    let rest = pieces.map(|piece| {
+        piece
+            .trim_start_matches(|c: char| c.is_ascii_digit() || c == ';')
+            .strip_prefix('m')
+            .unwrap_or(piece)
+    });
+    std::iter::once(first).chain(rest).collect::<String>().replace(char::is_control, " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn colours_and_control_characters_are_removed() {
+        assert_eq!(plain_text("\x1b[1;32m INFO\x1b[0m up"), " INFO up");
+        assert_eq!(plain_text("a\x1b[2Jb\x1b]0;title\x07\r"), "a2Jb ]0;title  ");
+    }
+}

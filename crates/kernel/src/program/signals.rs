@@ -1,0 +1,179 @@
+//! Sends signals to programs. A thread takes a signal only when it returns from a trap.
+
+use super::{Pid, Process};
+use crate::memory::{Addr, plain};
+use crate::scheduler::ThreadId;
+use crate::signal::{Action, bit};
+use crate::state::Kernel;
+
+/// The first signal of which several instances can be pending.
+const FIRST_REAL_TIME: i32 = 32;
+
+plain! {
+    /// The start of `siginfo_t`. The meaning of the last two fields depends on `code`.
+    struct Info { signal: i32, errno: i32, code: i32, padding: u32, source: u64, value: u64 }
+}
+
+impl Info {
+    pub(crate) const FULL_SIZE: usize = 128;
+
+    /// Describes a signal from `kill`.
+    pub(crate) fn sent(signal: i32, sender: Pid) -> Self {
+        Self { signal, code: libc::SI_USER, source: 1000 << 32 | sender as u64, ..Self::default() }
+    }
+
+    /// Describes the end of a child with a wait status.
+    pub(crate) fn child_ended(pid: Pid, status: i32) -> Self {
+        let (code, value) = match libc::WTERMSIG(status) {
+            0 => (libc::CLD_EXITED, status >> 8),
+            signal => (libc::CLD_KILLED, signal),
+        };
+        Self { code, value: value as u64, ..Self::sent(libc::SIGCHLD, pid) }
+    }
+}
+
+plain! {
+    /// `stack_t`.
+    struct SignalStack { start: Addr, flags: i32, padding: u32, len: usize }
+}
+
+impl SignalStack {
+    pub(crate) const DISABLED: Self =
+        Self { start: Addr(0), flags: libc::SS_DISABLE, padding: 0, len: 0 };
+
+    /// Returns whether a stack pointer is on this stack.
+    pub(crate) fn holds(&self, pointer: Addr) -> bool {
+        pointer > self.start && pointer.0 - self.start.0 <= self.len
+    }
+
+    /// Returns the stack as `sigaltstack` reports it to a thread with this stack pointer.
+    pub(crate) fn seen_from(self, pointer: Addr) -> Self {
+        if self.holds(pointer) { Self { flags: libc::SS_ONSTACK, ..self } } else { self }
+    }
+}
+
+/// What a signal does to a process.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Ignore,
+    Terminate,
+    Stop,
+    Handle,
+}
+
+impl Process {
+    pub(crate) fn action(&self, signal: i32) -> Action {
+        self.actions.get(&signal).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn effect(&self, signal: i32) -> Effect {
+        use libc::{SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGWINCH};
+        match (self.action(signal).handler, signal) {
+            (libc::SIG_IGN, _) | (libc::SIG_DFL, SIGCHLD | SIGCONT | SIGURG | SIGWINCH) => {
+                Effect::Ignore
+            }
+            (libc::SIG_DFL, SIGSTOP | SIGTSTP | SIGTTIN | SIGTTOU) => Effect::Stop,
+            (libc::SIG_DFL, _) => Effect::Terminate,
+            _ => Effect::Handle,
+        }
+    }
+}
+
+/// Adds a signal to a queue, unless it merges with one that is there.
+fn enqueue(queue: &mut Vec<Info>, info: Info) {
+    let queues = info.signal >= FIRST_REAL_TIME && info.code != libc::SI_TIMER;
+    if queues || queue.iter().all(|pending| pending.signal != info.signal) {
+        queue.push(info);
+    }
+}
+
+/// Returns the position of the next signal to take, among those in a set.
+fn next_in(queue: &[Info], set: u64) -> Option<usize> {
+    let allowed = queue.iter().enumerate().filter(|(_, info)| set & bit(info.signal) != 0);
+    allowed.min_by_key(|(_, info)| info.signal).map(|(position, _)| position)
+}
+
+impl Kernel {
+    /// Sends a signal to a process, if it is alive.
+    pub(crate) fn signal_process(&mut self, pid: Pid, info: Info) {
+        let Some(process) = self.programs.processes.get(&pid) else { return };
+        let takers = process.threads.clone();
+        if self.must_queue(pid, &takers, info.signal) {
+            enqueue(&mut self.programs.process(pid).pending, info);
+            self.offer_signals(pid);
+        }
+    }
+
+    /// Sends a signal to a thread, if it is alive.
+    pub(crate) fn signal_thread(&mut self, thread: ThreadId, info: Info) {
+        let Some(pid) = self.programs.find(thread).map(|task| task.pid) else { return };
+        if self.must_queue(pid, &[thread], info.signal) {
+            enqueue(&mut self.programs.task(thread).pending, info);
+            self.wake_all(crate::scheduler::Channel::Signals(pid));
+            if self.signals.mask(thread) & bit(info.signal) == 0 {
+                self.interrupt(thread);
+            }
+        }
+    }
+
+    /// Carries out a signal at once if it needs no handler, and one of `takers` has not blocked it.
+    fn must_queue(&mut self, pid: Pid, takers: &[ThreadId], signal: i32) -> bool {
+        let is_blocked = takers.iter().all(|it| self.signals.mask(*it) & bit(signal) != 0);
+        match self.programs.process(pid).effect(signal) {
+            _ if takers.is_empty() => false,
+            Effect::Ignore if !is_blocked => false,
+            Effect::Terminate if !is_blocked => {
+                self.exit_process(pid, signal);
+                false
+            }
+            _ => true,
+        }
+    }
+
+    /// Interrupts a thread for each of a process's pending signals: the oldest that can take it.
+    pub(crate) fn offer_signals(&mut self, pid: Pid) {
+        let Process { pending, threads, .. } = self.programs.process(pid);
+        if pending.is_empty() {
+            return;
+        }
+        let accepts = |thread: ThreadId, signal| self.signals.mask(thread) & bit(signal) == 0;
+        let taker = |info: &Info| threads.iter().copied().find(|it| accepts(*it, info.signal));
+        let takers: Vec<ThreadId> = pending.iter().filter_map(taker).collect();
+        takers.into_iter().for_each(|thread| self.interrupt(thread));
+        self.wake_all(crate::scheduler::Channel::Signals(pid));
+    }
+
+    /// Takes a pending signal of a thread or of its process, among those in a set.
+    pub(crate) fn take_signal(&mut self, thread: ThreadId, set: u64) -> Option<Info> {
+        let task = self.programs.task(thread);
+        if let Some(position) = next_in(&task.pending, set) {
+            return Some(task.pending.remove(position));
+        }
+        let pid = task.pid;
+        let shared = &mut self.programs.process(pid).pending;
+        next_in(shared, set).map(|position| shared.remove(position))
+    }
+
+    /// Takes the next signal that a thread has not blocked, and drops those that it ignores.
+    pub(super) fn take_due_signal(&mut self, thread: ThreadId) -> Option<Info> {
+        let (pid, set) = (self.programs.task(thread).pid, !self.signals.mask(thread));
+        loop {
+            let info = self.take_signal(thread, set)?;
+            if self.programs.process(pid).effect(info.signal) != Effect::Ignore {
+                return Some(info);
+            }
+        }
+    }
+
+    /// Changes a process's action for a signal.
+    pub(crate) fn set_program_action(&mut self, pid: Pid, signal: i32, action: Action) {
+        let process = self.programs.process(pid);
+        process.actions.insert(signal, action);
+        if process.effect(signal) == Effect::Ignore {
+            process.pending.retain(|info| info.signal != signal);
+            for thread in process.threads.clone() {
+                self.programs.task(thread).pending.retain(|info| info.signal != signal);
+            }
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Starts a machine's first process.
+
+use super::exec::{Image, Launched};
+use super::{Process, Task};
+use crate::descriptor::Kind;
+use crate::errno::{Errno, Stop, SysResult, fail};
+use crate::host::child::programs_are_supported;
+use crate::machine::Id;
+use crate::state::Kernel;
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// A program to run on a machine, with its arguments, environment and working directory.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Program {
+    /// The program's name or path, and then its arguments.
+    arguments: Vec<OsString>,
+    environment: BTreeMap<OsString, OsString>,
+    directory: PathBuf,
+}
+
+impl Program {
+    /// Copies a command. It inherits no variables, so that it runs the same way for everyone.
+    /// `home` is its `HOME`, and the base of its working directory.
+    pub fn new(command: &Command, home: &Path) -> Self {
+        let defaults = [("PATH".into(), DEFAULT_PATH.into()), ("HOME".into(), home.into())];
+        let mut environment = BTreeMap::from(defaults);
+        for (name, value) in command.get_envs() {
+            match value {
+                Some(value) => environment.insert(name.to_owned(), value.to_owned()),
+                None => environment.remove(name),
+            };
+        }
+        let arguments = std::iter::once(command.get_program()).chain(command.get_args());
+        let directory = command.get_current_dir().map_or(home.to_owned(), |it| home.join(it));
+        Self { arguments: arguments.map(OsStr::to_owned).collect(), environment, directory }
+    }
+}
+
+impl Kernel {
+    /// Starts a program as a machine's process, and restores the machine's power.
+    pub(crate) fn start_program(&mut self, machine: Id, program: &Program) -> Result<(), String> {
+        programs_are_supported()?;
+        self.boot(machine);
+        self.programs.last_lines.remove(&machine);
+        self.descriptors.current = Some(self.machines[machine.0].pid());
+        let result = self.start_first_process(machine, program);
+        self.descriptors.current = None;
+        let why = match result {
+            Ok(()) => return Ok(()),
+            Err(Stop::Error(Errno(errno))) => std::io::Error::from_raw_os_error(errno).to_string(),
+            Err(Stop::Unsupported(what)) => format!("not simulated: {what}"),
+            Err(Stop::Failure(why)) => why,
+            Err(stop) => format!("{stop:?}"),
+        };
+        Err(format!("cannot run {:?}: {why}", program.arguments[0]))
+    }
+
+    fn start_first_process(&mut self, here: Id, program: &Program) -> SysResult<()> {
+        if self.machines[here.0].threads > 0 {
+            return Err(Stop::Failure("its machine already has a process".into()));
+        }
+        let directory = self.fs.portable(program.directory.as_os_str());
+        let start = self.origin(here, &directory)?;
+        let directory = self.find(here, start, &directory, true);
+        let directory = directory.ok().filter(|inode| self.fs[*inode].is_directory());
+        let missing = || Stop::Failure(format!("{:?} is not a directory", program.directory));
+        self.settings(here).working_directory = Some(directory.ok_or_else(missing)?);
+
+        let variable = |(name, value): (&OsString, &OsString)| [&**name, value].join("=".as_ref());
+        let variables: Vec<_> = program.environment.iter().map(variable).collect();
+        let environment = variables.iter().map(|it| self.fs.portable(it)).collect();
+        let arguments = program.arguments.iter().map(|it| self.fs.portable(it)).collect();
+        let path = self.search(here, program)?;
+        let image = Image { arguments, environment, ..Image::default() };
+        let Launched { real, registers, space, image, name } = self.launch(here, &path, image)?;
+
+        let (thread, pid) = self.spawn_task(here)?;
+        self.programs.processes.insert(pid, Process::new(here, pid, image, space));
+        self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
+        for (inode, mode) in self.fs.standard_streams() {
+            let handle = self.fs.open(inode, None);
+            self.descriptors.open(here, Kind::Inode(handle), mode);
+        }
+        Ok(())
+    }
+
+    /// Returns the path of a program. A relative one starts at the test's working directory.
+    fn search(&mut self, here: Id, program: &Program) -> SysResult<Vec<u8>> {
+        let name = Path::new(&program.arguments[0]);
+        let is_path = name.as_os_str().as_bytes().contains(&b'/');
+        let list = program.environment.get(OsStr::new("PATH")).cloned().unwrap_or_default();
+        let candidates: Vec<PathBuf> = match is_path {
+            true => vec![self.fs.host_path(name)],
+            false => std::env::split_paths(&list).map(|directory| directory.join(name)).collect(),
+        };
+        for candidate in &candidates {
+            let path = self.fs.portable(candidate.as_os_str());
+            let start = self.origin(here, &path)?;
+            if self.find(here, start, &path, true).is_ok() {
+                return Ok(path);
+            }
+        }
+        match is_path {
+            true if candidates[0].exists() => Err(Stop::Failure(
+                "temporary directories start empty in a simulation: move it elsewhere".into(),
+            )),
+            true => fail(libc::ENOENT),
+            false => Err(Stop::Failure(format!("not found in its PATH, {}", list.display()))),
+        }
+    }
+}

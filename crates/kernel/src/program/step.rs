@@ -1,0 +1,280 @@
+//! Runs a program's thread, from one trap to the next.
+
+use super::memory::LINKER;
+use super::registers::Register::{Rax, Rcx, Rdx, Rip};
+use super::signals::{Effect, Info};
+use crate::errno::{Errno, Stop, SysResult, unsupported};
+use crate::host::child::{READ_TIME, Trap};
+use crate::machine::Id;
+use crate::memory::Memory;
+use crate::scheduler::{Status, ThreadId};
+use crate::signal::bit;
+use crate::state::Kernel;
+use crate::syscall::{self, Call, Progress, program::interrupts};
+use std::fmt;
+
+/// What a thread does when it is next scheduled.
+pub(super) enum State {
+    /// It has not run yet.
+    New,
+    /// It takes its signals, and runs on.
+    Ready,
+    /// It attempts its call, for the first time or again.
+    Calling(Box<Pending>),
+}
+
+/// A system call that has not returned.
+pub(super) struct Pending {
+    number: i64,
+    arguments: [usize; 6],
+    progress: Progress,
+    preemptible: bool,
+    /// Whether the dynamic linker made it. Those calls depend on the host's processor and library
+    /// cache, so they take no time and are not logged.
+    is_linking: bool,
+}
+
+/// A system call that a program has completed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct ProgramCall {
+    /// Nanoseconds since the simulation started.
+    pub at: u64,
+    /// The program's machine.
+    pub machine: Id,
+    thread: u32,
+    number: i64,
+    result: i64,
+}
+
+impl fmt::Display for ProgramCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "thread {} calls {}, ", self.thread, syscall::name(self.number))?;
+        match self.result {
+            -4095..0 => write!(f, "which fails with errno {}", -self.result),
+            result => write!(f, "which returns {result}"),
+        }
+    }
+}
+
+impl Kernel {
+    /// Advances a program's thread, and returns whether it keeps the processor.
+    pub(crate) fn step_program(&mut self, thread: ThreadId) -> SysResult<bool> {
+        let task = self.programs.task(thread);
+        self.descriptors.current = Some(task.pid);
+        let result = match std::mem::replace(&mut task.state, State::Ready) {
+            State::New => Ok(!self.preempt(thread, false)),
+            State::Ready => self.run_to_trap(thread),
+            State::Calling(call) => self.attempt_call(thread, call),
+        };
+        self.descriptors.current = None;
+        match result {
+            Err(Stop::Exit) => Ok(false),
+            result => result,
+        }
+    }
+
+    fn run_to_trap(&mut self, thread: ThreadId) -> SysResult<bool> {
+        const SYS_USER_DISPATCH: i32 = 2;
+        const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+        while let Some(info) = self.take_due_signal(thread) {
+            self.deliver_signal(thread, info)?;
+        }
+        let machine = &self.machines[self.scheduler.threads[thread].machine.0];
+        let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
+        let task = self.programs.task(thread);
+        let trap = task.real.resume(&mut task.registers.0, clocks)?;
+        let registers = task.registers;
+        if let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()))
+            && monotonic + wall > 0
+        {
+            self.uses.clock |= monotonic > 0;
+            self.uses.wall |= wall > 0;
+            self.now = machine.after(self.now, (monotonic + wall) * READ_TIME);
+        }
+        if trap.spins {
+            return self.suspend_spinner(thread);
+        }
+        self.programs.task(thread).spins = 0;
+        let is_linking = LINKER.contains(&registers.address(Rip).0);
+        match (trap.signal, trap.code) {
+            (libc::SIGSYS, SYS_USER_DISPATCH) if trap.architecture == AUDIT_ARCH_X86_64 => {}
+            (libc::SIGSYS, SYS_USER_DISPATCH) => return unsupported("a 32-bit system call"),
+            (libc::SIGSYS, _) | (_, ..=0) => {
+                return Err(Stop::Failure(format!("the host has sent signal {}", trap.signal)));
+            }
+            _ => return self.handle_fault(thread, &trap).map(|()| true),
+        }
+        let (number, arguments) = (registers[Rax] as i64, registers.arguments());
+        let preemptible = !is_linking && self.begin_call(thread, number, arguments);
+        let progress = Progress::default();
+        let call = Box::new(Pending { number, arguments, progress, preemptible, is_linking });
+        if preemptible && self.preempt(thread, false) {
+            self.programs.task(thread).state = State::Calling(call);
+            return Ok(false);
+        }
+        self.attempt_call(thread, call)
+    }
+
+    /// Lets the other threads run, for twice as long each time that a thread is still spinning.
+    fn suspend_spinner(&mut self, thread: ThreadId) -> SysResult<bool> {
+        const FIRST_DELAY: u64 = 1_000_000;
+        const MAX_SPINS: u32 = 7;
+        let task = self.programs.task(thread);
+        if task.spins == MAX_SPINS {
+            return unsupported("a thread that spins without system calls");
+        }
+        let delay = FIRST_DELAY << task.spins;
+        task.spins += 1;
+        self.block(thread, &[], Some(self.now + delay));
+        Ok(false)
+    }
+
+    /// Emulates `rdtsc` and `rdtscp`, and turns any other fault into a signal.
+    fn handle_fault(&mut self, thread: ThreadId, trap: &Trap) -> SysResult<()> {
+        let memory: &dyn Memory = &self.programs.memory(thread);
+        let task = self.programs.task(thread);
+        let (pid, instruction) = (task.pid, task.registers.address(Rip));
+        let len = match (trap.signal, trap.code, memory.get::<[u8; 3]>(instruction)) {
+            (libc::SIGSEGV, libc::SI_KERNEL, Ok([0x0f, 0x31, _])) => 2,
+            (libc::SIGSEGV, libc::SI_KERNEL, Ok([0x0f, 0x01, 0xf9])) => 3,
+            (signal, code, _) => {
+                let is_handled = self.programs.process(pid).effect(signal) == Effect::Handle;
+                if !is_handled || self.signals.mask(thread) & bit(signal) != 0 {
+                    self.programs.process(pid).actions.remove(&signal);
+                    let (at, by) = (trap.address.0, instruction.0);
+                    let report = format!("\n[signal {signal} for address {at:#x}, at {by:#x}]\n");
+                    self.print(pid, report.as_bytes());
+                }
+                let source = trap.address.0 as u64;
+                return self
+                    .deliver_signal(thread, Info { signal, code, source, ..Info::default() });
+            }
+        };
+        // The dynamic linker reads the counter only for its statistics.
+        let here = self.scheduler.threads[thread].machine;
+        let ticks = if LINKER.contains(&instruction.0) { 0 } else { self.read_tsc(here) };
+        let registers = &mut self.programs.task(thread).registers;
+        (registers[Rax], registers[Rdx]) = (ticks & 0xffff_ffff, ticks >> 32);
+        if len == 3 {
+            registers[Rcx] = 0;
+        }
+        registers[Rip] += len;
+        Ok(())
+    }
+
+    fn attempt_call(&mut self, thread: ThreadId, mut pending: Box<Pending>) -> SysResult<bool> {
+        let Pending { number, arguments, preemptible, is_linking, .. } = *pending;
+        let (memory, here) =
+            (&self.programs.memory(thread), self.scheduler.threads[thread].machine);
+        let call =
+            &mut Call { kernel: self, memory, thread, here, progress: &mut pending.progress };
+        call.progress.interruptible = false;
+        let result = call.replace_mask(number, arguments);
+        let mut result = result.and_then(|()| syscall::attempt(call, number, arguments));
+        if call.kernel.programs.find(thread).is_none() {
+            return Ok(false);
+        }
+        let mut signal = None;
+        if matches!(result, Err(Stop::Block)) && call.progress.interruptible {
+            signal = call.kernel.take_due_signal(thread);
+        }
+        if let Some(info) = signal {
+            result = interrupts::cancel(call, number, arguments, info.signal);
+        }
+        let value = match result {
+            Ok(value) => value as i64,
+            Err(Stop::Error(Errno(errno))) => -i64::from(errno),
+            Err(Stop::Block) => {
+                self.programs.task(thread).state = State::Calling(pending);
+                return Ok(false);
+            }
+            Err(Stop::Native) => self.call_natively(thread, number, arguments)?,
+            Err(Stop::Unsupported(what)) if what.is_empty() => {
+                return unsupported(syscall::name(number));
+            }
+            Err(stop) => return Err(stop),
+        };
+        if !is_linking {
+            let (at, ordinal) = (self.now, self.scheduler.threads[thread].ordinal);
+            let call = ProgramCall { at, machine: here, thread: ordinal, number, result: value };
+            self.programs.calls.push(call);
+        }
+        self.finish_call(thread, value, signal)?;
+        if value == -i64::from(libc::EPIPE) && interrupts::raises_sigpipe(number, arguments) {
+            let pid = self.programs.task(thread).pid;
+            self.signal_thread(thread, Info::sent(libc::SIGPIPE, pid));
+        }
+        Ok(self.programs.find(thread).is_some() && !(preemptible && self.preempt(thread, true)))
+    }
+
+    /// Gives a thread the result of its call, and the signal that has interrupted that, if any.
+    fn finish_call(&mut self, thread: ThreadId, value: i64, signal: Option<Info>) -> SysResult<()> {
+        self.programs.task(thread).registers[Rax] = value as u64;
+        signal.map(|info| self.deliver_signal(thread, info)).transpose()?;
+        let task = self.programs.task(thread);
+        let pid = task.pid;
+        if let Some(mask) = task.saved_mask.take() {
+            self.signals.set_mask(thread, mask);
+        }
+        // The call may have blocked a signal that this thread was meant to take.
+        self.offer_signals(pid);
+        Ok(())
+    }
+
+    /// Has the real kernel handle a call that affects only the process's memory.
+    fn call_natively(&mut self, thread: ThreadId, number: i64, args: [usize; 6]) -> SysResult<i64> {
+        use libc::{SYS_madvise, SYS_mprotect, SYS_msync, SYS_munmap};
+        let constants = [libc::SYS_sched_get_priority_min, libc::SYS_sched_get_priority_max];
+        if ![SYS_munmap, SYS_mprotect, SYS_madvise, SYS_msync].contains(&number)
+            && !constants.contains(&number)
+        {
+            return unsupported(format!("this use of {}", syscall::name(number)));
+        }
+        match self.programs.task(thread).real.call(number, args) {
+            Err(Stop::Error(Errno(errno))) => Ok(-i64::from(errno)),
+            result => result.map(|value| value as i64),
+        }
+    }
+
+    /// Wakes a thread from an interruptible wait. It attempts its call again from the start, and
+    /// takes a signal if that would still block.
+    pub(super) fn interrupt(&mut self, thread: ThreadId) {
+        if let State::Calling(call) = &mut self.programs.task(thread).state
+            && call.progress.interruptible
+            && self.scheduler.threads[thread].status == Status::Blocked
+        {
+            call.progress.restarted = false;
+            self.unblock(thread);
+        }
+    }
+
+    /// Describes a program's thread for a report: what it runs, and the call that it is in.
+    pub(crate) fn describe_task(&self, thread: ThreadId) -> Option<String> {
+        let task = self.programs.find(thread)?;
+        let executable = &self.programs.processes.get(&task.pid)?.image.executable;
+        let scheduled = &self.scheduler.threads[thread];
+        let state = match (&task.state, scheduled.status) {
+            (State::Calling(call), Status::Blocked) => {
+                let limit = if scheduled.timer.is_some() { "with" } else { "without" };
+                format!(", waits in {}, {limit} a timeout", syscall::name(call.number))
+            }
+            _ => String::new(),
+        };
+        let (machine, ordinal) = (&self.machines[scheduled.machine.0].name, scheduled.ordinal);
+        let executable = String::from_utf8_lossy(executable);
+        Some(format!("\n  {machine}, thread {ordinal}, in {executable}{state}"))
+    }
+}
+
+impl Call<'_> {
+    /// Installs the signal mask that a call such as `ppoll` has for its duration.
+    fn replace_mask(&mut self, number: i64, arguments: [usize; 6]) -> SysResult<()> {
+        let Some(mask) = interrupts::temporary_mask(self.memory, number, arguments)? else {
+            return Ok(());
+        };
+        let old = self.kernel.signals.mask(self.thread);
+        self.kernel.programs.task(self.thread).saved_mask.get_or_insert(old);
+        self.kernel.signals.set_mask(self.thread, mask);
+        Ok(())
+    }
+}

@@ -1,0 +1,86 @@
+//! How signals affect the calls that wait, as `signal(7)` describes it.
+
+use crate::errno::{Errno, SysResult, fail};
+use crate::memory::{Addr, Memory, Timespec, Timeval};
+use crate::program::registers::Register;
+use crate::syscall::Call;
+use crate::syscall::table::numbers as nr;
+use libc::{EINTR, MSG_NOSIGNAL, SA_RESTART, TIMER_ABSTIME};
+
+/// The calls that a handler always interrupts, whatever its flags.
+const NEVER_RESTARTED: [i64; 10] = [
+    nr::SYS_poll,
+    nr::SYS_ppoll,
+    nr::SYS_select,
+    nr::SYS_pselect6,
+    nr::SYS_epoll_wait,
+    nr::SYS_epoll_pwait,
+    nr::SYS_epoll_pwait2,
+    nr::SYS_pause,
+    nr::SYS_rt_sigsuspend,
+    nr::SYS_rt_sigtimedwait,
+];
+
+/// Returns the signal mask that a call has for its duration, if it has one.
+pub(crate) fn temporary_mask(
+    memory: &dyn Memory,
+    number: i64,
+    arguments: [usize; 6],
+) -> Result<Option<u64>, Errno> {
+    let address = match number {
+        nr::SYS_rt_sigsuspend => return memory.get(Addr(arguments[0])).map(Some),
+        nr::SYS_ppoll => Addr(arguments[3]),
+        nr::SYS_epoll_pwait | nr::SYS_epoll_pwait2 => Addr(arguments[4]),
+        nr::SYS_pselect6 => memory.get_optional(Addr(arguments[5]))?.unwrap_or_default(),
+        _ => return Ok(None),
+    };
+    memory.get_optional(address)
+}
+
+/// Ends a call that has just blocked, because its thread takes a signal. Returns the value for
+/// `rax`. If the call is to be restarted, that is its number, and the thread is moved back to it.
+pub(crate) fn cancel(
+    call: &mut Call<'_>,
+    number: i64,
+    arguments: [usize; 6],
+    signal: i32,
+) -> SysResult {
+    const SYSCALL_LEN: u64 = 2;
+    call.kernel.cancel_wait(call.thread);
+    if let Some(file) = call.kernel.descriptors.held.remove(&call.thread) {
+        call.kernel.release(file);
+    }
+    if call.progress.done > 0 && number != nr::SYS_connect {
+        return Ok(call.progress.done);
+    }
+    let Some(nanos) = call.remaining() else {
+        if NEVER_RESTARTED.contains(&number) || !call.process().action(signal).has(SA_RESTART) {
+            return fail(EINTR);
+        }
+        call.task().registers[Register::Rip] -= SYSCALL_LEN;
+        return Ok(number as usize);
+    };
+    let (memory, left) = (call.memory, Timespec::from_nanos(nanos));
+    match (number, arguments.map(Addr)) {
+        (nr::SYS_clock_nanosleep, _) if arguments[1] as i32 & TIMER_ABSTIME != 0 => {}
+        (nr::SYS_nanosleep, [_, to, ..])
+        | (nr::SYS_ppoll, [_, _, to, ..])
+        | (nr::SYS_clock_nanosleep, [.., to, _, _])
+        | (nr::SYS_pselect6, [.., to, _]) => memory.put_optional(to, &left)?,
+        (nr::SYS_select, [.., to, _]) => memory.put_optional(to, &Timeval::from_nanos(nanos))?,
+        _ => {}
+    }
+    fail(EINTR)
+}
+
+/// Returns whether a call that fails with `EPIPE` also raises `SIGPIPE`.
+pub(crate) fn raises_sigpipe(number: i64, arguments: [usize; 6]) -> bool {
+    let flags = match number {
+        nr::SYS_sendto | nr::SYS_sendmmsg => arguments[3],
+        nr::SYS_sendmsg => arguments[2],
+        // Its result is that of the call that the handler has interrupted.
+        nr::SYS_rt_sigreturn => return false,
+        _ => 0,
+    };
+    flags as i32 & MSG_NOSIGNAL == 0
+}

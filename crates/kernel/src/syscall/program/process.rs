@@ -1,0 +1,258 @@
+//! Calls that create, replace, end and wait for threads and processes.
+
+use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::memory::{Addr, Memory, Plain};
+use crate::program::signals::Info;
+use crate::program::{CloneOptions, Image, Pid, Process};
+use crate::scheduler::Channel;
+use crate::syscall::{Call, process};
+use libc::{CLONE_FILES, CLONE_FS, CLONE_SIGHAND, CLONE_THREAD, CLONE_VFORK, CLONE_VM};
+
+pub(crate) fn fork(call: &mut Call<'_>) -> SysResult {
+    clone(call, libc::SIGCHLD, Addr(0), Addr(0), Addr(0), Addr(0))
+}
+
+pub(crate) fn vfork(call: &mut Call<'_>) -> SysResult {
+    clone(call, CLONE_VM | CLONE_VFORK | libc::SIGCHLD, Addr(0), Addr(0), Addr(0), Addr(0))
+}
+
+pub(crate) fn clone(
+    call: &mut Call<'_>,
+    flags: i32,
+    stack: Addr,
+    parent_tid: Addr,
+    child_tid: Addr,
+    thread_pointer: Addr,
+) -> SysResult {
+    const THREAD: i32 = CLONE_VM | CLONE_FS | CLONE_FILES | CLONE_SIGHAND | CLONE_THREAD;
+    const VFORK: i32 = CLONE_VM | CLONE_VFORK | libc::SIGCHLD;
+    const OPTIONS: i32 = libc::CLONE_SETTLS
+        | libc::CLONE_SYSVSEM
+        | libc::CLONE_DETACHED
+        | libc::CLONE_PARENT_SETTID
+        | libc::CLONE_CHILD_SETTID
+        | libc::CLONE_CHILD_CLEARTID;
+    if ![THREAD, VFORK, libc::SIGCHLD].contains(&(flags & !OPTIONS)) {
+        return unsupported(format!("clone with the flags {flags:#x}"));
+    }
+    if !call.progress.restarted {
+        let options = CloneOptions { flags, stack, thread_pointer };
+        let child = call.kernel.clone_task(call.thread, &options)?;
+        let task = call.kernel.programs.task(child);
+        if flags & libc::CLONE_CHILD_CLEARTID != 0 {
+            task.clear_tid = child_tid;
+        }
+        let tid = task.tid;
+        let theirs: &dyn Memory = &call.kernel.programs.memory(child);
+        // Like Linux, this ignores bad addresses.
+        if flags & libc::CLONE_PARENT_SETTID != 0 {
+            call.memory.put(parent_tid, &tid).ok();
+        }
+        if flags & libc::CLONE_CHILD_SETTID != 0 {
+            theirs.put(child_tid, &tid).ok();
+        }
+        call.progress.done = tid as usize;
+    }
+    let child = call.kernel.programs.processes.get(&(call.progress.done as Pid));
+    if child.is_some_and(|child| child.suspends_parent) {
+        return call.block_uninterruptibly(&[Channel::Children(call.pid())], None);
+    }
+    Ok(call.progress.done)
+}
+
+pub(crate) fn execve(
+    call: &mut Call<'_>,
+    path: Addr,
+    arguments: Addr,
+    variables: Addr,
+) -> SysResult {
+    let path = call.memory.string(path)?;
+    let (mut arguments, environment) = (strings(call, arguments)?, strings(call, variables)?);
+    if arguments.is_empty() {
+        arguments.push(Vec::new());
+    }
+    call.kernel.exec(call.thread, &path, Image { arguments, environment, ..Image::default() })?;
+    Ok(0)
+}
+
+/// Reads a null-terminated array of strings.
+fn strings(call: &Call<'_>, array: Addr) -> SysResult<Vec<Vec<u8>>> {
+    const MAX_LEN: usize = 128 << 10;
+    let mut addresses = Vec::new();
+    while !array.is_null()
+        && let address @ Addr(1..) = call.memory.get(array.offset(addresses.len() * Addr::SIZE))?
+    {
+        addresses.push(address);
+    }
+    let read = |address| call.memory.string_within(address, MAX_LEN)?.map_or(fail(libc::E2BIG), Ok);
+    addresses.into_iter().map(read).collect()
+}
+
+pub(crate) fn exit(call: &mut Call<'_>, code: i32) -> SysResult {
+    call.kernel.exit_task(call.thread, code)?;
+    Err(Stop::Exit)
+}
+
+pub(crate) fn exit_group(call: &mut Call<'_>, code: i32) -> SysResult {
+    call.kernel.exit_process(call.pid(), (code & 0xff) << 8);
+    Err(Stop::Exit)
+}
+
+/// Waits for a child that matches to end, and returns it with its status. Processes never stop.
+fn wait(
+    call: &mut Call<'_>,
+    options: i32,
+    matches: impl Fn(Pid, &Process) -> bool,
+) -> SysResult<Option<(Pid, i32)>> {
+    let (parent, processes) = (call.pid(), &mut call.kernel.programs.processes);
+    let children = processes.iter().filter(|(pid, it)| it.parent == parent && matches(**pid, it));
+    let children: Vec<_> = children.map(|(pid, child)| (*pid, child.status)).collect();
+    let ended = children.iter().find_map(|(pid, status)| Some((*pid, (*status)?)));
+    match ended.filter(|_| options & libc::WEXITED != 0) {
+        Some((pid, status)) => {
+            if options & libc::WNOWAIT == 0 {
+                processes.remove(&pid);
+            }
+            Ok(Some((pid, status)))
+        }
+        None if children.is_empty() => fail(libc::ECHILD),
+        None if options & libc::WNOHANG != 0 => Ok(None),
+        None => call.block(&[Channel::Children(parent)], None),
+    }
+}
+
+pub(crate) fn wait4(
+    call: &mut Call<'_>,
+    id: Pid,
+    status: Addr,
+    options: i32,
+    usage: Addr,
+) -> SysResult {
+    if options & (libc::WEXITED | libc::WNOWAIT) != 0 {
+        return fail(libc::EINVAL);
+    }
+    let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
+    let matches = |pid, child: &Process| id == -1 || id == pid || child.group == group;
+    let Some((pid, result)) = wait(call, options | libc::WEXITED, matches)? else { return Ok(0) };
+    call.memory.put_optional(status, &result)?;
+    call.memory.put_optional(usage, &[0; size_of::<libc::rusage>()])?;
+    Ok(pid as usize)
+}
+
+pub(crate) fn waitid(
+    call: &mut Call<'_>,
+    kind: u32,
+    id: Pid,
+    info: Addr,
+    options: i32,
+) -> SysResult {
+    if kind > libc::P_PGID || options & (libc::WEXITED | libc::WSTOPPED | libc::WCONTINUED) == 0 {
+        return fail(libc::EINVAL);
+    }
+    let group = if id == 0 { call.process().group } else { id };
+    let ended = wait(call, options, |pid, child| match kind {
+        libc::P_PID => pid == id,
+        libc::P_PGID => child.group == group,
+        _ => true,
+    })?;
+    let ended = ended.map(|(pid, status)| Info::child_ended(pid, status));
+    call.memory.put_optional(info, &ended.unwrap_or_default())?;
+    Ok(0)
+}
+
+pub(crate) fn set_tid_address(call: &mut Call<'_>, address: Addr) -> SysResult {
+    call.task().clear_tid = address;
+    gettid(call)
+}
+
+pub(crate) fn gettid(call: &mut Call<'_>) -> SysResult {
+    Ok(call.task().tid as usize)
+}
+
+pub(crate) fn getppid(call: &mut Call<'_>) -> SysResult {
+    Ok(call.process().parent as usize)
+}
+
+/// Returns a process of the caller's machine. Zero stands for the caller's own.
+fn find<'a>(call: &'a mut Call<'_>, pid: Pid) -> SysResult<(Pid, &'a mut Process)> {
+    let (pid, here) = (if pid == 0 { call.pid() } else { pid }, call.here);
+    let process = call.kernel.programs.processes.get_mut(&pid).filter(|it| it.machine == here);
+    process.map_or(fail(libc::ESRCH), |process| Ok((pid, process)))
+}
+
+pub(crate) fn getpgrp(call: &mut Call<'_>) -> SysResult {
+    getpgid(call, 0)
+}
+
+pub(crate) fn getpgid(call: &mut Call<'_>, pid: Pid) -> SysResult {
+    Ok(find(call, pid)?.1.group as usize)
+}
+
+pub(crate) fn getsid(call: &mut Call<'_>, pid: Pid) -> SysResult {
+    Ok(find(call, pid)?.1.session as usize)
+}
+
+pub(crate) fn setpgid(call: &mut Call<'_>, pid: Pid, group: Pid) -> SysResult {
+    let (caller, session) = (call.pid(), call.process().session);
+    let mut processes = call.kernel.programs.processes.values();
+    let exists = processes.any(|it| (it.group, it.session) == (group, session));
+    let (pid, process) = find(call, pid)?;
+    let group = if group == 0 { pid } else { group };
+    match group {
+        ..0 => return fail(libc::EINVAL),
+        _ if pid != caller && process.parent != caller => return fail(libc::ESRCH),
+        _ if process.session != session || session == pid || group != pid && !exists => {
+            return fail(libc::EPERM);
+        }
+        _ => process.group = group,
+    }
+    Ok(0)
+}
+
+pub(crate) fn setsid(call: &mut Call<'_>) -> SysResult {
+    let pid = call.pid();
+    if call.kernel.programs.processes.values().any(|process| process.group == pid) {
+        return fail(libc::EPERM);
+    }
+    let process = call.process();
+    (process.group, process.session) = (pid, pid);
+    Ok(pid as usize)
+}
+
+/// Handles `setuid` and `setgid`. There is one user, who has no privileges.
+pub(crate) fn setuid(call: &mut Call<'_>, id: i32) -> SysResult {
+    setresuid(call, id, id, id)
+}
+
+pub(crate) fn setresuid(call: &mut Call<'_>, real: i32, effective: i32, saved: i32) -> SysResult {
+    let own = process::getuid(call)? as i32;
+    let is_unchanged = [real, effective, saved].iter().all(|id| [-1, own].contains(id));
+    if is_unchanged { Ok(0) } else { fail(libc::EPERM) }
+}
+
+pub(crate) fn prctl(call: &mut Call<'_>, option: i32, argument: Addr, len: usize) -> SysResult {
+    match option {
+        libc::PR_SET_NAME => {
+            let mut name = [0; 16];
+            for (index, byte) in name[..15].iter_mut().enumerate() {
+                *byte = call.memory.get(argument.offset(index))?;
+                if *byte == 0 {
+                    break;
+                }
+            }
+            call.task().name = name;
+        }
+        libc::PR_GET_NAME => call.memory.put(argument, &{ call.task().name })?,
+        libc::PR_SET_PDEATHSIG if argument.0 > 64 => return fail(libc::EINVAL),
+        libc::PR_SET_PDEATHSIG => call.process().death_signal = argument.0 as i32,
+        libc::PR_SET_VMA | libc::PR_SET_NO_NEW_PRIVS => {}
+        libc::PR_CAPBSET_READ => return if argument.0 <= 40 { Ok(1) } else { fail(libc::EINVAL) },
+        process::PR_GET_AUXV => {
+            let image = call.process().image.clone();
+            call.memory.write(argument, &image.auxiliary[..len.min(image.auxiliary.len())])?;
+            return Ok(image.auxiliary.len());
+        }
+        _ => return process::prctl(call, option),
+    }
+    Ok(0)
+}

@@ -1,0 +1,206 @@
+//! Signals and the timers that send them.
+
+use super::{TICK, c, pipe, read_byte, see, spawn, wait, write_byte, zeroed};
+use crate::program::compare;
+use libc::{SA_RESTART, SIGALRM, SIGUSR1, SIGUSR2, siginfo_t, sigset_t, timespec, ucontext_t};
+use std::ptr::{null, null_mut};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicI32, Ordering::SeqCst};
+use std::thread::{scope, sleep};
+
+type Handler = extern "C" fn(i32, &mut siginfo_t, &mut ucontext_t);
+
+/// The signal and the code of each run of [`note`].
+static HANDLED: Mutex<Vec<(i32, i32)>> = Mutex::new(Vec::new());
+
+extern "C" fn note(signal: i32, info: &mut siginfo_t, _: &mut ucontext_t) {
+    HANDLED.lock().unwrap().push((signal, info.si_code));
+}
+
+fn handled() -> Vec<(i32, i32)> {
+    HANDLED.lock().unwrap().drain(..).collect()
+}
+
+fn handle(signal: i32, handler: Handler, flags: i32) {
+    // A handler must not allocate.
+    HANDLED.lock().unwrap().reserve(100);
+    let (sa_sigaction, sa_flags) = (handler as usize, flags | libc::SA_SIGINFO);
+    let action = libc::sigaction { sa_sigaction, sa_flags, ..zeroed() };
+    c!(sigaction(signal, &action, null_mut())).unwrap();
+}
+
+fn set(signals: &[i32]) -> sigset_t {
+    let mut set = zeroed();
+    signals.iter().for_each(|signal| _ = c!(sigaddset(&mut set, *signal)));
+    set
+}
+
+fn block(signals: &[i32]) {
+    c!(sigprocmask(libc::SIG_SETMASK, &set(signals), null_mut())).unwrap();
+}
+
+/// Makes a call during which the alarm goes off.
+fn alarmed<T>(call: impl FnOnce() -> T) -> T {
+    let it_value = libc::timeval { tv_sec: 0, tv_usec: 200_000 };
+    c!(setitimer(libc::ITIMER_REAL, &libc::itimerval { it_value, ..zeroed() }, null_mut()))
+        .unwrap();
+    call()
+}
+
+#[test]
+fn a_handler_interrupts_or_restarts_a_call() {
+    static WRITER: AtomicI32 = AtomicI32::new(0);
+    extern "C" fn feed(_: i32, _: &mut siginfo_t, _: &mut ucontext_t) {
+        write_byte(WRITER.load(SeqCst)).ok();
+    }
+    compare(|_| {
+        let (mut seen, [reader, writer]) = (Vec::new(), pipe());
+        let (long, mut left) = (timespec { tv_sec: 100, tv_nsec: 500_000_000 }, zeroed());
+        handle(SIGALRM, note, 0);
+        see!(seen, alarmed(|| read_byte(reader)), handled());
+        see!(seen, alarmed(|| c!(write(writer, vec![0_u8; 1 << 20].as_ptr().cast(), 1 << 20))));
+        handle(SIGALRM, note, SA_RESTART);
+        see!(seen, alarmed(|| c!(nanosleep(&long, &mut left))), (90..=100).contains(&left.tv_sec));
+        see!(seen, alarmed(|| c!(poll(null_mut(), 0, -1))), alarmed(|| c!(pause())), handled());
+        let [reader, writer] = pipe();
+        WRITER.store(writer, SeqCst);
+        handle(SIGALRM, feed, SA_RESTART);
+        see!(seen, alarmed(|| read_byte(reader)));
+        seen
+    });
+}
+
+#[test]
+fn blocked_signals_wait_and_merge() {
+    compare(|_| {
+        let (mut seen, mut pending, own) = (Vec::new(), set(&[]), std::process::id() as i32);
+        let (queued, mut info, now) = (libc::SIGRTMIN(), zeroed::<siginfo_t>(), zeroed());
+        [SIGUSR1, SIGUSR2, queued].into_iter().for_each(|signal| handle(signal, note, 0));
+        block(&[SIGUSR1, SIGUSR2, queued]);
+        [queued, SIGUSR2, SIGUSR1].repeat(2).into_iter().for_each(|it| _ = c!(kill(own, it)));
+        see!(seen, handled(), c!(sigpending(&mut pending)), c!(sigismember(&pending, SIGUSR2)));
+        see!(seen, block(&[]), handled(), block(&[SIGUSR1]));
+        see!(seen, c!(raise(SIGUSR1)), c!(sigsuspend(&set(&[]))), handled());
+        see!(
+            seen,
+            c!(raise(SIGUSR1)),
+            handled(),
+            c!(ppoll(null_mut(), 0, null(), &set(&[]))),
+            handled()
+        );
+        see!(
+            seen,
+            c!(raise(SIGUSR1)),
+            c!(sigtimedwait(&set(&[SIGUSR1]), &mut info, &now)),
+            info.si_signo
+        );
+        see!(seen, c!(sigtimedwait(&set(&[SIGUSR1]), &mut info, &now)), block(&[SIGALRM]));
+        see!(seen, alarmed(|| c!(sigwaitinfo(&set(&[SIGALRM]), &mut info))), info.si_code);
+        handle(SIGUSR1, note, libc::SA_RESETHAND);
+        see!(
+            seen,
+            wait(spawn(|| (c!(raise(SIGUSR1)), c!(raise(SIGUSR1)), 0).2)),
+            c!(kill(own, 99))
+        );
+        seen
+    });
+}
+
+#[test]
+fn a_signal_goes_to_a_thread_that_has_not_blocked_it() {
+    static TAKER: AtomicI32 = AtomicI32::new(0);
+    extern "C" fn take(_: i32, _: &mut siginfo_t, _: &mut ucontext_t) {
+        TAKER.store(c!(gettid()).unwrap() as i32, SeqCst);
+    }
+    compare(|_| {
+        handle(SIGUSR1, take, 0);
+        scope(|scope| {
+            let other = scope.spawn(|| {
+                while TAKER.load(SeqCst) == 0 {
+                    sleep(TICK);
+                }
+                c!(gettid()) == Ok(TAKER.load(SeqCst).into())
+            });
+            block(&[SIGUSR1]);
+            let own = std::process::id() as i32;
+            (c!(kill(own, SIGUSR1)), other.join().unwrap(), c!(syscall(libc::SYS_tkill, own, 0)))
+        })
+    });
+}
+
+#[test]
+fn children_and_broken_pipes_send_signals() {
+    compare(|_| {
+        let (mut seen, [reader, writer]) = (Vec::new(), pipe());
+        handle(libc::SIGCHLD, note, SA_RESTART);
+        handle(libc::SIGPIPE, note, 0);
+        see!(seen, wait(spawn(|| 1)), handled(), c!(close(reader)), write_byte(writer), handled());
+        let (socket, _) = std::os::unix::net::UnixStream::pair().unwrap();
+        let send = |flags| {
+            c!(send(std::os::fd::AsRawFd::as_raw_fd(&socket), c"a".as_ptr().cast(), 1, flags))
+        };
+        see!(seen, send(libc::MSG_NOSIGNAL), handled(), send(0), handled());
+        c!(signal(libc::SIGPIPE, libc::SIG_DFL)).unwrap();
+        see!(seen, wait(spawn(|| write_byte(writer).map_or(1, |_| 2))), handled());
+        seen
+    });
+}
+
+#[test]
+fn a_handler_on_its_own_stack_can_repair_a_fault() {
+    static FLAGS: AtomicI32 = AtomicI32::new(0);
+    extern "C" fn skip(signal: i32, info: &mut siginfo_t, context: &mut ucontext_t) {
+        let mut stack: libc::stack_t = zeroed();
+        c!(sigaltstack(null(), &mut stack)).unwrap();
+        FLAGS.store(stack.ss_flags, SeqCst);
+        note(signal, info, context);
+        let registers = &mut context.uc_mcontext.gregs;
+        registers[libc::REG_RIP as usize] += 3;
+        // SAFETY: a fault has an address, and the register is declared as overwritten.
+        unsafe {
+            registers[libc::REG_RAX as usize] = info.si_addr() as i64 + 1;
+            std::arch::asm!("pxor xmm5, xmm5", out("xmm5") _);
+        }
+    }
+    fn fault() -> (u64, f64) {
+        let (mut value, mut vector) = (16, 1.5);
+        // SAFETY: the load faults. The handler skips its three bytes, or the process dies.
+        unsafe { std::arch::asm!("mov rax, [rax]", inout("rax") value, inout("xmm5") vector) };
+        (value, vector)
+    }
+    compare(|_| {
+        let (mut seen, memory) = (Vec::new(), vec![0_u8; 1 << 16].leak());
+        let stack = |ss_size| libc::stack_t { ss_sp: memory.as_ptr() as _, ss_flags: 0, ss_size };
+        see!(
+            seen,
+            c!(sigaltstack(&stack(1), null_mut())),
+            c!(sigaltstack(&stack(1 << 16), null_mut()))
+        );
+        handle(libc::SIGSEGV, skip, libc::SA_ONSTACK);
+        see!(seen, fault(), handled(), FLAGS.load(SeqCst));
+        see!(seen, wait(spawn(|| (block(&[libc::SIGSEGV]), fault(), 0).2)));
+        seen
+    });
+}
+
+#[test]
+fn timers_expire_and_repeat() {
+    compare(|_| {
+        let (mut seen, mut timer, mut info) = (Vec::new(), null_mut(), zeroed::<siginfo_t>());
+        let (mut alarm, mut current) = (zeroed::<libc::itimerval>(), zeroed::<libc::itimerspec>());
+        see!(seen, c!(alarm(100)), c!(getitimer(libc::ITIMER_REAL, &mut alarm)));
+        see!(seen, alarm.it_value.tv_sec > 90, wait(spawn(|| c!(alarm(0)).unwrap() as i32)));
+        see!(seen, c!(alarm(0)).unwrap() > 90, c!(setitimer(9, &alarm, null_mut())));
+        block(&[SIGALRM]);
+        let tick = timespec { tv_sec: 0, tv_nsec: 1_000_000 };
+        let setting = libc::itimerspec { it_value: tick, it_interval: tick };
+        see!(seen, c!(timer_create(libc::CLOCK_MONOTONIC, null_mut(), &mut timer)));
+        see!(seen, c!(timer_settime(timer, libc::TIMER_ABSTIME, &setting, null_mut())));
+        for _ in 0..3 {
+            see!(seen, c!(sigwaitinfo(&set(&[SIGALRM]), &mut info)), info.si_code);
+        }
+        see!(seen, c!(timer_gettime(timer, &mut current)), current.it_interval.tv_nsec);
+        see!(seen, c!(timer_delete(timer)), c!(timer_delete(timer)));
+        seen
+    });
+}

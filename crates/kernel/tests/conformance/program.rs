@@ -1,0 +1,91 @@
+//! Runs a test's body in a process of its own: on Linux, or as a simulated program.
+//!
+//! That process is this test binary. It runs the same test up to the same comparison, writes what
+//! the body has seen to a file, and exits.
+
+use kernel::{Config, Program, control};
+use std::cell::Cell;
+use std::fmt::Debug;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+/// The number of the comparison that this process is for.
+const NTH: &str = "CONFORMANCE_NTH";
+const RESULT: &str = "result";
+
+thread_local!(static COMPARISONS: Cell<u32> = const { Cell::new(0) });
+
+/// Counts a comparison. In a body's own process, this returns `false` for the earlier ones, and
+/// exits at its own.
+pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
+    COMPARISONS.set(COMPARISONS.get() + 1);
+    let Some(nth) = std::env::var_os(NTH) else { return true };
+    if nth != COMPARISONS.get().to_string().as_str() {
+        return false;
+    }
+    let home = std::env::home_dir().expect("a home directory");
+    std::fs::create_dir(home.join("empty")).expect("a directory");
+    // SAFETY: libtest's other thread only waits, and holds no lock. Without it, the body's threads
+    // are the only ones that can take a signal.
+    unsafe {
+        if libc::fork() == 0 {
+            let seen = format!("{:#?}", body(&home.join("empty")));
+            std::fs::write(home.join(RESULT), seen).expect("the result is written");
+        }
+        libc::wait(std::ptr::null_mut());
+        libc::_exit(0)
+    }
+}
+
+fn command() -> Command {
+    let mut command = Command::new(std::env::current_exe().expect("this binary"));
+    let test = std::thread::current().name().expect("a test's thread").to_owned();
+    command.args([&test, "--exact", "--nocapture"]).env(NTH, COMPARISONS.get().to_string());
+    command.current_dir(env!("CARGO_MANIFEST_DIR"));
+    command
+}
+
+/// Returns what the current comparison's body sees on the real kernel.
+#[cfg(target_arch = "x86_64")]
+fn on_linux() -> String {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let output = command().env("HOME", home.path()).output().expect("this binary starts");
+    let error = |_| panic!("{}", String::from_utf8_lossy(&output.stderr));
+    std::fs::read_to_string(home.path().join(RESULT)).unwrap_or_else(error)
+}
+
+/// Returns what it sees as a simulated program, or `None` if this host cannot run one.
+pub fn simulated() -> Option<String> {
+    kernel::programs_are_supported().ok()?;
+    let (command, deadline) = (command(), Some(Duration::from_secs(120)));
+    let seen = kernel::simulate(Config { deadline, ..Config::default() }, || {
+        let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
+        let home = control::disk(machine);
+        control::run(machine, &Program::new(&command, &home))?;
+        kernel::exited(None);
+        std::fs::read_to_string(home.join(RESULT)).or(Err(control::last_output(machine).join("\n")))
+    });
+    Some(seen.unwrap_or_else(|halt| panic!("{halt}")).unwrap_or_else(|why| panic!("{why}")))
+}
+
+/// Asserts that two results are equal, and shows the lines up to their first difference.
+#[track_caller]
+pub fn assert_same(simulated: &str, linux: &str) {
+    let same = simulated.lines().zip(linux.lines()).take_while(|(a, b)| a == b).count();
+    let around = |text: &str| {
+        text.lines().take(same + 1).skip(same.saturating_sub(5)).collect::<Vec<_>>().join("\n")
+    };
+    assert!(simulated == linux, "as a program:\n{}\nLinux:\n{}", around(simulated), around(linux));
+}
+
+/// Asserts that a body that closures cannot run sees the same on both kernels.
+#[cfg(target_arch = "x86_64")]
+#[track_caller]
+pub fn compare<T: Debug>(body: fn(&Path) -> T) {
+    if begin(body) {
+        let simulated = simulated().expect("this host can run programs");
+        assert_same(&simulated, &on_linux());
+    }
+}
