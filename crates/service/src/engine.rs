@@ -1,6 +1,7 @@
 //! The engine for services. It generates cases from what the test's body declares, and runs each in
 //! a new process, which a fork server makes from the same program.
 
+use crate::report::PROGRAM;
 use crate::roles::{BEFORE, CASE, open, role};
 use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::{Judgement, Trial};
@@ -9,6 +10,7 @@ use checkers::Verdict;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::io::{self, BufRead as _, Read as _};
 use std::path::{Path, PathBuf};
@@ -48,6 +50,10 @@ pub(crate) enum Detail {
     Events,
     /// Also source lines and stacks. Resolving their symbols takes longer than most cases.
     Sources,
+    /// The events, and one for every system call of a program.
+    Calls,
+    /// In place of the events, the fingerprints of the host's files that programs have read.
+    Inputs,
 }
 
 /// A case to run.
@@ -60,6 +66,8 @@ struct Request {
     detail: Detail,
     /// Whether to capture the service's `tracing` events.
     logs: bool,
+    /// Whether to show the output of programs as they run.
+    echo: bool,
 }
 
 /// The engine, which has a fork server for each case that is running.
@@ -76,6 +84,8 @@ struct Processes {
     halts: Mutex<(u32, Option<Outcome>)>,
     /// Whether a case has failed. Shrinking it must go on, however many candidates halt.
     has_failed: AtomicBool,
+    /// Whether a case has run a program.
+    has_programs: AtomicBool,
 }
 
 /// Returns the service that a test's body declares, and the engine for its cases.
@@ -96,8 +106,9 @@ where
     let service = stage::declare(name, body, Some(limits.deadline));
     let service = service.map_err(|why| format!("{name}: {why}"))?;
     let (name, idle, halts) = (name.to_owned(), Mutex::default(), Mutex::default());
-    let has_failed = AtomicBool::new(false);
-    Ok((service, Arc::new(Processes { program, home, name, limits, idle, halts, has_failed })))
+    let (has_failed, has_programs) = Default::default();
+    let engine = Processes { program, home, name, limits, idle, halts, has_failed, has_programs };
+    Ok((service, Arc::new(engine)))
 }
 
 /// Runs the cases that the parent process sends, each in a forked process, until it hangs up.
@@ -113,7 +124,7 @@ where
     let answer_one = || {
         let mut line = String::new();
         io::stdin().lock().take(MAX_LINE as u64).read_line(&mut line)?;
-        let Request { case, deadline, detail, logs } = serde_json::from_str(&line)?;
+        let Request { case, deadline, detail, logs, echo } = serde_json::from_str(&line)?;
         if logs {
             stage::capture_logs();
         }
@@ -123,7 +134,7 @@ where
                 let extra =
                     if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
                 let deadline = prolong(deadline, &case).saturating_add(extra);
-                stage::run(body, &case, detail, Some(deadline))
+                stage::run(body, &case, detail, Some(deadline), echo)
             }
             Err(error) => unknown(format!("the case cannot be read: {}", error.message())),
         };
@@ -170,7 +181,7 @@ where
     let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
     let saved = explorer::repro::parse(&AnyService, path, &text);
     let saved = saved.map_err(|error| error.to_string())?;
-    Ok(stage::run(body, &saved.case, Detail::Outcome, None).0.verdict)
+    Ok(stage::run(body, &saved.case, Detail::Outcome, None, true).0.verdict)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -192,9 +203,12 @@ impl Processes {
         if let (MAX_HALTS.., Some(outcome)) = &*lock(&self.halts) {
             return (outcome.clone(), Record::default());
         }
-        let deadline = self.limits.deadline;
-        let request = Request { case: case.to_owned(), deadline, detail, logs };
+        let (deadline, echo) =
+            (self.limits.deadline, self.limits.loud && detail == Detail::Sources);
+        let request = Request { case: case.to_owned(), deadline, detail, logs, echo };
         let (outcome, record) = self.run(&request).unwrap_or_else(unknown);
+        let ran_program = outcome.marks.iter().any(|(mark, _)| mark == PROGRAM);
+        self.has_programs.fetch_or(ran_program, Ordering::Relaxed);
         let failed = outcome.verdict.is_violated();
         let has_failed = self.has_failed.fetch_or(failed, Ordering::Relaxed);
         let mut halts = lock(&self.halts);
@@ -255,6 +269,20 @@ impl Engine for Processes {
 
     fn record_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         self.run_case(case, Detail::Events, false)
+    }
+
+    fn record_for_comparing(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        let has_programs = self.has_programs.load(Ordering::Relaxed);
+        self.run_case(case, if has_programs { Detail::Calls } else { Detail::Sources }, false)
+    }
+
+    fn inputs(&self, case: &str) -> BTreeMap<String, String> {
+        if !self.has_programs.load(Ordering::Relaxed) {
+            return BTreeMap::new();
+        }
+        let events = self.run_case(case, Detail::Inputs, false).1.events;
+        let pairs = events.iter().filter_map(|event| event.text.split_once(' '));
+        pairs.map(|(hash, path)| (path.to_owned(), hash.to_owned())).collect()
     }
 
     /// Captures the logs in a second run. That takes events away from the service's own subscriber,

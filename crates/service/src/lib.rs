@@ -83,7 +83,7 @@ const OPT_IN: Faults =
 pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: they switch at system calls, so races between instructions are missed",
     "appends that reach the disk out of order: for those, set `posix = true`",
-    "a process's own statics: all machines share them, and they survive a crash",
+    "a process's own statics: closures share them, also across a crash; `machine.run` does not",
     "bad bits: disks and connections deliver what was written",
 ];
 

@@ -42,6 +42,7 @@ pub(crate) fn run<F, Fut>(
     _: &ServiceCase,
     _: Detail,
     _: Option<Duration>,
+    _: bool,
 ) -> (Outcome, Record)
 where
     F: Fn(Trial) -> Fut,
@@ -74,6 +75,14 @@ impl SharedRun {
     }
 
     pub(crate) fn serve(&self, _: NodeId, _: Life) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn run(&self, _: NodeId, _: &Command) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn set_grace(&self, _: NodeId, _: Duration) {
         match *self.nothing {}
     }
 

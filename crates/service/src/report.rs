@@ -12,8 +12,15 @@ pub(crate) const STRAY_WRITE: &str = "$stray write ";
 /// The name under which it counts the cases in which a node wrote to a disk.
 pub(crate) const DISK_WRITE: &str = "$disk write";
 
+/// The names under which it counts the cases in which a program or a closure ran as a node.
+pub(crate) const PROGRAM: &str = "$program";
+pub(crate) const CLOSURE: &str = "$closure";
+
 /// The name under which it counts the cases in which a call got an I/O error.
 pub(crate) const IO_ERROR: &str = "$I/O error";
+/// Ends the text of a program's boot event.
+pub(crate) const AS_PROGRAM: &str = " (program)";
+
 /// The number of cases from which it is no longer chance that no call got an I/O error.
 const IO_ERROR_CASES: u64 = 100;
 
@@ -87,7 +94,8 @@ pub fn coverage(report: &Report) -> Vec<String> {
         match label.strip_prefix(BUGGIFY) {
             Some(site) => sites.push(format!("{site:?} {cases}")),
             None if label == IO_ERROR => marks.push(format!("an I/O error {cases}")),
-            None if label == DISK_WRITE || label.starts_with(STRAY_WRITE) => {}
+            None if [DISK_WRITE, PROGRAM, CLOSURE].contains(&&**label) => {}
+            None if label.starts_with(STRAY_WRITE) => {}
             None => marks.push(format!("{label:?} {cases}")),
         }
     }
@@ -113,7 +121,11 @@ fn stray_writes(report: &Report) -> Option<String> {
 /// Returns the lines that say what a campaign has not tested, on any host or on this one.
 pub fn limits(report: &Report) -> Vec<String> {
     let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
-    let applies = |what: &&str| !(options::current().posix && what.contains("posix"));
+    let only_programs = report.marks.contains_key(PROGRAM) && !report.marks.contains_key(CLOSURE);
+    let applies = |what: &&str| {
+        !(options::current().posix && what.contains("posix")
+            || only_programs && what.contains("statics"))
+    };
     let always = NOT_EXERCISED.into_iter().filter(applies);
     let always = always.map(|what| format!("  not exercised   {what}"));
     let here = stage::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
@@ -122,14 +134,15 @@ pub fn limits(report: &Report) -> Vec<String> {
 
 /// Returns a note on a violation that the harness's shared statics could have caused.
 pub fn note(exhibit: &Exhibit) -> Option<String> {
-    let mut boots = exhibit.events.iter().filter(|event| event.what == Happening::Boot);
-    let (cause, effect) = match boots.any(|event| event.incarnation > 1) {
+    let boots = exhibit.events.iter().filter(|event| event.what == Happening::Boot);
+    let boots: Vec<_> = boots.filter(|event| !event.text.ends_with(AS_PROGRAM)).collect();
+    let (cause, effect) = match boots.iter().any(|event| event.incarnation > 1) {
         true => ("a node restarted", "its statics kept their values, unlike in a new process"),
-        false if exhibit.nodes > 1 => ("several nodes ran", "they shared all statics"),
+        false if boots.len() > 1 => ("several nodes ran", "they shared all statics"),
         false => return None,
     };
     Some(format!(
         "  note     {cause}, and {effect}. If the service has a global lock, thread pool or \
-         logger, the failure may come from this limit of the harness"
+         logger, the failure may come from this limit of closures: `machine.run` has none"
     ))
 }

@@ -10,14 +10,17 @@ use proptest::strategy::{BoxedStrategy, Strategy};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::any::Any;
+use std::borrow::Borrow;
 use std::fmt::{Debug, Display};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 use world::case::MAX_CLIENTS;
 
 /// A run of one case: its nodes, its clients, and the end of its faults.
@@ -283,6 +286,30 @@ impl Machine {
     {
         let address = self.address();
         self.stage.serve(self.id, Arc::new(move || ended(life(address))));
+    }
+
+    /// Runs an unmodified program as this node: now, and again after each crash. This needs x86-64
+    /// Linux.
+    ///
+    /// Each incarnation is a real process with its own statics, whose system calls are simulated.
+    /// It must stay in the foreground. Its output appears in the story, and its exit is a failure.
+    ///
+    /// The command's program, arguments, variables and directory are used. It inherits no variables
+    /// of the test's, and starts in [`folder`](Self::folder). A program that cannot be started, or
+    /// that makes a call that is not modelled, makes the verdict unknown.
+    ///
+    /// This is not a sandbox: run only programs that you would run anyway.
+    pub fn run(&self, command: impl Borrow<Command>) {
+        self.stage.run(self.id, command.borrow());
+    }
+
+    /// Makes the faults that kill this machine's program send it `SIGTERM` first, as a deployment
+    /// would. It is killed if it has not exited after `grace`, and is not restarted before then.
+    /// Power losses give no warning.
+    ///
+    /// This has no effect on a closure.
+    pub fn stop_with_sigterm(&self, grace: Duration) {
+        self.stage.set_grace(self.id, grace);
     }
 
     /// Runs a node that alternates between two versions: the old one first, the new one after the

@@ -50,6 +50,7 @@ pub(crate) fn explain(
     one: &Outcome,
     other: &Outcome,
 ) -> String {
+    let runner = runner.for_comparing();
     let (first, first_record) = runner.record(case);
     for _ in 0..if runner.engine().is_none() { 100 } else { 10 } {
         let (again, record) = runner.record(case);

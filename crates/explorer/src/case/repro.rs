@@ -8,6 +8,7 @@ use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::signature;
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -55,7 +56,7 @@ pub struct Repro<C> {
     pub case: C,
 }
 
-/// The keys of a repro file: those of [`Repro`], and the one that [`origin`] reads.
+/// The keys of a repro file: those of [`Repro`], the one that [`origin`] reads, and `inputs`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ReproFile<C> {
@@ -70,6 +71,8 @@ struct ReproFile<C> {
     #[serde(default)]
     engine: Option<String>,
     case: C,
+    #[serde(default, rename = "inputs")]
+    _inputs: BTreeMap<String, String>,
 }
 
 impl<C> From<ReproFile<C>> for Repro<C> {

@@ -1,6 +1,7 @@
 //! Runs type-erased cases on any engine.
 
 use super::erased::{AnyCase, Erased};
+use super::inputs::Inputs;
 use super::text;
 use crate::run::engine::Engine;
 use crate::run::logs::{self, Capture};
@@ -31,14 +32,23 @@ pub(crate) struct Runner<'a> {
     turn: Option<&'a Turn>,
     look: Option<&'a Mutex<Vec<Seen>>>,
     logs: bool,
-    shrinking: bool,
+    purpose: Purpose,
+}
+
+/// Who reads a recorded run.
+#[derive(Clone, Copy, PartialEq)]
+enum Purpose {
+    Story,
+    Shrinking,
+    Comparing,
 }
 
 impl<'a> Runner<'a> {
     /// Creates a runner for `engine`, or for the heap engine if that is `None`.
     pub(crate) fn new(scenario: &'a dyn Erased, engine: Option<&'a Arc<dyn Engine>>) -> Self {
         let (ignored_checker, steps, turn, look) = (None, None, None, None);
-        Self { scenario, engine, ignored_checker, steps, turn, look, logs: false, shrinking: false }
+        let (logs, purpose) = (false, Purpose::Story);
+        Self { scenario, engine, ignored_checker, steps, turn, look, logs, purpose }
     }
 
     /// Includes the log lines that `RUST_LOG` selects in recorded runs.
@@ -48,7 +58,12 @@ impl<'a> Runner<'a> {
 
     /// Lets the engine leave out of recorded runs what only people read.
     pub(crate) fn for_shrinking(self) -> Self {
-        Self { shrinking: true, ..self }
+        Self { purpose: Purpose::Shrinking, ..self }
+    }
+
+    /// Lets the engine add to recorded runs whatever could differ between two of them.
+    pub(crate) fn for_comparing(self) -> Self {
+        Self { purpose: Purpose::Comparing, ..self }
     }
 
     /// Ignores the violations of one checker. Heap engine only.
@@ -134,6 +149,12 @@ impl<'a> Runner<'a> {
         (outcome, live.settled_at.map(Duration::from_nanos))
     }
 
+    /// Returns the [`Engine::inputs`] of a case.
+    pub(crate) fn inputs(&self, case: &AnyCase) -> Inputs {
+        let inputs = |engine: &Arc<dyn Engine>| Some(engine.inputs(&text::to_toml(case).ok()?));
+        Inputs(self.engine.and_then(inputs).unwrap_or_default())
+    }
+
     /// Returns the engine, unless it is the heap engine.
     pub(crate) fn engine(&self) -> Option<Arc<dyn Engine>> {
         self.engine.cloned()
@@ -171,8 +192,11 @@ impl<'a> Runner<'a> {
             return (Outcome::unknown(reason), Record::default());
         }
         match text::to_toml(case) {
-            Ok(text) if recording && self.shrinking => {
+            Ok(text) if recording && self.purpose == Purpose::Shrinking => {
                 engine.record_for_shrinking(&self.scenario, &text)
+            }
+            Ok(text) if recording && self.purpose == Purpose::Comparing => {
+                engine.record_for_comparing(&self.scenario, &text)
             }
             Ok(text) if recording && self.logs => engine.record_with_logs(&self.scenario, &text),
             Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),

@@ -185,6 +185,7 @@ fn describe(
     let names = scenario.machine_names(&case);
     let story = story::tell_with_noise(scenario.shape().noise, &record, &case.faults, &names);
     let written = text::CaseFile::new(&case).ok()?;
+    let repro = Repro::open(&anomaly, outcome.digest, written).on(runner.engine_name());
     Some(Exhibit {
         scenario: scenario.name(),
         mutant: case.mutant.as_ref().map(ToString::to_string),
@@ -200,10 +201,7 @@ fn describe(
         story,
         events: record.events,
         names,
-        repro: Repro::open(&anomaly, outcome.digest, written)
-            .on(runner.engine_name())
-            .to_text()
-            .unwrap_or_default(),
+        repro: runner.inputs(&case).append_to(repro.to_text().unwrap_or_default()),
         anomaly,
     })
 }

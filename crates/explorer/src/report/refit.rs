@@ -20,8 +20,10 @@ pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<Strin
         search_nearby(runner, &mut repro);
     }
     repro.digest = repro::hex(runner.judge(&repro.case).digest);
+    let inputs = runner.inputs(&repro.case);
     let written = repro.map(|case| text::CaseFile::new(&case));
     let written = written.and_then(|repro| repro.on(runner.engine_name()).to_text());
+    let written = written.map(|text| inputs.append_to(text));
     written.map_err(|reason| ReproError::Text { path: path.to_owned(), reason })
 }
 

@@ -2,6 +2,7 @@
 
 use super::story;
 use crate::case::erased::AnyCase;
+use crate::case::inputs::Inputs;
 use crate::case::repeat;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
@@ -101,6 +102,9 @@ pub(crate) fn replay(
             "  note     fields missing from the file were set to: {}",
             new.join(", ")
         ));
+    }
+    if let Some(saved) = Inputs::of(text) {
+        story.extend(runner.inputs(&repro.case).changes_since(&saved));
     }
     let mut replayed = compare(&repro, &outcome, &record);
     let as_saved = repro::hex(outcome.digest) == repro.digest

@@ -7,6 +7,7 @@
 use super::outcome::{Outcome, Record};
 use super::shape::Shape;
 use crate::any::AnyScenario;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::num::NonZero;
 use world::{FaultKind, Faults, Place, TraceEvent};
@@ -127,6 +128,18 @@ pub trait Engine: Debug + Send + Sync {
     #[doc(hidden)]
     fn record_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         self.judge_scenario(scenario, case, true)
+    }
+
+    /// Runs and records a case, to find where two runs differ. The record may have more events.
+    #[doc(hidden)]
+    fn record_for_comparing(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        self.judge_scenario(scenario, case, true)
+    }
+
+    /// Returns a fingerprint of each file outside the test that a case's run depends on, by path.
+    #[doc(hidden)]
+    fn inputs(&self, _case: &str) -> BTreeMap<String, String> {
+        BTreeMap::new()
     }
 
     /// Runs and records a case for a person who has set `RUST_LOG`. The record may include log

@@ -4,7 +4,7 @@
 //! effective if a call had started since the process did, or if it was placed at a system call. A
 //! disk fault is effective if a system call has met it.
 
-use super::state::{SharedRun, State};
+use super::state::{Code, SharedRun, State};
 use crate::options;
 use checkers::Verdict;
 use kernel::{Loss, control};
@@ -33,6 +33,7 @@ pub(super) enum Due {
 pub(super) enum Deed {
     Boot(NodeId),
     Crash(kernel::Id),
+    Terminate { node: NodeId, grace: Duration },
     LosePower { node: NodeId, machine: kernel::Id, cause: Origin, loss: Loss },
 }
 
@@ -60,6 +61,7 @@ pub(super) fn drive(stage: &SharedRun) {
                     stage.state().stir();
                 }
                 Deed::Crash(machine) => control::crash(machine),
+                Deed::Terminate { node, grace } => stage.terminate(node, grace),
                 Deed::LosePower { node, machine, cause, loss } => {
                     let writes = control::lose_power(machine, &loss);
                     stage.state().note_losses(node, cause, writes);
@@ -222,8 +224,9 @@ impl Cluster for State {
         let cause = self.origins.get(origin);
         let machine = &mut self.machines[node.index()];
         machine.up = false;
+        let grace = machine.grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
         let deed = match (machine.id, machine.power.take()) {
-            (id, None) => Deed::Crash(id),
+            (id, None) => grace.map_or(Deed::Crash(id), |grace| Deed::Terminate { node, grace }),
             (machine, Some(usual)) => {
                 Deed::LosePower { node, machine, cause, loss: self.loss(node, cause, usual) }
             }

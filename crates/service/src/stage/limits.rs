@@ -1,7 +1,7 @@
 //! Notices when a run has met a limit of the harness: shared statics, or files outside the disks.
 
 use super::state::State;
-use crate::report::{STRAY_WRITE, stray_warning};
+use crate::report::{CLOSURE, STRAY_WRITE, stray_warning};
 use checkers::Verdict;
 use kernel::control;
 use world::TraceEvent;
@@ -23,7 +23,7 @@ impl State {
     /// has evidently caused it.
     pub(super) fn discount_statics(&self, verdict: Verdict) -> Verdict {
         let Verdict::Violated(anomaly) = &verdict else { return verdict };
-        let processes: u32 = self.machines.iter().map(|machine| machine.incarnation).sum();
+        let processes = self.marks.get(CLOSURE).copied().unwrap_or(0);
         let cause = if processes > 1 && SET_TWICE.iter().any(|it| anomaly.message.contains(it)) {
             "a second process set a global that the first had set: use `try_init`"
         } else if kernel::is_stuck_on_static() {
@@ -33,8 +33,8 @@ impl State {
             return verdict;
         };
         Verdict::Unknown(format!(
-            "the harness shares statics between machines and across crashes, and {cause} \
-             (the case ended with {anomaly})"
+            "the harness shares statics between machines and across crashes, and {cause}, or \
+             start the service's binary with `machine.run` (the case ended with {anomaly})"
         ))
     }
 

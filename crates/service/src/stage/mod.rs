@@ -6,6 +6,7 @@
 //! - `disks`: faults at system calls, and what power losses discard
 //! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
+//! - `programs`: unmodified executables as nodes
 //! - `schedule`: preemptions
 //! - `limits`: shared statics, and writes outside the disks
 //! - `panics`: the panic hook
@@ -23,6 +24,7 @@ mod limits;
 mod logs;
 mod panics;
 mod probes;
+mod programs;
 mod run;
 mod schedule;
 mod state;

@@ -4,7 +4,7 @@ use super::adversary::drive;
 use super::block_on;
 use super::brief::brief;
 use super::state::{SharedRun, State};
-use super::{logs, panics, probes};
+use super::{logs, panics, probes, programs};
 use crate::engine::Detail;
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Trial};
@@ -12,6 +12,7 @@ use checkers::Verdict;
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
 use std::future::{Future, poll_fn};
+use std::hash::Hash as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::task::Poll;
@@ -37,11 +38,17 @@ where
 {
     let declared = kernel::simulate(Config { deadline, ..Config::default() }, || {
         let stage = SharedRun::new(None);
-        let verdict = play(&stage, body, |stage| stage.state().workload.is_some());
+        let verdict = play(&stage, body, |stage| {
+            let state = stage.state();
+            state.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
+        });
         (stage, verdict)
     });
     let (stage, verdict) = declared.map_err(|halt| halt.to_string())?;
     let mut state = stage.state();
+    if let Some(Verdict::Unknown(why)) = state.wrong.take() {
+        return Err(why);
+    }
     let groups = std::mem::take(&mut state.groups);
     match (state.workload.take(), verdict) {
         (Some(workload), _) => {
@@ -63,6 +70,7 @@ pub(crate) fn run<F, Fut>(
     case: &ServiceCase,
     detail: Detail,
     deadline: Option<Duration>,
+    echo: bool,
 ) -> (Outcome, Record)
 where
     F: Fn(Trial) -> Fut + Sync,
@@ -70,20 +78,24 @@ where
 {
     let sources = detail == Detail::Sources;
     let (seed, network, sync) = (case.seed.0, case.network.clone(), case.sync);
-    let config = Config { seed, network, sync, deadline, backtraces: sources, ..Config::default() };
-    let ran = kernel::simulate(config, || {
+    let config = Config { seed, network, sync, deadline, echo, ..Config::default() };
+    let ran = kernel::simulate(Config { backtraces: sources, ..config }, || {
         let stage = SharedRun::new(Some(case));
         let verdict = play(&stage, body, |stage| stage.state().wrong.is_some());
+        let (calls, inputs) = (control::program_calls(), control::program_inputs());
+        calls.iter().for_each(|call| call.hash(&mut stage.state().trace.digest));
         let outcome = conclude(&mut stage.state(), verdict, sources);
-        (stage, outcome)
+        (stage, outcome, calls, inputs)
     });
-    let (stage, outcome) = match ran {
+    let (stage, outcome, calls, inputs) = match ran {
         Ok(ran) => ran,
         Err(halt) => return (Outcome::unknown(halt.to_string()), Record::default()),
     };
     let state = &mut *stage.state();
     let mut record = Record { missed: state.plan.missed().cloned().collect(), ..Record::default() };
-    if detail != Detail::Outcome {
+    if detail == Detail::Inputs {
+        record.events = programs::fingerprints(&inputs);
+    } else if detail != Detail::Outcome {
         // Tests run in the folder of their package.
         let package = sources.then(|| std::env::current_dir().unwrap_or_default());
         let events = state.take_events(package.as_deref());
@@ -91,6 +103,9 @@ where
         let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
         record.events = logs::merge(if sources { brief(events) } else { events }, &machines);
         state.warn_of_stray_writes(&mut record.events);
+        if detail == Detail::Calls {
+            state.merge_calls(&calls, &mut record.events);
+        }
     }
     (outcome, record)
 }

@@ -3,13 +3,15 @@
 use super::adversary::{Deed, Due};
 use super::block_on;
 use super::disks::LostEvent;
+use super::programs::{Stopping, describe_exit};
 use crate::options;
+use crate::report::{AS_PROGRAM, CLOSURE, PROGRAM};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{Group, Name, ServiceCase, names, role};
 use crate::trial::{Life, Lines, Workload};
 use checkers::Verdict;
 use history::What;
-use kernel::{Loss, control};
+use kernel::{Loss, Program, control};
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -18,6 +20,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 use tokio::runtime::Builder;
 use world::case::MAX_NODES;
 use world::parts::{Host, Links, OriginId, Origins, Plan, Trace, nanos};
@@ -31,11 +34,21 @@ const AGAIN: u64 = 100_000_000;
 /// How long [`SharedRun::healed`] gives a disturbed process to recover and listen, in nanoseconds.
 const STARTUP_TIME: u64 = 1_000_000_000;
 
+/// What a node runs.
+#[derive(Clone)]
+pub(super) enum Code {
+    Closure(Life),
+    Program(Program),
+}
+
 /// A node's machine, and the state of its process.
 pub(super) struct Machine {
     pub(super) id: kernel::Id,
     folder: PathBuf,
-    pub(super) life: Option<Life>,
+    pub(super) code: Option<Code>,
+    /// How long its program has to exit after `SIGTERM`. Without this, it is killed at once.
+    pub(super) grace: Option<Duration>,
+    pub(super) stopping: Option<Stopping>,
     pub(super) up: bool,
     pub(super) incarnation: u32,
     /// When its process should have recovered from its last restart, pause or disk fault.
@@ -195,17 +208,19 @@ impl SharedRun {
     }
 
     pub(crate) fn serve(&self, id: NodeId, life: Life) {
-        self.state().machines[id.index()].life = Some(life);
+        self.state().machines[id.index()].code = Some(Code::Closure(life));
         self.boot(id);
     }
 
     /// Starts or restarts a node's process.
     pub(super) fn boot(&self, id: NodeId) {
-        let machine = {
+        let (machine, code) = {
             let mut state = self.state();
             let busy = state.open > 0;
             let machine = &mut state.machines[id.index()];
-            if machine.up || machine.life.is_none() {
+            let Some(code) = machine.code.clone().filter(|_| !machine.up) else { return };
+            if let Some(stopping) = &mut machine.stopping {
+                stopping.restart = true;
                 return;
             }
             machine.up = true;
@@ -222,18 +237,21 @@ impl SharedRun {
             if let Origin::Fault(_) = origin {
                 state.arm(Some(origin), Some(id));
             }
-            let text = format!("incarnation {incarnation}");
+            let is_program = matches!(code, Code::Program(_));
+            let (kind, suffix) = if is_program { (PROGRAM, AS_PROGRAM) } else { (CLOSURE, "") };
+            let text = format!("incarnation {incarnation}{suffix}");
             state.note(Happening::Boot, id, Some(origin), &incarnation, || text);
-            machine
+            *state.marks.entry(kind.to_owned()).or_default() += 1;
+            (machine, code)
         };
-        let stage = self.clone();
-        kernel::start(machine, move || stage.live(id));
+        match (code, self.clone()) {
+            (Code::Closure(life), stage) => kernel::start(machine, move || stage.live(id, &life)),
+            (Code::Program(program), _) => self.start_program(id, machine, &program),
+        }
     }
 
     /// Runs one incarnation of a node.
-    fn live(&self, id: NodeId) {
-        let life = self.state().machines[id.index()].life.clone();
-        let Some(life) = life else { return };
+    fn live(&self, id: NodeId, life: &Life) {
         let runtime = &mut match options::current().multi_thread {
             true => Builder::new_multi_thread(),
             false => Builder::new_current_thread(),
@@ -291,9 +309,9 @@ impl SharedRun {
     pub(super) fn supervise(&self) {
         while let Some((machine, status)) = kernel::exited(None) {
             let node = self.state().machines.iter().position(|there| there.id == machine);
-            if let Some(node) = node {
-                let why = status.map_or("by `exit`".into(), |code| format!("with status {code}"));
-                self.ended(NodeId(node as u16), &why);
+            let Some(node) = node.map(|node| NodeId(node as u16)) else { continue };
+            if !self.stopped(node, &format!("exits with status {}", status.unwrap_or_default())) {
+                self.ended(node, &describe_exit(machine, status));
             }
         }
     }
@@ -304,7 +322,7 @@ impl SharedRun {
         let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();
         let left = recovered.map(nanos).max(ready).unwrap_or(0).saturating_sub(kernel::now());
         if left > 0 {
-            tokio::time::sleep(std::time::Duration::from_nanos(left)).await;
+            tokio::time::sleep(Duration::from_nanos(left)).await;
         }
     }
 
@@ -335,7 +353,7 @@ impl Machine {
 
     /// Returns whether its process is running, or it has none.
     fn is_started(&self) -> bool {
-        self.up || self.life.is_none()
+        self.up || self.code.is_none()
     }
 }
 
@@ -368,7 +386,9 @@ impl State {
         self.machines.push(Machine {
             id,
             folder: control::disk(id),
-            life: None,
+            code: None,
+            grace: None,
+            stopping: None,
             up: false,
             incarnation: 0,
             ready_at: 0,

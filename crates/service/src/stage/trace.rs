@@ -42,7 +42,7 @@ impl State {
             let what = match activity {
                 Activity::Write => Happening::Persist,
                 Activity::Sync => Happening::Force,
-                Activity::Name | Activity::Preempt => Happening::Mark,
+                Activity::Name | Activity::Preempt | Activity::Output => Happening::Mark,
                 Activity::Error => Happening::Fault,
                 Activity::Send => Happening::Send,
                 Activity::Receive => Happening::Receive,
@@ -70,6 +70,10 @@ impl State {
             }
             let noted = Noted { at, what, node, origin: None, peer };
             self.add(noted, &(&text, payload), || text.clone());
+            let last = self.trace.events.as_mut().and_then(|events| events.last_mut());
+            if let (Activity::Output, Some(event)) = (activity, last) {
+                event.set_log(text);
+            }
         }
     }
 

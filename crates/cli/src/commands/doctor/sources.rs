@@ -8,24 +8,25 @@ use std::path::{Path, PathBuf};
 /// A name, whether it breaks a trial, and the advice.
 type Name = (&'static str, bool, &'static str);
 
-const PROCESS: &str =
-    "child processes are not simulated, so the verdict is unknown: leave this out of the trial";
-const SIGNAL: &str = "this call is not simulated, so the verdict is unknown: use tokio's timers \
-                      and signals";
+const PROCESS: &str = "a closure cannot start a process, so the verdict is unknown: start the \
+                       service's binary with `machine.run`";
+const TIMER: &str = "a closure cannot make this call, so the verdict is unknown: use tokio's \
+                     timers, or start the service's binary with `machine.run`";
+const SIGNAL: &str = "this call is not simulated, so the verdict is unknown: use tokio's signals";
 const INTERFACES: &str =
     "this call is not simulated, so the verdict is unknown: pass the address to the service";
 const RDRAND: &str = "this instruction is not simulated, so runs differ: use getrandom";
 const RUNTIME: &str = "this needs `flavor = \"multi_thread\"` in `#[tribunal::test]`";
-const STATIC: &str = "all machines of a case share this, and it survives a crash: keep state in \
-                      values that the node creates";
+const STATIC: &str = "closures share this between machines, and it survives a crash: start the \
+                      service's binary with `machine.run`, or keep state in values that it creates";
 
 const NAMES: [Name; 15] = [
     ("tokio::process", true, PROCESS),
     ("process::Command", true, PROCESS),
     ("libc::fork", true, PROCESS),
-    ("libc::alarm", true, SIGNAL),
-    ("setitimer", true, SIGNAL),
-    ("timer_create", true, SIGNAL),
+    ("libc::alarm", true, TIMER),
+    ("setitimer", true, TIMER),
+    ("timer_create", true, TIMER),
     ("signalfd", true, SIGNAL),
     ("getifaddrs", true, INTERFACES),
     ("_rdrand32_step", true, RDRAND),
@@ -42,7 +43,7 @@ const MUTABLE: [&str; 4] = ["Atomic", "Mutex", "RwLock", "Once"];
 
 /// Checks the sources of a package, including its tests.
 pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
-    let mut findings = Vec::new();
+    let (mut findings, mut runs_programs) = (Vec::new(), false);
     for part in ["src", "tests"] {
         let mut folders = vec![folder.join(part)];
         while let Some(folder) = folders.pop() {
@@ -56,11 +57,18 @@ pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
                     let text = fs::read_to_string(&path)
                         .map_err(|error| Failure::unreadable(&path, &error))?;
                     findings.extend(read(&path.display().to_string(), &text));
+                    runs_programs |= calls_run(&text);
                 }
             }
         }
     }
+    findings.retain(|finding| !(runs_programs && finding.advice.contains("`machine.run`")));
     Ok(findings)
+}
+
+/// Returns whether a file seems to start a program with `Machine::run`.
+fn calls_run(text: &str) -> bool {
+    ["Trial", "Command", ".run("].iter().all(|part| text.lines().any(|it| code(it).contains(part)))
 }
 
 /// Returns the findings in one file.
@@ -118,6 +126,21 @@ mod tests {
             (false, "a.rs:6 block_in_place"),
         ];
         assert_eq!(found(text), expected.map(|(breaks, what)| (breaks, what.to_owned())));
+    }
+
+    #[test]
+    fn machine_run_is_recommended_until_it_is_used() {
+        let package = tempfile::tempdir().expect("a directory");
+        let write = |path: &str, text: &str| {
+            let path = package.path().join(path);
+            fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
+            fs::write(path, text).expect("a file");
+            look(package.path()).ok().expect("readable sources")
+        };
+        let findings = write("src/main.rs", "static N: AtomicU8 = AtomicU8::new(0);");
+        assert!(findings[0].advice.contains("machine.run"));
+        let trial = "use std::process::Command;\nfn f(t: Trial) { t.node(\"a\").run(c) }";
+        assert!(write("tests/trial.rs", trial).is_empty());
     }
 
     #[test]

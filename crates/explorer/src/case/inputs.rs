@@ -1,0 +1,65 @@
+//! The fingerprints that a repro keeps of the programs that it ran, and the files that they read.
+
+use super::text;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// Fingerprints by path: a repro's table `inputs`.
+#[derive(Default, Deserialize)]
+pub(crate) struct Inputs(pub(crate) BTreeMap<String, String>);
+
+impl Inputs {
+    /// Reads them from the text of a repro, if it has any.
+    pub(crate) fn of(repro: &str) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Saved {
+            inputs: BTreeMap<String, String>,
+        }
+        text::read::<Saved>(repro).ok().map(|saved| Self(saved.inputs))
+    }
+
+    /// Appends them to the text of a repro.
+    pub(crate) fn append_to(&self, repro: String) -> String {
+        const COMMENT: &str =
+            "# Hashes of the files that programs read. A replay names any that change.";
+        match toml::to_string(&self.0) {
+            Ok(table) if !self.0.is_empty() => format!("{repro}\n{COMMENT}\n[inputs]\n{table}"),
+            _ => repro,
+        }
+    }
+
+    /// Returns a story's line for each file that differs between the saved run and this one.
+    pub(crate) fn changes_since(&self, saved: &Self) -> Vec<String> {
+        let current = self.0.iter().filter_map(|(path, hash)| match saved.0.get(path) {
+            Some(old) => (old != hash).then_some((path, "has changed since the case was saved")),
+            None => Some((path, "was not read when the case was saved")),
+        });
+        // A run that has halted reports no files at all.
+        let unread = saved.0.keys().filter(|it| !self.0.is_empty() && !self.0.contains_key(*it));
+        let all = current.chain(unread.map(|path| (path, "is missing, or no longer read")));
+        all.map(|(path, change)| format!("  input    {path} {change}")).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn saved_inputs_are_compared_by_path() {
+        let inputs = |pairs: &[(&str, &str)]| {
+            Inputs(pairs.iter().map(|(path, hash)| (path.to_string(), hash.to_string())).collect())
+        };
+        let text =
+            inputs(&[("/a \"b\"", "1"), ("/b", "2"), ("/c", "3")]).append_to("x = 1\n".into());
+        let saved = Inputs::of(&text).expect("a table");
+        let expected = [
+            "  input    /b has changed since the case was saved",
+            "  input    /d was not read when the case was saved",
+            "  input    /c is missing, or no longer read",
+        ];
+        let now = inputs(&[("/a \"b\"", "1"), ("/b", "9"), ("/d", "4")]);
+        assert_eq!(now.changes_since(&saved), expected);
+        assert!(Inputs::of(&Inputs::default().append_to("x = 1\n".into())).is_none());
+    }
+}

@@ -1,0 +1,113 @@
+//! Nodes that are unmodified programs: how they start and stop, and what they have read.
+
+use super::state::{Code, SharedRun, State};
+use crate::scenario::role;
+use checkers::Verdict;
+use kernel::{Program, ProgramCall, control};
+use node::NodeId;
+use std::collections::BTreeMap;
+use std::hash::Hasher as _;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+use world::parts::nanos;
+use world::{Digest, Happening, TraceEvent};
+
+/// The dynamic linker's index, which changes whenever any library is installed.
+const LINKER_CACHE: &str = "/etc/ld.so.cache";
+
+/// A program that has been sent `SIGTERM`, and has not ended yet.
+#[derive(Clone, Copy)]
+pub(super) struct Stopping {
+    /// Whether its next incarnation is already due.
+    pub(super) restart: bool,
+}
+
+impl SharedRun {
+    pub(crate) fn run(&self, id: NodeId, command: &Command) {
+        let program = Program::new(command, &self.folder(id));
+        self.state().machines[id.index()].code = Some(Code::Program(program));
+        self.boot(id);
+    }
+
+    pub(crate) fn set_grace(&self, id: NodeId, grace: Duration) {
+        self.state().machines[id.index()].grace = Some(grace);
+    }
+
+    /// Starts one incarnation of a program.
+    pub(super) fn start_program(&self, id: NodeId, machine: kernel::Id, program: &Program) {
+        if let Err(why) = control::run(machine, program) {
+            let mut state = self.state();
+            let why = format!("{}: {why}", role(&state.names, id));
+            state.found(Verdict::Unknown(why));
+        }
+    }
+
+    /// Sends `SIGTERM` to a program, and kills it if it is still there after `grace`.
+    pub(super) fn terminate(&self, id: NodeId, grace: Duration) {
+        let (machine, incarnation) = {
+            let mut state = self.state();
+            state.note(Happening::Mark, id, None, &(), || "SIGTERM".into());
+            let machine = &mut state.machines[id.index()];
+            machine.stopping = Some(Stopping { restart: false });
+            (machine.id, machine.incarnation)
+        };
+        control::terminate(machine);
+        let (stage, deadline) = (self.clone(), kernel::now().saturating_add(nanos(grace)));
+        kernel::start(kernel::Id::TEST, move || {
+            kernel::sleep_until(deadline);
+            if stage.state().machines[id.index()].incarnation == incarnation {
+                stage.stopped(id, "is killed at the end of its grace period");
+            }
+        });
+    }
+
+    /// Handles the end of a program that was sent `SIGTERM`. Returns `false` if it was not.
+    pub(super) fn stopped(&self, id: NodeId, how: &str) -> bool {
+        let mut state = self.state();
+        let machine = &mut state.machines[id.index()];
+        let (Some(stopping), machine) = (machine.stopping.take(), machine.id) else { return false };
+        state.note(Happening::Mark, id, None, &how, || how.to_owned());
+        drop(state);
+        control::crash(machine);
+        if stopping.restart {
+            self.boot(id);
+            self.state().stir();
+        }
+        true
+    }
+}
+
+/// Describes how a process has exited, with a program's last lines of output.
+pub(super) fn describe_exit(machine: kernel::Id, status: Option<i32>) -> String {
+    let how = status.map_or("by `exit`".into(), |code| format!("with status {code}"));
+    match control::last_output(machine) {
+        lines if lines.is_empty() => how,
+        lines => format!("{how}, after printing {:?}", lines.join("\n")),
+    }
+}
+
+impl State {
+    /// Adds the programs' system calls to a run's events, by time.
+    pub(super) fn merge_calls(&self, calls: &[ProgramCall], events: &mut Vec<TraceEvent>) {
+        let called =
+            |call: &ProgramCall| Some(event(call.at, self.column(call.machine)?, call.to_string()));
+        events.extend(calls.iter().filter_map(called));
+        events.sort_by_key(|event| event.at);
+    }
+}
+
+/// Returns an event for each file, whose text is a hash of its contents, a space and its path.
+pub(super) fn fingerprints(inputs: &BTreeMap<String, PathBuf>) -> Vec<TraceEvent> {
+    let fingerprint = |(path, host): (&String, &PathBuf)| {
+        let mut digest = Digest::default();
+        digest.write(&std::fs::read(host).ok()?);
+        Some(event(0, NodeId(0), format!("{:016x} {path}", digest.value())))
+    };
+    inputs.iter().filter(|(path, _)| *path != LINKER_CACHE).filter_map(fingerprint).collect()
+}
+
+fn event(at: u64, node: NodeId, text: String) -> TraceEvent {
+    let (origin, peer, source, what) = (None, None, None, Happening::Mark);
+    TraceEvent { at, node, incarnation: 0, origin, what, peer, nth: 0, text, digest: 0, source }
+}
