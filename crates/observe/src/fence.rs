@@ -1,7 +1,7 @@
 //! The resource that a lock protects: a counter outside the server, which can check fencing tokens.
 
 use crate::{Failure, Value, json};
-use std::cell::Cell;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -16,11 +16,11 @@ const LONG_WORK: Duration = Duration::from_millis(250);
 /// A counter that only the lock holder should change. An update reads it, waits, and writes it.
 #[derive(Debug, Default)]
 pub struct Guarded {
-    total: Cell<i64>,
+    total: AtomicI64,
     /// The number of reads so far.
-    reads: Cell<u64>,
+    reads: AtomicU64,
     /// The highest fencing token seen, or `None` if tokens are not checked.
-    fence: Option<Cell<u64>>,
+    fence: Option<AtomicU64>,
     /// The duration of a long critical section, if not [`LONG_WORK`].
     work: Option<Duration>,
 }
@@ -28,7 +28,7 @@ pub struct Guarded {
 impl Guarded {
     /// Creates a counter that rejects any fencing token lower than one it has already seen.
     pub fn fenced() -> Self {
-        Self { fence: Some(Cell::new(0)), ..Self::default() }
+        Self { fence: Some(AtomicU64::new(0)), ..Self::default() }
     }
 
     /// Creates a counter without fencing, on which every eighth update takes `work`.
@@ -43,22 +43,21 @@ impl Guarded {
     /// Fails without writing if the fencing token is stale.
     pub async fn add(&self, amount: i64, fence: u64) -> Result<Value, Failure> {
         self.admit(fence)?;
-        let total = self.total.get();
-        self.reads.set(self.reads.get() + 1);
+        let total = self.total.load(Relaxed);
+        let reads = self.reads.fetch_add(1, Relaxed) + 1;
         let long = self.work.unwrap_or(LONG_WORK);
-        sleep(if self.reads.get().is_multiple_of(8) { long } else { WORK }).await;
+        sleep(if reads.is_multiple_of(8) { long } else { WORK }).await;
         self.admit(fence)?;
-        self.total.set(total + amount);
+        self.total.store(total + amount, Relaxed);
         Ok(json!(total))
     }
 
     fn admit(&self, fence: u64) -> Result<(), Failure> {
         let Some(greatest) = &self.fence else { return Ok(()) };
-        if fence < greatest.get() {
-            let greatest = greatest.get();
+        let greatest = greatest.fetch_max(fence, Relaxed);
+        if fence < greatest {
             return Err(Failure::Fail(format!("stale fencing token: {fence} < {greatest}")));
         }
-        greatest.set(fence);
         Ok(())
     }
 }

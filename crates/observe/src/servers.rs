@@ -1,11 +1,11 @@
 //! The servers with built-in trials: how each is started, and its workloads.
 
 #[cfg(feature = "etcd")]
-mod etcd;
+pub(crate) mod etcd;
 #[cfg(feature = "postgres")]
 mod postgres;
 #[cfg(feature = "redis")]
-mod redis;
+pub(crate) mod redis;
 #[cfg(feature = "redis")]
 mod synced;
 #[cfg(feature = "zookeeper")]

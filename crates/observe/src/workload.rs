@@ -1,7 +1,7 @@
 //! Workloads: operations in the format of `tribunal check`, and how to check them.
 
 use node::Dice;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// An operation of a workload, which clients send to the server.
 ///
@@ -34,7 +34,7 @@ pub trait Operation: Serialize {
 }
 
 /// An operation on a compare-and-set register.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Register {
     /// Returns the value, or null if there is none.
@@ -60,7 +60,7 @@ impl Operation for Register {
 }
 
 /// An operation on a counter.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Counter {
     /// Adds an amount and returns the previous value.

@@ -25,6 +25,11 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     })
 }
 
+/// Returns the client side of the trial `etcd_register`, or of `etcd_serializable_read`.
+pub fn etcd_register(serializable: bool) -> impl Service<Op = Register> + Send + Sync {
+    Etcd(Registers { by_one: serializable })
+}
+
 /// A three-member etcd cluster with the workload `A`.
 struct Etcd<A>(A);
 

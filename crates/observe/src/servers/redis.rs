@@ -9,26 +9,26 @@ use crate::{
 };
 use redis::aio::MultiplexedConnection as Connection;
 use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, RedisError};
-use std::cell::Cell;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// The one key that all operations use.
 const KEY: &str = "trial";
-/// The lock's TTL in milliseconds, which is longer than any undisturbed critical section.
-const EXPIRES: &str = "500";
+/// The lock's TTL, which is longer than any undisturbed critical section.
+const EXPIRES: Duration = Duration::from_millis(500);
 /// The key of the counter that issues fencing tokens.
 const FENCE: &str = "fence";
 
 pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
     let watched = plan.faults.iter().flatten().any(|fault| *fault == Fault::PowerLoss);
     let (alone, pair) = (Setup { watched, ..ALONE }, Setup { replica: true, watched, ..ALONE });
-    let lock = |guarded| Lock { guarded, tokens: Cell::new(0) };
-    let (bare, fenced) = (lock(Guarded::default()), lock(Guarded::fenced()));
+    let bare = Lock::new(Guarded::default(), EXPIRES);
+    let fenced = Lock::new(Guarded::fenced(), EXPIRES);
     Some(match trial.name {
         "redis_always" => on(trial, &Redis(alone, Registers), plan),
         "redis_everysec" => {
@@ -45,6 +45,16 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
         "redis_fence_fail_over" => on(trial, &Redis(pair, Fences(bare)), plan),
         _ => return None,
     })
+}
+
+/// Returns the client side of the trial `redis_always`.
+pub fn redis_register() -> impl Service<Op = Register> + Send + Sync {
+    Redis(ALONE, Registers)
+}
+
+/// Returns the client side of the trial `redis_lock`, with this TTL for the lock.
+pub fn redis_lock(expires: Duration) -> impl Service<Op = Counter> + Send + Sync {
+    Redis(ALONE, Lock::new(Guarded::default(), expires))
 }
 
 /// A Redis configuration.
@@ -208,20 +218,25 @@ impl Ask<Connection> for Watch {
 struct Lock {
     guarded: Guarded,
     /// The number of lock tokens issued. Each identifies one acquisition.
-    tokens: Cell<u64>,
+    tokens: AtomicU64,
+    /// The TTL in milliseconds.
+    expires: String,
 }
 
 impl Lock {
+    fn new(guarded: Guarded, expires: Duration) -> Self {
+        Self { guarded, tokens: AtomicU64::new(0), expires: expires.as_millis().to_string() }
+    }
+
     /// Acquires the lock, and returns a new lock token and a fencing token.
     async fn acquire(&self, client: &mut Connection) -> Result<(String, u64), Failure> {
         // One script orders the fencing tokens like the holders. With a separate INCR, a client
         // whose lock expired in between would get a higher token than its successor.
         const ACQUIRE: &str = "if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then \
                                return redis.call('INCR', KEYS[2]) end return false";
-        self.tokens.set(self.tokens.get() + 1);
-        let token = self.tokens.get().to_string();
+        let token = (self.tokens.fetch_add(1, Relaxed) + 1).to_string();
         for _ in 0..50 {
-            let words = &["EVAL", ACQUIRE, "2", KEY, FENCE, &token, EXPIRES];
+            let words = &["EVAL", ACQUIRE, "2", KEY, FENCE, &token, &self.expires];
             let fence = ask::<Option<u64>>(client, words).await?;
             if let Some(fence) = fence {
                 return Ok((token, fence));
@@ -315,7 +330,7 @@ mod tests {
             ("INCR", "-ERR outside a script\r\n"),
         ];
         let server = mock(Duration::ZERO, replies).await;
-        let service = Redis(ALONE, Lock { guarded: Guarded::fenced(), tokens: Cell::new(0) });
+        let service = Redis(ALONE, Lock::new(Guarded::fenced(), EXPIRES));
         let mut client = service.connect(server).await.expect("a connection");
         assert_eq!(service.1.acquire(&mut client).await, Ok(("1".to_owned(), 7)));
     }

@@ -1,0 +1,155 @@
+//! Redis and etcd as programs, under the workloads and checkers of `tribunal observe`.
+
+use observe::workloads::{etcd_register, redis_lock, redis_register};
+use observe::{Operation, Service, Value};
+use std::fmt::Debug;
+use std::net::SocketAddr;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+use tribunal::checkers::recorded::{Terms, model};
+use tribunal::history::recorded::Format;
+use tribunal::history::{History, jsonl};
+use tribunal::node::Dice;
+use tribunal::prelude::{Strategy, Verdict, any};
+use tribunal::serde::de::DeserializeOwned;
+use tribunal::{Client, Failure, Machine, Trial};
+
+#[tribunal::test(seeds = 2000, faults = "crash,power_loss,pause,cut,delay,slow_sync")]
+async fn redis_always(trial: Trial) -> Verdict {
+    redis_alone(trial, "always").await
+}
+
+#[tribunal::test(faults = "power_loss", expected = "violated")]
+async fn redis_everysec(trial: Trial) -> Verdict {
+    redis_alone(trial, "everysec").await
+}
+
+/// Replication needs forks and pipes, which must repeat too.
+#[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut,delay")]
+async fn redis_lock_with_a_replica(trial: Trial) -> Verdict {
+    redis_pair(trial, false).await
+}
+
+#[tribunal::test(seeds = 1000, calls = 30, faults = "crash,cut", expected = "violated")]
+async fn redis_lock_fail_over(trial: Trial) -> Verdict {
+    redis_pair(trial, true).await
+}
+
+#[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut", deadline_s = 60)]
+async fn etcd_linearizable(trial: Trial) -> Verdict {
+    etcd(trial, false).await
+}
+
+#[tribunal::test(faults = "pause,cut", deadline_s = 60, expected = "violated")]
+async fn etcd_serializable_reads(trial: Trial) -> Verdict {
+    etcd(trial, true).await
+}
+
+fn redis(machine: &Machine, sync: &str) -> Command {
+    let mut command = Command::new("redis-server");
+    command.args(["--port", &machine.address().port().to_string(), "--protected-mode", "no"]);
+    command.args(["--save", "", "--appendonly", "yes", "--appendfsync", sync]);
+    command.args(["--repl-diskless-sync-delay", "0", "--loglevel", "warning"]);
+    command
+}
+
+async fn redis_alone(trial: Trial, sync: &str) -> Verdict {
+    let machine = trial.node("redis");
+    machine.run(redis(&machine, sync));
+    run(&trial, redis_register(), |client| client.server).await
+}
+
+/// A lock that never expires, so that only a fail-over can give it a second holder.
+async fn redis_pair(trial: Trial, fails_over: bool) -> Verdict {
+    let (primary, replica) = (trial.node("primary"), trial.node("replica"));
+    primary.run(redis(&primary, "always"));
+    replica.run(redis(&replica, "always").args(["--replicaof", "primary", "7000"]));
+    let (servers, promoted) = ([primary.address(), replica.address()], Arc::default());
+    if fails_over {
+        let promoted = Arc::clone(&promoted);
+        trial.node("monitor").serve(move |_| monitor(servers, Arc::clone(&promoted)));
+    }
+    sleep(Duration::from_millis(300)).await;
+    let lock = redis_lock(Duration::from_secs(3600));
+    run(&trial, lock, move |_| servers[usize::from(promoted.load(SeqCst))]).await
+}
+
+/// Promotes the replica once the primary has stopped answering.
+async fn monitor([primary, replica]: [SocketAddr; 2], promoted: Arc<AtomicBool>) {
+    const INTERVAL: Duration = Duration::from_millis(50);
+    let redis = redis_register();
+    while !promoted.load(SeqCst) {
+        sleep(INTERVAL).await;
+        if !matches!(timeout(INTERVAL, redis.connect(primary)).await, Ok(Ok(_))) {
+            let promotion = timeout(INTERVAL, redis.promote(replica)).await;
+            promoted.store(matches!(promotion, Ok(Ok(()))), SeqCst);
+        }
+    }
+    std::future::pending().await
+}
+
+async fn etcd(trial: Trial, serializable: bool) -> Verdict {
+    let (members, service) = (trial.nodes("etcd", 3..=3), etcd_register(serializable));
+    let url = |member: &Machine, port| format!("http://{}:{port}", member.address().ip());
+    let peers = members.iter().zip(1..).map(|(it, number)| format!("m{number}={}", url(it, 2380)));
+    let peers = peers.collect::<Vec<_>>().join(",");
+    for (member, number) in members.iter().zip(1..) {
+        let (client, peer) = (url(member, member.address().port()), url(member, 2380));
+        let mut command = Command::new("etcd");
+        command.args(["--name", &format!("m{number}"), "--initial-cluster", &peers]);
+        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        member.run(command.args(["--logger", "zap", "--log-level", "error"]));
+    }
+    // The clients start once there is a leader.
+    sleep(Duration::from_millis(500)).await;
+    run(&trial, service, |client| client.server).await
+}
+
+/// Runs a service's workload, with a new connection for each operation, and checks its history.
+async fn run<S>(
+    trial: &Trial,
+    service: S,
+    server: impl Fn(&Client) -> SocketAddr + Send + Sync + 'static,
+) -> Verdict
+where
+    S: Service<Op: DeserializeOwned + Debug> + Send + Sync + 'static,
+{
+    let draw = |(seed, fresh)| S::Op::draw(&mut Dice::new(seed), fresh);
+    let service = Arc::new(service);
+    let ask = move |client: Client, op: S::Op| {
+        let (service, server) = (service.clone(), server(&client));
+        async move {
+            let mut connection =
+                service.connect(server).await.map_err(|it| convert(it.before()))?;
+            service.call(&mut connection, &op).await.map_err(convert)
+        }
+    };
+    let history = trial.clients(3, move || (any::<u64>(), 1..20_i64).prop_map(draw), ask).await;
+    check(&history)
+}
+
+fn convert(failure: observe::Failure) -> Failure {
+    match failure {
+        observe::Failure::Fail(why) | observe::Failure::Lost(why) => Failure::Fail(why),
+        observe::Failure::Info(why) => Failure::Info(why),
+    }
+}
+
+/// Checks a history with the model that `observe` names for its operations.
+fn check<Op: Operation>(history: &History<Op, Value>) -> Verdict {
+    let model = Op::JUDGE.split(' ').nth(1).and_then(model).expect("`--model NAME`");
+    let mut terms = Terms::of(Format::Jsonl);
+    terms.dialect.nil_is_absent = Op::JUDGE.ends_with("--initial nil");
+    let mut text = Vec::new();
+    jsonl::write(history, &mut text).expect("a history can be written");
+    let opinion = model.judge_text(&terms, Format::Jsonl, String::from_utf8_lossy(&text));
+    match opinion.expect("a history can be read back") {
+        // The campaign as a whole is unknown if no operation ever succeeds.
+        opinion if opinion.constrained == 0 && !opinion.verdict.is_violated() => Verdict::Holds,
+        opinion => opinion.verdict,
+    }
+}

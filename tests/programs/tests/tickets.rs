@@ -1,0 +1,101 @@
+//! A multi-threaded tokio binary under simulation.
+
+#![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
+
+use std::collections::BTreeSet;
+use std::process::Command;
+use std::time::Duration;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
+use tribunal::prelude::{Just, Outcome, Verdict};
+use tribunal::{Client, Failure, Machine, Trial};
+
+#[path = "tickets/reports.rs"]
+mod reports;
+
+fn tickets(machine: &Machine, mode: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tickets"));
+    command.arg(machine.address().to_string()).arg(mode);
+    command
+}
+
+async fn one_server(trial: Trial, mode: &str) -> Verdict {
+    let machine = trial.node("tickets");
+    machine.run(tickets(&machine, mode));
+    unique(&trial).await
+}
+
+/// Checks that no ticket is given twice, and that every server answers after the faults.
+async fn unique(trial: &Trial) -> Verdict {
+    let ask = async |client: Client, _| -> Result<(u64, Vec<_>), Failure> {
+        Ok((TcpStream::connect(client.server).await?.read_u64().await?, client.servers))
+    };
+    let history = trial.clients(2, || Just("next".to_owned()), ask).await;
+    trial.heal().await;
+    let (mut given, mut servers) = (BTreeSet::new(), Vec::new());
+    for operation in history.operations() {
+        let Outcome::Ok((ticket, all)) = operation.outcome else { continue };
+        servers.clone_from(all);
+        if !given.insert(*ticket) {
+            return Verdict::violated("tickets", "given twice", format!("ticket {ticket}"));
+        }
+    }
+    for server in servers {
+        let mut stream = TcpStream::connect(server).await.expect("the server listens");
+        stream.read_u64().await.expect("the server answers");
+    }
+    Verdict::Holds
+}
+
+#[tribunal::test(seeds = 100)]
+async fn a_durable_counter_holds_under_every_fault(trial: Trial) -> Verdict {
+    one_server(trial, "durable").await
+}
+
+/// The server also calls `tracing_subscriber::fmt().init()` in each incarnation.
+#[tribunal::test(seeds = 50, faults = "crash,slow_sync")]
+async fn a_static_lock_and_rayons_pool_work_after_a_crash(trial: Trial) -> Verdict {
+    one_server(trial, "statics").await
+}
+
+#[tribunal::test(seeds = 5, faults = "delay")]
+async fn a_spin_that_waits_for_another_thread_ends_and_repeats(trial: Trial) -> Verdict {
+    one_server(trial, "handshake").await
+}
+
+#[tribunal::test(faults = "crash,power_loss", expected = "violated", shrink = false)]
+async fn state_in_a_static_is_lost(trial: Trial) -> Verdict {
+    one_server(trial, "memory").await
+}
+
+#[tribunal::test(faults = "cut", expected = "violated", shrink = false)]
+async fn machines_do_not_share_a_static(trial: Trial) -> Verdict {
+    trial.nodes("tickets", 3..=3).iter().for_each(|it| it.run(tickets(it, "memory")));
+    unique(&trial).await
+}
+
+#[tribunal::test(seeds = 30, faults = "crash,restart")]
+async fn sigterm_lets_a_program_save_its_state(trial: Trial) -> Verdict {
+    trial.node("tickets").stop_with_sigterm(Duration::from_secs(30));
+    one_server(trial, "graceful").await
+}
+
+#[tribunal::test(faults = "crash", expected = "violated", shrink = false)]
+async fn a_program_is_killed_after_its_grace_period(trial: Trial) -> Verdict {
+    trial.node("tickets").stop_with_sigterm(Duration::from_millis(100));
+    one_server(trial, "graceful").await
+}
+
+/// This and the next are the pair whose cost `ci/programs.sh` compares.
+#[tribunal::test(seeds = 10, faults = "power_loss,cut,pause")]
+async fn as_a_program(trial: Trial) -> Verdict {
+    one_server(trial, "durable").await
+}
+
+#[tribunal::test(seeds = 10, faults = "power_loss,cut,pause", flavor = "multi_thread")]
+async fn as_a_closure(trial: Trial) -> Verdict {
+    let machine = trial.node("tickets");
+    let folder = machine.folder();
+    machine.serve(move |address| programs::serve(address, folder.clone(), programs::durable()));
+    unique(&trial).await
+}

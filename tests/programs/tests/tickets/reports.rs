@@ -1,0 +1,207 @@
+//! What a trial says about programs, and what it leaves behind.
+
+use super::{one_server, tickets, unique};
+use std::fs;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use tribunal::Trial;
+use tribunal::explorer::repro;
+use tribunal::prelude::Verdict;
+use tribunal::service::{Target, Test, tell};
+
+const SCRATCH: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/programs");
+
+/// Returns the settings of a trial whose report is checked.
+fn test(name: &'static str) -> Test {
+    Test {
+        name,
+        package: env!("CARGO_PKG_NAME"),
+        manifest: env!("CARGO_MANIFEST_DIR"),
+        target: Target::Test(env!("CARGO_CRATE_NAME")),
+        seeds: 20,
+        calls: 10,
+        deadline_s: 60,
+        faults: "crash",
+        features: "",
+        repros: SCRATCH,
+        violated: false,
+        shrink: true,
+    }
+}
+
+/// Returns whether this is the process that cargo has started, and not one of its trial's.
+fn is_outermost() -> bool {
+    std::env::var_os("TRIBUNAL_ROLE").is_none()
+}
+
+/// Returns the report of a trial that must fail.
+fn failure<F>(test: &Test, body: impl Fn(Trial) -> F + Sync) -> String
+where
+    F: Future<Output = Verdict>,
+{
+    if is_outermost() {
+        fs::remove_dir_all(repro::folder(Path::new(SCRATCH), test.name, None)).ok();
+    }
+    tell(test, body).expect_err("the trial fails")
+}
+
+#[track_caller]
+fn assert_has(report: &str, parts: &[&str]) {
+    parts.iter().for_each(|part| assert!(report.contains(part), "no {part:?} in:\n{report}"));
+}
+
+#[test]
+fn an_unmodelled_call_is_unknown() {
+    let test = test("tickets::reports::an_unmodelled_call_is_unknown");
+    let report = failure(&test, |trial| one_server(trial, "unmodelled"));
+    assert_has(
+        &report,
+        &["not simulated: chroot", "tickets, thread 0, in /tribunal/.target/tickets"],
+    );
+}
+
+#[test]
+fn an_endless_spin_is_unknown() {
+    let test = Test { seeds: 1, ..test("tickets::reports::an_endless_spin_is_unknown") };
+    let report = failure(&test, |trial| one_server(trial, "spin"));
+    assert_has(&report, &["UNKNOWN", "a thread that spins without system calls"]);
+}
+
+#[test]
+fn a_missing_program_is_named() {
+    let report = failure(&test("tickets::reports::a_missing_program_is_named"), async |trial| {
+        trial.node("tickets").run(Command::new("no-such-server"));
+        unique(&trial).await
+    });
+    assert_has(&report, &["tickets: cannot run \"no-such-server\": not found in its PATH"]);
+}
+
+#[test]
+fn an_exit_is_reported_with_the_last_output() {
+    let test = test("tickets::reports::an_exit_is_reported_with_the_last_output");
+    let report = failure(&test, |trial| one_server(trial, "nonsense"));
+    assert_has(&report, &["VIOLATED", "with status 1, after printing", "no mode nonsense"]);
+}
+
+#[test]
+fn two_runs_that_differ_show_the_first_different_call() {
+    let test = test("tickets::reports::two_runs_that_differ_show_the_first_different_call");
+    let report = failure(&test, |trial| one_server(trial, "rdrand"));
+    assert_has(&report, &["NONDETERMINISM", "thread 0 calls sched_yield, which returns 0"]);
+}
+
+/// Runs one test of this binary as a user would, with its repros in its package.
+fn again(binary: &Path, name: &str) -> Command {
+    let mut command = Command::new(binary);
+    command.args([name, "--exact", "--nocapture"]).env_remove("CI").env("RUST_BACKTRACE", "0");
+    command
+}
+
+fn output(command: &mut Command) -> String {
+    let output = command.output().expect("the test starts");
+    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+}
+
+/// Makes a copy of this package and its build, with one configuration file.
+fn checkout(directory: &Path) -> PathBuf {
+    let binary = directory.join("target/debug/deps/test");
+    fs::create_dir_all(directory.join("target/debug/deps")).unwrap();
+    fs::copy(std::env::current_exe().unwrap(), &binary).unwrap();
+    fs::copy(env!("CARGO_BIN_EXE_tickets"), directory.join("target/debug/tickets")).unwrap();
+    fs::write(directory.join("greeting"), "hello").unwrap();
+    binary
+}
+
+#[test]
+fn a_repro_travels_and_names_the_file_that_has_changed() {
+    const NAME: &str = "reports::a_repro_travels_and_names_the_file_that_has_changed";
+    if let Some(package) = std::env::var_os("PACKAGE") {
+        let manifest: &'static str = package.to_string_lossy().into_owned().leak();
+        let name = format!("tickets::{NAME}").leak();
+        let test = Test { manifest, repros: "repros", seeds: 200, ..test(name) };
+        return tribunal::service::test(&test, async |trial| {
+            let machine = trial.node("tickets");
+            let mut command = Command::new(format!("{manifest}/target/debug/tickets"));
+            let greeting = format!("{manifest}/greeting");
+            machine.run(command.args(tickets(&machine, "memory").get_args()).arg(greeting));
+            unique(&trial).await
+        });
+    }
+    let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (first, second) = (first.path(), &second.path().join("a much longer path"));
+    let found = output(again(&checkout(first), NAME).env("PACKAGE", first));
+    assert_has(&found, &["given twice", "2 ops, 1 fault", "│ tickets: hello on 10.1.0.0:7000"]);
+    assert!(!found.contains("statics"), "{found}");
+    let saved = repro::below(&first.join("repros")).remove(0);
+    let text = fs::read_to_string(&saved).unwrap();
+    assert_has(&text, &["[inputs]", "/tribunal/.target/tickets", "/tribunal/.package/greeting"]);
+
+    let binary = checkout(second);
+    let replay = || {
+        let call = format!(r#"{{"words":["tribunal","replay",{saved:?}],"here":"/"}}"#);
+        let answer = fs::File::create(second.join("answer")).unwrap();
+        let mut command = Command::new("taskset");
+        command.args(["1".as_ref(), binary.as_os_str()]).args([NAME, "--exact"]).env_clear();
+        command.envs([
+            ("TRIBUNAL_ROLE", "command"),
+            ("TRIBUNAL_ARGUMENTS", &call),
+            ("TZ", "JST-9"),
+        ]);
+        // The command answers on its standard input.
+        output(command.env("PACKAGE", second).current_dir(second).stdin(answer));
+        fs::read_to_string(second.join("answer")).unwrap()
+    };
+    let same = replay();
+    assert_has(&same, &["as saved", "reproduces"]);
+    assert!(!same.contains("  input "), "{same}");
+    fs::write(second.join("greeting"), "good day").unwrap();
+    assert_has(&replay(), &["input    /tribunal/.package/greeting has changed"]);
+}
+
+/// Returns the live processes below one, with their names.
+fn descendants(pid: &str) -> Vec<(String, String)> {
+    let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let lists = tasks.filter_map(|task| fs::read_to_string(task.path().join("children")).ok());
+    let children = lists.collect::<String>();
+    let family = |child: &str| [vec![(child.to_owned(), name(child))], descendants(child)].concat();
+    children.split_whitespace().flat_map(family).collect()
+}
+
+/// Returns a process's command line. That of a zombie is empty.
+fn name(pid: &str) -> String {
+    fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default()
+}
+
+fn eventually<T>(what: &str, poll: impl Fn() -> Option<T>) -> T {
+    let attempt = |_| poll().or_else(|| (std::thread::sleep(Duration::from_millis(20)), None).1);
+    (0..3000).find_map(attempt).unwrap_or_else(|| panic!("timed out until {what}"))
+}
+
+#[test]
+fn no_process_outlives_an_interrupted_or_killed_run() {
+    const NAME: &str = "reports::no_process_outlives_an_interrupted_or_killed_run";
+    if std::env::var_os("ENDLESS").is_some() {
+        let test = Test { seeds: 1, ..test(format!("tickets::{NAME}").leak()) };
+        return tribunal::service::test(&test, async |trial| {
+            let script = "sleep 1000 & i=0; while :; do i=$((i + 1)); done";
+            trial.node("tickets").run(Command::new("sh").args(["-c", script]));
+            unique(&trial).await
+        });
+    }
+    for signal in ["INT", "KILL"] {
+        let mut command = again(&std::env::current_exe().unwrap(), NAME);
+        command.env("ENDLESS", "").process_group(0).stdout(Stdio::null()).stderr(Stdio::null());
+        let mut run = command.spawn().unwrap();
+        let programs = eventually("the shell has forked", || {
+            let mut all = descendants(&run.id().to_string());
+            all.retain(|(_, name)| name.starts_with("tribunal-program"));
+            (all.len() == 2).then_some(all)
+        });
+        output(Command::new("sh").args(["-c", &format!("kill -{signal} -{}", run.id())]));
+        run.wait().unwrap();
+        let are_gone = || programs.iter().all(|(pid, before)| name(pid) != *before);
+        eventually("the programs are gone", || are_gone().then_some(()));
+    }
+}
