@@ -106,6 +106,7 @@ extern "C" fn start() -> ! {
     const PRIVATE_FIXED_ANONYMOUS_NORESERVE: usize = 0x4032;
     const SIGINFO_RESTORER_ONSTACK: usize = 0x0c00_0004;
     const SIG_SETMASK: usize = 2;
+    const PR_SET_NAME: usize = 15;
     const PR_SET_TSC: usize = 26;
     const PR_SET_THP_DISABLE: usize = 41;
     /// `SIGILL`, `SIGTRAP`, `SIGBUS`, `SIGFPE`, `SIGSEGV` and `SIGSYS`, and ours.
@@ -121,6 +122,7 @@ extern "C" fn start() -> ! {
         let flags = PRIVATE_FIXED_ANONYMOUS_NORESERVE;
         check(call!(nr::MMAP, STACKS, SLOTS * STACK_SIZE, READ_WRITE, flags, -1_isize));
         call!(nr::CLOSE_RANGE, 1, u32::MAX);
+        call!(nr::PRCTL, PR_SET_NAME, b"tribunal-loader\0".as_ptr());
         call!(nr::PRCTL, PR_SET_THP_DISABLE, 1);
         for signal in TRAPS {
             check(call!(nr::SIGACTION, signal, action.as_ptr(), 0, 8));
