@@ -6,6 +6,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 cargo fmt --all --check
 cargo fmt --manifest-path fuzz/Cargo.toml --check
 rustfmt --edition 2024 --check tests/search/{src/main,{tuning,unseen}/src/lib}.rs tests/stateright/src/main.rs
+rustfmt --edition 2024 --check crates/kernel/loader/main.rs tests/programs/packaged.rs \
+  examples/redis-payments/*/*.rs
 shellcheck .ci/run ci/*.sh examples/workflows/*.sh
 
 # The page's TypeScript: types, lints, and whether the committed bundle matches its source.
@@ -13,6 +15,11 @@ shellcheck .ci/run ci/*.sh examples/workflows/*.sh
 
 # The fuzz targets are a workspace of their own, with their own lock file.
 cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null
+
+# The loader is compiled by the kernel's build script, so cargo does not lint it.
+mkdir -p target/tmp
+[ "$(uname -m)" != x86_64 ] || clippy-driver --edition 2024 --emit metadata -o target/tmp/loader.rmeta \
+  -C panic=abort -D warnings crates/kernel/loader/main.rs
 
 features=cli/real,cli/on-demand,tribunal/real,observe/trial,tests/engines
 cargo clippy --workspace --all-targets --features "$features" --locked -- -D warnings

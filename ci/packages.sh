@@ -36,6 +36,12 @@ cargo run -- view "$saved" --out "$room/store.html"
 cargo run -- export "$saved" "$room/crashed"
 [ -f "$room/crashed/wal" ]
 
+# Adds a trial of `machine.run` to a package, which needs the loader to be built from its dependency.
+add_program_trial() {
+  sed -i -E '/^tribunal = /s/features = \[/&"services", /' "$1/Cargo.toml"
+  cp tests/programs/packaged.rs "$1/tests/program.rs"
+}
+
 # A program installed from git must have all engines and write packages that build, even after cargo
 # has deleted its clone.
 git clone --quiet --bare . "$room/tribunal.git"
@@ -46,6 +52,7 @@ rm -rf "$home"/git/checkouts/tribunal-*
 "$installed" explore bank --engine madsim --seeds 100
 "$installed" init "$room/from-git"
 cp Cargo.lock "$room/from-git"
+add_program_trial "$room/from-git"
 (cd "$room/from-git" && cargo test)
 
 # The same goes for a program installed from a registry. A local registry stands in for crates.io,
@@ -77,4 +84,5 @@ status=0 # a planted bug is found
 "$published" explore two_phase_commit --mutant A1 --seeds 1000 || status=$?
 [ "$status" = 1 ]
 "$published" init "$room/from-registry"
+add_program_trial "$room/from-registry"
 (cd "$room/from-registry" && cargo test)

@@ -45,8 +45,8 @@ holds_and_repeats() {
 
 # The trial $1 is violated, and its shrunk case replays exactly, ten times.
 breaks_and_replays() {
-  local status=0 saved
-  explore "$1" --seeds 2000 --first --out "$work/found" >/dev/null || status=$?
+  local status saved
+  explore "$1" --seeds 2000 --first --out "$work/found" >/dev/null || [ $? = 1 ]
   saved=$(jq -r 'select(.kind == "repro").saved' "$work/found")
   grep -q '^signature = "linearizab' "$saved"
   for _ in $(seq 10); do

@@ -102,6 +102,23 @@ jobs:
       - name: Install the servers, and put them on trial
         run: ci/observe.sh --install
 
+  programs:
+    name: Redis and etcd under simulation
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: read # to check the sources out
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Install the toolchain
+        run: |
+          rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
+          rustup default "$TOOLCHAIN"
+      - name: Install the servers, and run them as programs
+        run: ci/programs.sh --install
+
   packages:
     name: packages as users make them
     runs-on: ubuntu-24.04

@@ -122,7 +122,7 @@ extern "C" fn start() -> ! {
         let flags = PRIVATE_FIXED_ANONYMOUS_NORESERVE;
         check(call!(nr::MMAP, STACKS, SLOTS * STACK_SIZE, READ_WRITE, flags, -1_isize));
         call!(nr::CLOSE_RANGE, 1, u32::MAX);
-        call!(nr::PRCTL, PR_SET_NAME, b"tribunal-loader\0".as_ptr());
+        call!(nr::PRCTL, PR_SET_NAME, c"tribunal-loader".as_ptr());
         call!(nr::PRCTL, PR_SET_THP_DISABLE, 1);
         for signal in TRAPS {
             check(call!(nr::SIGACTION, signal, action.as_ptr(), 0, 8));

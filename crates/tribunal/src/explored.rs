@@ -37,6 +37,8 @@ pub struct Explored {
 pub(crate) struct Show {
     /// Whether to shrink the failure.
     pub(crate) shrinking: bool,
+    /// Whether cases take so long that an expected failure needs the usual time for shrinking.
+    pub(crate) slow: bool,
     pub(crate) again: Again,
     /// If set, only this seed runs, once.
     pub(crate) alone: Option<SeedToken>,
@@ -50,7 +52,7 @@ impl Show {
         thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
         let call = CALLS.get() + 1;
         CALLS.set(call);
-        Self { shrinking: true, again: Again::Call, alone: alone(call), call }
+        Self { shrinking: true, slow: false, again: Again::Call, alone: alone(call), call }
     }
 }
 
@@ -85,7 +87,7 @@ pub(crate) fn trial<S: Scenario>(
         budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
     let budget = crate::overrides::apply(budget.clone(), expects_pass);
     let budget = &budget;
-    let Show { shrinking, again, alone, call } = show;
+    let Show { shrinking, slow, again, alone, call } = show;
     if let Err(why) = explorer::logs::filter() {
         eprintln!("{why}");
     }
@@ -115,7 +117,7 @@ pub(crate) fn trial<S: Scenario>(
     let drafts = Drafts::for_campaign(&repros, &Scenario::name(scenario), budget);
     // An expected failure gets less time for shrinking.
     let usual = Effort::default();
-    let time = if expects_pass { usual.time } else { usual.time.min(EXPECTED_SHRINK_TIME) };
+    let time = if expects_pass || slow { usual.time } else { usual.time.min(EXPECTED_SHRINK_TIME) };
     let effort = Effort { time, ..usual };
     let watch = Watch { scenario: Scenario::name(scenario), drafts: &drafts, effort: &effort };
     let progress = Progress::default();

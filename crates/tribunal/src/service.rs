@@ -285,7 +285,8 @@ where
     let again = Again::Test(within(test.name).to_owned());
     let kept = Path::new(test.manifest).join(test.repros);
     let repros = if repro::in_ci() { root() } else { kept.clone() };
-    let show = Show { shrinking: test.shrink, again, alone: only, call: 1 };
+    let show =
+        Show { shrinking: test.shrink, slow: service.runs_programs, again, alone: only, call: 1 };
     let mut explored = trial(&service, &budget, &kept, repros, show);
     // A campaign in which no operation succeeded already has the more basic reason.
     if only.is_none() && explored.report.operations.1 > 0 {

@@ -9,12 +9,12 @@ use tribunal::{Failure, Request, Trial};
 #[serde(crate = "tribunal::serde")]
 struct Pay(u32);
 
-#[tribunal::test(faults = "crash,power_loss,pause,cut,duplicate_request,retry")]
+#[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut,duplicate_request,retry")]
 async fn each_payment_is_taken_once(trial: Trial) -> Verdict {
     payments(trial, "none").await
 }
 
-#[tribunal::test(seeds = 2000, faults = "pause,cut", expected = "violated")]
+#[tribunal::test(faults = "pause,cut", expected = "violated")]
 async fn without_a_fencing_token_a_payment_is_lost(trial: Trial) -> Verdict {
     payments(trial, "no-fencing").await
 }

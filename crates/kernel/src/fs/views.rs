@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 const HIDDEN: [&str; 5] =
     ["/etc/localtime", "/etc/timezone", "/etc/gai.conf", "/etc/host.conf", "/etc/ld.so.preload"];
 
-const FIXED: [(&str, &str); 8] = [
+const FIXED: [(&str, &str); 9] = [
     ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\nservices: files\n"),
     ("/etc/resolv.conf", "nameserver 127.0.0.1\n"),
     ("/etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh\n"),
@@ -27,6 +27,7 @@ const FIXED: [(&str, &str); 8] = [
         "Limit                     Soft Limit           Hard Limit           Units\n\
          Max open files            1048576              1048576              files\n",
     ),
+    ("/proc/sys/vm/overcommit_memory", "1\n"),
     ("/proc/version", "Linux version 6.1.0 #1 SMP\n"),
 ];
 

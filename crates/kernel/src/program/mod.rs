@@ -207,7 +207,7 @@ impl Kernel {
         let has = |flag| options.flags & flag != 0;
         let (thread, tid) = self.spawn_task(self.scheduler.threads[parent].machine)?;
         let original = self.programs.task(parent);
-        let real = child::Thread::clone(&original.real, options.flags, options.thread_pointer)?;
+        let real = original.real.duplicate(options.flags, options.thread_pointer)?;
         let registers = original.registers.of_child(&real.context(), options.stack);
         let (parent_pid, is_thread) = (original.pid, has(libc::CLONE_THREAD));
         let pid = if is_thread { parent_pid } else { tid };

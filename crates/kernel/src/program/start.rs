@@ -47,6 +47,7 @@ impl Kernel {
     pub(crate) fn start_program(&mut self, machine: Id, program: &Program) -> Result<(), String> {
         programs_are_supported()?;
         self.boot(machine);
+        self.exits.retain(|(exited, _)| *exited != machine);
         self.programs.last_lines.remove(&machine);
         self.descriptors.current = Some(self.machines[machine.0].pid());
         let result = self.start_first_process(machine, program);

@@ -62,6 +62,8 @@ pub struct Service {
     pub calls: u16,
     /// The verdict that the campaign should reach.
     pub expected: Expected,
+    /// Whether a node is started with `Machine::run`.
+    pub runs_programs: bool,
 }
 
 impl Service {

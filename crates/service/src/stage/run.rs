@@ -6,6 +6,7 @@ use super::brief::brief;
 use super::state::{SharedRun, State};
 use super::{logs, panics, probes, programs};
 use crate::engine::Detail;
+use crate::report::PROGRAM;
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Judgement, Trial};
 use checkers::Verdict;
@@ -54,7 +55,8 @@ where
         (Some(workload), _) => {
             let (faults, calls, expected) = (Faults::NONE, 0, Expected::Holds);
             let setup = Duration::from_millis(state.last_call / 1_000_000);
-            Ok(Service { name: name.to_owned(), groups, workload, setup, faults, calls, expected })
+            let (name, runs_programs) = (name.to_owned(), state.marks.contains_key(PROGRAM));
+            Ok(Service { name, groups, workload, setup, faults, calls, expected, runs_programs })
         }
         (None, Verdict::Violated(anomaly)) => Err(anomaly.to_string()),
         (None, Verdict::Unknown(why)) => Err(why),

@@ -283,7 +283,7 @@ impl Thread {
 
     /// Has the thread make a real `clone`, and returns the new thread, which waits for its first
     /// order. Only the flags for memory, threads and the thread pointer are used.
-    pub(crate) fn clone(&self, flags: i32, thread_pointer: Addr) -> SysResult<Self> {
+    pub(crate) fn duplicate(&self, flags: i32, thread_pointer: Addr) -> SysResult<Self> {
         let Some(slot) = self.family.take_slot() else {
             return Err(Stop::Unsupported(format!("more than {SLOTS} threads at once")));
         };

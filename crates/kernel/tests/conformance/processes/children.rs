@@ -172,6 +172,11 @@ fn names_limits_and_users() {
         see!(seen, c!(syscall(libc::SYS_getrlimit, libc::RLIMIT_NOFILE, &mut limit)));
         see!(seen, c!(syscall(libc::SYS_setrlimit, libc::RLIMIT_NOFILE, &limit)));
         see!(seen, c!(setuid(libc::getuid())), c!(setresgid(u32::MAX, libc::getegid(), u32::MAX)));
+        see!(
+            seen,
+            c!(prctl(libc::PR_CAPBSET_READ, 0)).is_ok(),
+            c!(prctl(libc::PR_CAPBSET_READ, 99))
+        );
         let localhost = "localhost:80".to_socket_addrs().unwrap().find(|it| it.is_ipv4());
         see!(
             seen,
