@@ -69,6 +69,7 @@ holds_and_repeats tickets::a_durable_counter_holds_under_every_fault 100
 holds_and_repeats servers::redis_lock_with_a_replica 100
 holds_and_repeats servers::etcd_linearizable 20
 explore servers::redis_always --seeds 2000
+explore servers::redis_always_with_crashes --seeds 500
 explore servers::etcd_linearizable --seeds 100
 breaks_and_replays servers::redis_everysec
 breaks_and_replays servers::redis_lock_fail_over

@@ -39,7 +39,9 @@ pub fn run(machine: Id, program: &Program) -> Result<(), String> {
 pub fn terminate(machine: Id) {
     with_kernel(|kernel| {
         kernel.machines[machine.0].paused = false;
-        kernel.signal_process(kernel.machines[machine.0].pid(), Info::sent(libc::SIGTERM, INIT));
+        if let Some(&pid) = kernel.programs.first.get(&machine) {
+            kernel.signal_process(pid, Info::sent(libc::SIGTERM, INIT));
+        }
     });
 }
 

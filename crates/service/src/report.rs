@@ -121,10 +121,10 @@ fn stray_writes(report: &Report) -> Option<String> {
 /// Returns the lines that say what a campaign has not tested, on any host or on this one.
 pub fn limits(report: &Report) -> Vec<String> {
     let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
-    let only_programs = report.marks.contains_key(PROGRAM) && !report.marks.contains_key(CLOSURE);
+    let has_closures = report.marks.contains_key(CLOSURE);
     let applies = |what: &&str| {
         !(options::current().posix && what.contains("posix")
-            || only_programs && what.contains("statics"))
+            || !has_closures && what.contains("statics"))
     };
     let always = NOT_EXERCISED.into_iter().filter(applies);
     let always = always.map(|what| format!("  not exercised   {what}"));

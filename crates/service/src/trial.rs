@@ -305,7 +305,7 @@ impl Machine {
 
     /// Makes the faults that kill this machine's program send it `SIGTERM` first, as a deployment
     /// would. It is killed if it has not exited after `grace`, and is not restarted before then.
-    /// Power losses give no warning.
+    /// Power losses give no warning. A panic or a fatal fault on the way out is still a failure.
     ///
     /// This has no effect on a closure.
     pub fn stop_with_sigterm(&self, grace: Duration) {

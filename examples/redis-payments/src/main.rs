@@ -35,7 +35,7 @@ const COMMIT: &str = "
 enum Bug {
     /// Trusts the lock, although it can expire while its holder is paused.
     NoFencing,
-    /// Checks the idempotency key only before it takes the lock.
+    /// Checks the idempotency key before it takes the lock, not after.
     CheckThenSet,
 }
 
@@ -90,7 +90,9 @@ async fn pay(
         return Err(Error(StatusCode::BAD_REQUEST, "no Idempotency-Key".into()));
     };
     let redis = &mut api.redis.get_multiplexed_async_connection().await?;
-    if let Some(receipt) = redis.get(format!("receipt:{key}")).await? {
+    if api.bug == Some(Bug::CheckThenSet)
+        && let Some(receipt) = redis.get(format!("receipt:{key}")).await?
+    {
         return Ok(receipt);
     }
     let token = lock(redis).await?;

@@ -29,6 +29,12 @@ async fn main() -> std::io::Result<()> {
             }
             store(&folder, NEXT.load(SeqCst))
         }
+        "abort on sigterm" => {
+            let mut terminate = signal(SignalKind::terminate())?;
+            tokio::spawn(serve(address, folder, durable()));
+            terminate.recv().await;
+            std::process::abort()
+        }
         // It waits for another thread without a system call.
         "handshake" => {
             std::thread::scope(|scope| {

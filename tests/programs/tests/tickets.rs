@@ -86,6 +86,22 @@ async fn a_program_is_killed_after_its_grace_period(trial: Trial) -> Verdict {
     one_server(trial, "graceful").await
 }
 
+#[tribunal::test(faults = "crash", expected = "violated", shrink = false)]
+async fn a_crash_during_a_graceful_shutdown_is_a_failure(trial: Trial) -> Verdict {
+    trial.node("tickets").stop_with_sigterm(Duration::from_secs(30));
+    one_server(trial, "abort on sigterm").await
+}
+
+#[tribunal::test(seeds = 20, faults = "crash")]
+async fn a_pid_file_from_before_a_crash_is_stale(trial: Trial) -> Verdict {
+    let script = r#"kill -0 "$(cat pid)" && exit 1; echo $$ > pid; exec "$0" "$@""#;
+    let machine = trial.node("tickets");
+    let server = tickets(&machine, "durable");
+    let mut shell = Command::new("sh");
+    machine.run(shell.args(["-c", script]).arg(server.get_program()).args(server.get_args()));
+    unique(&trial).await
+}
+
 /// This and the next are the pair whose cost `ci/programs.sh` compares.
 #[tribunal::test(seeds = 10, faults = "power_loss,cut,pause")]
 async fn as_a_program(trial: Trial) -> Verdict {

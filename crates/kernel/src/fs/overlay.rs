@@ -1,13 +1,14 @@
 //! Directory entries, including those that are imported from the host on first use.
 //!
-//! Only names, types, permissions and contents come from the host. Its inode numbers, owners, times
-//! and listing order do not.
+//! Only names, types, permissions and contents come from the host. Its inode numbers, owners and
+//! listing order do not, nor do its times, except those of Python's sources.
 
 use super::file::errno;
 use super::inode::Slot;
 use super::{Body, Directory, File, FileSystem, Ino, LONG_AGO, Mount};
 use crate::errno::{Errno, fail};
 use crate::host::files::{self as host, Entry};
+use crate::memory::Timespec;
 use node::mix;
 use std::ffi::OsStr;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
@@ -54,6 +55,11 @@ impl FileSystem {
     fn import(&mut self, slot: Slot, path: PathBuf) -> Result<Option<Ino>, Errno> {
         let Some((entry, mut mode)) = host::inspect(&path).map_err(errno)? else { return Ok(None) };
         let number = number(&self.slot_path(&slot));
+        // Python compiles its library again if these times differ from those in its cache.
+        let is_library = path.extension().is_some_and(|it| it == "py")
+            && !self.is_within(slot.directory, self.mount_points);
+        let seconds = is_library.then(|| host::modified(&path)).flatten();
+        let time = seconds.map_or(LONG_AGO, |seconds| Timespec { seconds, nanos: 0 });
         let mut kept = Vec::new();
         let body = match entry {
             Entry::File { len } => Body::File(File::on_host(path, len)),
@@ -66,7 +72,7 @@ impl FileSystem {
                 None => Body::Directory(Directory { host: Some(path), ..Directory::default() }),
             },
         };
-        let inode = self.push(body, Mount::Overlay, number, mode, LONG_AGO);
+        let inode = self.push(body, Mount::Overlay, number, mode, time);
         self.set_entry(&slot, Some(inode));
         for path in kept {
             let name = path.file_name().unwrap_or_default().as_bytes().to_vec();

@@ -62,6 +62,11 @@ pub(crate) fn inspect(path: &Path) -> io::Result<Option<(Entry, u32)>> {
     Ok(Some((entry, metadata.mode() & 0o7777)))
 }
 
+/// Returns when a file was last changed, in seconds since the epoch.
+pub(crate) fn modified(path: &Path) -> Option<i64> {
+    fs::metadata(path).ok().map(|metadata| metadata.mtime())
+}
+
 /// Returns the names in a directory.
 pub(crate) fn list(directory: &Path) -> io::Result<BTreeSet<OsString>> {
     fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name())).collect()

@@ -46,6 +46,10 @@ pub(crate) struct Programs {
     pub(crate) processes: BTreeMap<Pid, Process>,
     /// The programs' threads, by [`ThreadId`].
     tasks: Vec<Option<Box<Task>>>,
+    /// The first process of each machine's latest program.
+    pub(crate) first: BTreeMap<Id, Pid>,
+    /// The number of ids that each machine has given out, over all its incarnations.
+    ids: BTreeMap<Id, u16>,
     /// The number of address spaces so far.
     spaces: u64,
     /// The calls so far, except the dynamic linker's.
@@ -190,12 +194,16 @@ impl Kernel {
         self.current().unwrap_or_else(|| self.machines[here.0].pid())
     }
 
-    /// Adds a thread to the scheduler, and returns it with the id that programs know it by.
-    fn spawn_task(&mut self, machine: Id) -> SysResult<(ThreadId, Pid)> {
-        let Ok(ordinal) = u16::try_from(self.machines[machine.0].threads) else {
-            return crate::errno::unsupported("more than 65,536 threads in one incarnation");
+    /// Returns a new thread id. As on a real host, a restarted program does not get its old one.
+    fn next_id(&mut self, machine: Id) -> SysResult<Pid> {
+        /// Each node has a range of 65,536 ids, below Linux's limit and every closure's id.
+        const RANGES: usize = world::case::MAX_NODES;
+        let count = self.programs.ids.entry(machine).or_insert(100);
+        let Some(next) = count.checked_add(1) else {
+            return crate::errno::unsupported("more than 65,000 threads on one machine");
         };
-        Ok((self.spawn(machine), self.machines[machine.0].pid() + Pid::from(ordinal)))
+        *count = next;
+        Ok(((machine.0 % RANGES) as Pid) << 16 | Pid::from(next))
     }
 
     /// Starts a thread or a process as a copy of `parent`.
@@ -205,7 +213,8 @@ impl Kernel {
         options: &CloneOptions,
     ) -> SysResult<ThreadId> {
         let has = |flag| options.flags & flag != 0;
-        let (thread, tid) = self.spawn_task(self.scheduler.threads[parent].machine)?;
+        let machine = self.scheduler.threads[parent].machine;
+        let (tid, thread) = (self.next_id(machine)?, self.spawn(machine));
         let original = self.programs.task(parent);
         let real = original.real.duplicate(options.flags, options.thread_pointer)?;
         let registers = original.registers.of_child(&real.context(), options.stack);
@@ -269,7 +278,7 @@ impl Kernel {
     /// Ends a process with a wait status. A machine's first process takes the others with it.
     pub(crate) fn exit_process(&mut self, pid: Pid, status: i32) {
         let Process { machine, parent, .. } = *self.programs.process(pid);
-        if pid == self.machines[machine.0].pid() {
+        if self.programs.first[&machine] == pid {
             let signal = libc::WTERMSIG(status);
             return self.exit(machine, Some(if signal == 0 { status >> 8 } else { 128 + signal }));
         }

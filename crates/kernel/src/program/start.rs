@@ -49,7 +49,6 @@ impl Kernel {
         self.boot(machine);
         self.exits.retain(|(exited, _)| *exited != machine);
         self.programs.last_lines.remove(&machine);
-        self.descriptors.current = Some(self.machines[machine.0].pid());
         let result = self.start_first_process(machine, program);
         self.descriptors.current = None;
         let why = match result {
@@ -66,6 +65,9 @@ impl Kernel {
         if self.machines[here.0].threads > 0 {
             return Err(Stop::Failure("its machine already has a process".into()));
         }
+        let pid = self.next_id(here)?;
+        self.descriptors.current = Some(pid);
+        self.programs.first.insert(here, pid);
         let directory = self.fs.portable(program.directory.as_os_str());
         let start = self.origin(here, &directory)?;
         let directory = self.find(here, start, &directory, true);
@@ -79,9 +81,15 @@ impl Kernel {
         let arguments = program.arguments.iter().map(|it| self.fs.portable(it)).collect();
         let path = self.search(here, program)?;
         let image = Image { arguments, environment, ..Image::default() };
-        let Launched { real, registers, space, image, name } = self.launch(here, &path, image)?;
+        let Launched { real, registers, space, image, name } = match self.launch(here, &path, image)
+        {
+            Err(Stop::Error(Errno(libc::ENOENT))) => {
+                return Err(Stop::Failure("its interpreter or dynamic linker is missing".into()));
+            }
+            launched => launched?,
+        };
 
-        let (thread, pid) = self.spawn_task(here)?;
+        let thread = self.spawn(here);
         self.programs.processes.insert(pid, Process::new(here, pid, image, space));
         self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
         for (inode, mode) in self.fs.standard_streams() {

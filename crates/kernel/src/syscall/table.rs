@@ -242,6 +242,7 @@ table! {
     SYS_mbind => absent,
     SYS_get_mempolicy => absent,
     SYS_set_mempolicy => absent,
+    #[legacy] SYS_pkey_alloc => absent,
     SYS_userfaultfd => refuse,
 
     // Time.
@@ -308,6 +309,7 @@ table! {
     SYS_set_robust_list => refuse | ignore,
     #[legacy] SYS_arch_prctl => refuse | program::arch_prctl,
     #[legacy] SYS_getpgrp => process::getpid | program::getpgrp,
+    SYS_capget => refuse | program::capget,
     SYS_setpgid => refuse | program::setpgid,
     SYS_setresuid => refuse | program::setresuid,
     SYS_setresgid => refuse | program::setresuid,

@@ -1,6 +1,6 @@
 //! Nodes that are unmodified programs: how they start and stop, and what they have read.
 
-use super::state::{Code, SharedRun, State};
+use super::state::{Code, Machine, SharedRun, State};
 use crate::scenario::role;
 use checkers::Verdict;
 use kernel::{Program, ProgramCall, control};
@@ -62,11 +62,28 @@ impl SharedRun {
         });
     }
 
-    /// Handles the end of a program that was sent `SIGTERM`. Returns `false` if it was not.
-    pub(super) fn stopped(&self, id: NodeId, how: &str) -> bool {
+    /// Handles the exit of a program that was asked to stop. Returns `false` if it was not, or if
+    /// it has crashed on the way.
+    pub(super) fn exits_on_request(&self, id: NodeId, status: Option<i32>) -> bool {
+        /// The statuses of a Rust panic, and of `SIGILL`, `SIGABRT`, `SIGBUS`, `SIGFPE` and `SIGSEGV`.
+        const CRASHES: [i32; 6] = [101, 132, 134, 135, 136, 139];
+        let (machine, was_asked) = {
+            let machine = &self.state().machines[id.index()];
+            (machine.id, machine.grace.is_some() && !machine.up)
+        };
+        let status = status.unwrap_or_default();
+        let is_orderly = was_asked && (!CRASHES.contains(&status) || control::was_refused(machine));
+        if is_orderly {
+            self.stopped(id, &format!("exits with status {status}"));
+        }
+        is_orderly
+    }
+
+    /// Ends a program's grace period, unless it is over already.
+    fn stopped(&self, id: NodeId, how: &str) {
         let mut state = self.state();
         let machine = &mut state.machines[id.index()];
-        let (Some(stopping), machine) = (machine.stopping.take(), machine.id) else { return false };
+        let (Some(stopping), machine) = (machine.stopping.take(), machine.id) else { return };
         state.note(Happening::Mark, id, None, &how, || how.to_owned());
         drop(state);
         control::crash(machine);
@@ -74,16 +91,19 @@ impl SharedRun {
             self.boot(id);
             self.state().stir();
         }
-        true
     }
 }
 
 /// Describes how a process has exited, with a program's last lines of output.
-pub(super) fn describe_exit(machine: kernel::Id, status: Option<i32>) -> String {
+pub(super) fn describe_exit(machine: &Machine, status: Option<i32>) -> String {
     let how = status.map_or("by `exit`".into(), |code| format!("with status {code}"));
-    match control::last_output(machine) {
-        lines if lines.is_empty() => how,
-        lines => format!("{how}, after printing {:?}", lines.join("\n")),
+    let hint = match (&machine.code, status) {
+        (Some(Code::Program(_)), Some(0)) => " (a program must stay in the foreground)",
+        _ => "",
+    };
+    match control::last_output(machine.id) {
+        lines if lines.is_empty() => format!("{how}{hint}"),
+        lines => format!("{how}{hint}, after printing {:?}", lines.join("\n")),
     }
 }
 

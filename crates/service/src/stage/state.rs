@@ -310,11 +310,9 @@ impl SharedRun {
         while let Some((machine, status)) = kernel::exited(None) {
             let node = self.state().machines.iter().position(|there| there.id == machine);
             let Some(node) = node.map(|node| NodeId(node as u16)) else { continue };
-            let expected = format!("exits with status {}", status.unwrap_or_default());
-            // A program can exit in the instant in which its grace period ends.
-            let was_killed = |machine: &Machine| machine.grace.is_some() && !machine.up;
-            if !self.stopped(node, &expected) && !was_killed(&self.state().machines[node.index()]) {
-                self.ended(node, &describe_exit(machine, status));
+            if !self.exits_on_request(node, status) {
+                let why = describe_exit(&self.state().machines[node.index()], status);
+                self.ended(node, &why);
             }
         }
     }

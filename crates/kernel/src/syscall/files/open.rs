@@ -46,6 +46,9 @@ pub(crate) fn openat(
         return fail(libc::EINVAL);
     }
     let (path, mode, here) = (call.path(path)?, mode & 0o7777, call.here);
+    if let Some(fd) = reopen_pipe(call, &path, flags) {
+        return Ok(fd as usize);
+    }
     let start = call.start(directory, &path)?;
     let follow = !(has(O_NOFOLLOW) || has(O_CREAT) && has(O_EXCL));
     let (at, found) = call.kernel.find_entry(here, start, &path, follow, has(O_CREAT))?;
@@ -66,6 +69,22 @@ pub(crate) fn openat(
         Some(inode) => open_existing(call, inode, flags)?,
     };
     Ok(install(call, inode, Some(&at), flags & !(O_CREAT | O_EXCL | O_TRUNC)))
+}
+
+/// Opens one of a program's pipes by a path such as `/dev/stdin` or `/dev/fd/63`, as shells do.
+/// That is modelled only where it equals `dup`: with the flags that the pipe's end already has.
+fn reopen_pipe(call: &mut Call<'_>, path: &[u8], flags: i32) -> Option<i32> {
+    call.kernel.current()?;
+    let path = str::from_utf8(path).ok()?;
+    let stream = ["/dev/stdin", "/dev/stdout", "/dev/stderr"].iter().position(|it| *it == path);
+    let number = path.strip_prefix("/dev/fd/").or(path.strip_prefix("/proc/self/fd/"));
+    let fd = stream.map(|fd| fd as i32).or_else(|| number?.parse().ok())?;
+    let descriptors = &mut call.kernel.descriptors;
+    let id = descriptors.resolve(fd).ok()?;
+    let file = descriptors.file(id).ok()?;
+    let differences = (file.flags ^ flags) & (O_ACCMODE | libc::O_NONBLOCK | O_EXCL | O_PATH);
+    (matches!(file.kind, Kind::Pipe(_)) && differences == 0)
+        .then(|| descriptors.duplicate(id, call.here, 0, flags & O_CLOEXEC != 0))
 }
 
 /// Checks that an inode can be opened, and applies `O_TRUNC`.

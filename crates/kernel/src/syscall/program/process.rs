@@ -230,6 +230,17 @@ pub(crate) fn setresuid(call: &mut Call<'_>, real: i32, effective: i32, saved: i
     if is_unchanged { Ok(0) } else { fail(libc::EPERM) }
 }
 
+/// Reports that the process has no capabilities.
+pub(crate) fn capget(call: &mut Call<'_>, header: Addr, sets: Addr) -> SysResult {
+    const VERSION_3: u32 = 0x2008_0522;
+    if call.memory.get::<u32>(header)? != VERSION_3 {
+        call.memory.put(header, &VERSION_3)?;
+        return if sets.is_null() { Ok(0) } else { fail(libc::EINVAL) };
+    }
+    call.memory.put_optional(sets, &[0; 24])?;
+    Ok(0)
+}
+
 pub(crate) fn prctl(call: &mut Call<'_>, option: i32, argument: Addr, len: usize) -> SysResult {
     match option {
         libc::PR_SET_NAME => {

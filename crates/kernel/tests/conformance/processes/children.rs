@@ -102,6 +102,8 @@ fn exec_runs_programs_and_scripts() {
         see!(seen, run(Command::new("cat").arg0("other").arg("/proc/self/cmdline")));
         see!(seen, run(Command::new("sh").args(["-c", "timeout 0.05 sleep 100; echo $?"])));
         see!(seen, run(&mut Command::new(directory)));
+        let reopening = "(echo a > /dev/stderr) 2>&1 | cat /dev/stdin";
+        see!(seen, run(Command::new("sh").args(["-c", reopening])));
         let [kept, closed] =
             [c!(fcntl(2, libc::F_DUPFD, 8)), c!(fcntl(2, libc::F_DUPFD_CLOEXEC, 9))];
         let probe = "for fd in 8 9; do [ -e /proc/self/fd/$fd ] && echo $fd; done";
@@ -177,6 +179,9 @@ fn names_limits_and_users() {
             c!(prctl(libc::PR_CAPBSET_READ, 0)).is_ok(),
             c!(prctl(libc::PR_CAPBSET_READ, 99))
         );
+        let mut header = [0_u32; 2];
+        see!(seen, c!(syscall(libc::SYS_capget, header.as_mut_ptr(), 0_usize)), header);
+        see!(seen, c!(syscall(libc::SYS_capget, header.as_mut_ptr(), [0_u32; 6].as_mut_ptr())));
         let localhost = "localhost:80".to_socket_addrs().unwrap().find(|it| it.is_ipv4());
         see!(
             seen,
