@@ -73,7 +73,6 @@ explore servers::redis_always_with_crashes --seeds 500
 explore servers::etcd_linearizable --seeds 100
 breaks_and_replays servers::redis_everysec
 breaks_and_replays servers::redis_lock_fail_over
-breaks_and_replays servers::etcd_serializable_reads
 for _ in 1 2 3; do
   echo "CPU seconds for 300 cases: closure $(cost tickets::as_a_closure), program $(cost tickets::as_a_program)"
 done

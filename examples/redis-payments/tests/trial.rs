@@ -1,4 +1,4 @@
-//! Runs two instances of the binary beside a real Redis, and checks that each payment is taken once.
+//! Runs two instances of the binary beside Redis, and checks that each payment is taken once.
 
 use std::process::Command;
 use tribunal::prelude::{Deserialize, Outcome, Serialize, Strategy, Verdict};

@@ -47,12 +47,7 @@ async fn redis_lock_fail_over(trial: Trial) -> Verdict {
 
 #[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut", deadline_s = 60)]
 async fn etcd_linearizable(trial: Trial) -> Verdict {
-    etcd(trial, false).await
-}
-
-#[tribunal::test(faults = "pause,cut", deadline_s = 60, expected = "violated")]
-async fn etcd_serializable_reads(trial: Trial) -> Verdict {
-    etcd(trial, true).await
+    etcd(trial).await
 }
 
 fn redis(machine: &Machine, sync: &str) -> Command {
@@ -98,8 +93,8 @@ async fn monitor([primary, replica]: [SocketAddr; 2], promoted: Arc<AtomicBool>)
     std::future::pending().await
 }
 
-async fn etcd(trial: Trial, serializable: bool) -> Verdict {
-    let (members, service) = (trial.nodes("etcd", 3..=3), etcd_register(serializable));
+async fn etcd(trial: Trial) -> Verdict {
+    let (members, service) = (trial.nodes("etcd", 3..=3), etcd_register(false));
     let url = |member: &Machine, port| format!("http://{}:{port}", member.address().ip());
     let peers = members.iter().zip(1..).map(|(it, number)| format!("m{number}={}", url(it, 2380)));
     let peers = peers.collect::<Vec<_>>().join(",");

@@ -65,7 +65,7 @@ impl SharedRun {
     /// Handles the exit of a program that was asked to stop. Returns `false` if it was not, or if
     /// it has crashed on the way.
     pub(super) fn exits_on_request(&self, id: NodeId, status: Option<i32>) -> bool {
-        /// The statuses of a Rust panic, and of `SIGILL`, `SIGABRT`, `SIGBUS`, `SIGFPE` and `SIGSEGV`.
+        /// The statuses of a Rust panic, `SIGILL`, `SIGABRT`, `SIGBUS`, `SIGFPE` and `SIGSEGV`.
         const CRASHES: [i32; 6] = [101, 132, 134, 135, 136, 139];
         let (machine, was_asked) = {
             let machine = &self.state().machines[id.index()];

@@ -2,12 +2,14 @@
 
 use super::{TICK, c, pipe, read_byte, see, spawn, wait, write_byte, zeroed};
 use crate::program::compare;
+use kernel::{Config, Program, control};
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
-use std::net::ToSocketAddrs as _;
+use std::net::{TcpListener, ToSocketAddrs as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::Command;
 use std::ptr::null_mut;
 use std::thread::{scope, sleep};
@@ -102,6 +104,8 @@ fn exec_runs_programs_and_scripts() {
         see!(seen, run(Command::new("cat").arg0("other").arg("/proc/self/cmdline")));
         see!(seen, run(Command::new("sh").args(["-c", "timeout 0.05 sleep 100; echo $?"])));
         see!(seen, run(&mut Command::new(directory)));
+        // This one is linked statically.
+        see!(seen, run(Command::new("/sbin/ldconfig").arg("--version")));
         let reopening = "(echo a > /dev/stderr) 2>&1 | cat /dev/stdin";
         see!(seen, run(Command::new("sh").args(["-c", reopening])));
         let [kept, closed] =
@@ -191,4 +195,22 @@ fn names_limits_and_users() {
         );
         seen
     });
+}
+
+#[test]
+fn sockets_and_writes_do_not_reach_the_host() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("written-by-a-program");
+    let mut bash = Command::new("bash");
+    bash.args(["-c", r#"echo a > "$0" && echo a > /dev/tcp/127.0.0.1/$1"#]);
+    bash.arg(&file).arg(listener.local_addr().unwrap().port().to_string());
+    let output = kernel::simulate(Config::default(), || {
+        let machine = control::machine([10, 1, 0, 0].into(), "server");
+        control::run(machine, &Program::new(&bash, &control::disk(machine))).unwrap();
+        kernel::exited(None);
+        control::last_output(machine).concat()
+    });
+    assert!(output.as_ref().is_ok_and(|text| text.contains("Connection refused")), "{output:?}");
+    assert!(listener.accept().is_err() && !file.exists());
 }
