@@ -1,6 +1,6 @@
 //! Compiles the loader, a small static executable that this crate embeds.
 
-use std::ffi::OsString;
+use std::env::var_os;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -8,22 +8,17 @@ const FLAGS: &str = "--edition=2024 --crate-name=loader --cap-lints=allow -Copt-
     -Cpanic=abort -Ccodegen-units=1 -Cstrip=symbols -Crelocation-model=static -Ccode-model=large \
     -Clink-arg=-nostartfiles -Clink-arg=-static -Clink-arg=-Wl,-T,loader/layout.ld";
 
-#[expect(clippy::disallowed_methods, reason = "cargo configures a build script in this way")]
-fn variable(name: &str) -> Option<OsString> {
-    std::env::var_os(name)
-}
-
 fn main() {
     println!("cargo::rerun-if-changed=loader");
-    let output = PathBuf::from(variable("OUT_DIR").expect("cargo sets OUT_DIR")).join("loader");
+    let output = PathBuf::from(var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("loader");
     // An empty loader makes programs unsupported, and leaves the rest of the crate working.
     std::fs::write(&output, []).expect("OUT_DIR is writable");
-    let Some(target) = variable("TARGET").filter(|it| it == "x86_64-unknown-linux-gnu") else {
+    let Some(target) = var_os("TARGET").filter(|it| it == "x86_64-unknown-linux-gnu") else {
         return;
     };
-    let mut rustc = Command::new(variable("RUSTC").expect("cargo sets RUSTC"));
+    let mut rustc = Command::new(var_os("RUSTC").expect("cargo sets RUSTC"));
     rustc.args(FLAGS.split(' ')).arg("--target").arg(target);
-    if let Some(linker) = variable("RUSTC_LINKER") {
+    if let Some(linker) = var_os("RUSTC_LINKER") {
         rustc.arg(format!("-Clinker={}", linker.display()));
     }
     let result = rustc.arg("loader/main.rs").arg("-o").arg(&output).output().expect("rustc runs");

@@ -235,8 +235,8 @@ impl Thread {
     /// Runs the thread until its next trap. `clocks` has the monotonic time and the wall time.
     pub(crate) fn resume(&self, context: &mut Context, clocks: [u64; 2]) -> SysResult<Trap> {
         let shared = self.family.shared();
-        for clock in 0..2 {
-            shared.clocks[clock].store(clocks[clock], Relaxed);
+        for (clock, reading) in clocks.into_iter().enumerate() {
+            shared.clocks[clock].store(reading, Relaxed);
             shared.reads[clock].store(0, Relaxed);
         }
         let spins = self.run(context)?;
