@@ -17,7 +17,8 @@ fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-cargo test --package programs --features servers --locked --no-run --message-format json >"$work/build"
+cargo test --package programs --features servers --locked --no-run --message-format json \
+  --config profile.dev.package.kernel.opt-level=1 >"$work/build"
 
 # Runs a command of the command line on the trial $1, given as FILE::NAME.
 tribunal() (
