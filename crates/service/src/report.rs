@@ -15,12 +15,11 @@ pub(crate) const DISK_WRITE: &str = "$disk write";
 /// The names under which it counts the cases in which a program or a closure ran as a node.
 pub(crate) const PROGRAM: &str = "$program";
 pub(crate) const CLOSURE: &str = "$closure";
-
-/// The name under which it counts the cases in which a call got an I/O error.
-pub(crate) const IO_ERROR: &str = "$I/O error";
 /// Ends the text of a program's boot event.
 pub(crate) const AS_PROGRAM: &str = " (program)";
 
+/// The name under which it counts the cases in which a call got an I/O error.
+pub(crate) const IO_ERROR: &str = "$I/O error";
 /// The number of cases from which it is no longer chance that no call got an I/O error.
 const IO_ERROR_CASES: u64 = 100;
 

@@ -135,7 +135,7 @@ mod tests {
             let path = package.path().join(path);
             fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
             fs::write(path, text).expect("a file");
-            look(package.path()).ok().expect("readable sources")
+            look(package.path()).expect("readable sources")
         };
         let findings = write("src/main.rs", "static N: AtomicU8 = AtomicU8::new(0);");
         assert!(findings[0].advice.contains("machine.run"));
