@@ -47,7 +47,7 @@ holds_and_repeats() {
 # The trial $1 is violated, and its shrunk case replays exactly, ten times.
 breaks_and_replays() {
   local status saved
-  explore "$1" --seeds 2000 --first --out "$work/found" >/dev/null || [ $? = 1 ]
+  explore "$1" --seeds 500 --first --out "$work/found" >/dev/null || [ $? = 1 ]
   saved=$(jq -r 'select(.kind == "repro").saved' "$work/found")
   grep -q '^signature = "linearizab' "$saved"
   for _ in $(seq 10); do
@@ -74,6 +74,7 @@ explore servers::redis_always_with_crashes --seeds 500
 explore servers::etcd_linearizable --seeds 100
 breaks_and_replays servers::redis_everysec
 breaks_and_replays servers::redis_lock_fail_over
+breaks_and_replays servers::etcd_serializable_reads
 for _ in 1 2 3; do
   echo "CPU seconds for 300 cases: closure $(cost tickets::as_a_closure), program $(cost tickets::as_a_program)"
 done

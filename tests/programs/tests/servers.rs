@@ -2,11 +2,12 @@
 
 use observe::workloads::{etcd_register, redis_lock, redis_register};
 use observe::{Operation, Service, Value};
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::process::Command;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tribunal::checkers::recorded::{Terms, model};
@@ -47,7 +48,12 @@ async fn redis_lock_fail_over(trial: Trial) -> Verdict {
 
 #[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut", deadline_s = 60)]
 async fn etcd_linearizable(trial: Trial) -> Verdict {
-    etcd(trial).await
+    etcd(trial, false).await
+}
+
+#[tribunal::test(faults = "pause,cut", deadline_s = 60, expected = "violated")]
+async fn etcd_serializable_reads(trial: Trial) -> Verdict {
+    etcd(trial, true).await
 }
 
 fn redis(machine: &Machine, sync: &str) -> Command {
@@ -93,8 +99,8 @@ async fn monitor([primary, replica]: [SocketAddr; 2], promoted: Arc<AtomicBool>)
     std::future::pending().await
 }
 
-async fn etcd(trial: Trial) -> Verdict {
-    let (members, service) = (trial.nodes("etcd", 3..=3), etcd_register(false));
+async fn etcd(trial: Trial, serializable: bool) -> Verdict {
+    let (members, service) = (trial.nodes("etcd", 3..=3), etcd_register(serializable));
     let url = |member: &Machine, port| format!("http://{}:{port}", member.address().ip());
     let peers = members.iter().zip(1..).map(|(it, number)| format!("m{number}={}", url(it, 2380)));
     let peers = peers.collect::<Vec<_>>().join(",");
@@ -111,23 +117,34 @@ async fn etcd(trial: Trial) -> Verdict {
     run(&trial, service, |client| client.server).await
 }
 
-/// Runs a service's workload, with a new connection for each operation, and checks its history.
+/// Runs a service's workload, and checks its history.
+///
+/// Clients keep their connections, because connecting to etcd makes a linearizable read. Before
+/// every operation, that would hide stale reads.
 async fn run<S>(
     trial: &Trial,
     service: S,
     server: impl Fn(&Client) -> SocketAddr + Send + Sync + 'static,
 ) -> Verdict
 where
-    S: Service<Op: DeserializeOwned + Debug> + Send + Sync + 'static,
+    S: Service<Op: DeserializeOwned + Debug, Client: Send> + Send + Sync + 'static,
 {
     let draw = |(seed, fresh)| S::Op::draw(&mut Dice::new(seed), fresh);
-    let service = Arc::new(service);
+    let shared = Arc::new((service, Mutex::new(BTreeMap::new())));
     let ask = move |client: Client, op: S::Op| {
-        let (service, server) = (service.clone(), server(&client));
+        let (shared, server) = (shared.clone(), server(&client));
         async move {
-            let mut connection =
-                service.connect(server).await.map_err(|it| convert(it.before()))?;
-            service.call(&mut connection, &op).await.map_err(convert)
+            let ((service, idle), key) = (&*shared, (client.id, server));
+            let kept = idle.lock().unwrap().remove(&key);
+            let mut connection = match kept {
+                Some(connection) => connection,
+                None => service.connect(server).await.map_err(|it| convert(it.before()))?,
+            };
+            let result = service.call(&mut connection, &op).await;
+            if matches!(result, Ok(_) | Err(observe::Failure::Fail(_))) {
+                idle.lock().unwrap().insert(key, connection);
+            }
+            result.map_err(convert)
         }
     };
     let history = trial.clients(3, move || (any::<u64>(), 1..20_i64).prop_map(draw), ask).await;

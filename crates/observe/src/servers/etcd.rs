@@ -26,7 +26,9 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
 }
 
 /// Returns the client side of the trial `etcd_register`, or of `etcd_serializable_read`.
-pub fn etcd_register(serializable: bool) -> impl Service<Op = Register> + Send + Sync {
+pub fn etcd_register(
+    serializable: bool,
+) -> impl Service<Op = Register, Client: Send> + Send + Sync {
     Etcd(Registers { by_one: serializable })
 }
 

@@ -48,12 +48,12 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
 }
 
 /// Returns the client side of the trial `redis_always`.
-pub fn redis_register() -> impl Service<Op = Register> + Send + Sync {
+pub fn redis_register() -> impl Service<Op = Register, Client: Send> + Send + Sync {
     Redis(ALONE, Registers)
 }
 
 /// Returns the client side of the trial `redis_lock`, with this TTL for the lock.
-pub fn redis_lock(expires: Duration) -> impl Service<Op = Counter> + Send + Sync {
+pub fn redis_lock(expires: Duration) -> impl Service<Op = Counter, Client: Send> + Send + Sync {
     Redis(ALONE, Lock::new(Guarded::default(), expires))
 }
 
