@@ -106,7 +106,7 @@ fn damaged(bytes: &[u8]) {
     let proved = (k as u64) < base || ends.enumerate().any(proof);
     match format::recover(&log) {
         Ok(found) => {
-            assert!(!proved, "record {k} was synced and is lost in silence");
+            assert!(!proved, "record {k} was synced, but is silently lost");
             let read: Vec<&[u8]> = found.records.iter().map(|(_, record)| *record).collect();
             assert_eq!(read, written[..k]);
         }

@@ -103,7 +103,7 @@ pub fn measure(size: Size, least: Duration, mut run: impl FnMut() -> u64) -> Sam
             deliveries += run();
         }
         let took = start.elapsed();
-        assert_eq!(deliveries, runs * size.messages(), "a run lost messages or made some up");
+        assert_eq!(deliveries, runs * size.messages(), "a run lost or invented messages");
         if took >= least {
             return Sample { runs, deliveries, nanos: took.as_nanos() as u64 };
         }

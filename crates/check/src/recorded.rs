@@ -418,7 +418,7 @@ fn tally<Op, Ret>(
              result that depends on another"
         ),
     });
-    let method = "counting what could be wrong".to_owned();
+    let method = "counting constrained results".to_owned();
     Opinion { verdict, method, operations, unknown, constrained, evidence: None }
 }
 

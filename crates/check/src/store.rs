@@ -85,7 +85,7 @@ fn with_final_polls(mut input: Input) -> Input {
             .is_ok_and(|edn| BufReader::new(edn).lines().map_while(Result::ok).any(lacks_result))
     {
         input.file = txt.to_string_lossy().into_owned();
-        let note = "history.txt is meant, because history.edn lacks the results of some polls";
+        let note = "history.txt is checked, because history.edn lacks the results of some polls";
         input.assumptions.push(note.into());
     }
     input
@@ -125,7 +125,7 @@ fn find_run(dir: &Path, depth: u8, notes: &mut Vec<String>) -> Result<Option<Pat
     below.sort();
     // Runs are named by their times, so the newest is last.
     if let Some(newest) = below.iter().rfind(|run| is_timestamp(run) && history(run).is_some()) {
-        notes.push(format!("the newest run in {} is meant", dir.display()));
+        notes.push(format!("the newest run in {} is checked", dir.display()));
         return Ok(Some(newest.clone()));
     }
     let runs = below.iter().filter_map(|dir| find_run(dir, depth - 1, notes).transpose());

@@ -135,7 +135,7 @@ impl<A: Ord + Debug> Ledger<A> {
     /// Returns `Holds`, or `Unknown` if no snapshot was taken.
     pub fn verdict(&self) -> Verdict {
         match self.snapshots {
-            0 => Verdict::Unknown("conservation: nobody read all accounts".into()),
+            0 => Verdict::Unknown("conservation: no read covered all accounts".into()),
             _ => Verdict::Holds,
         }
     }

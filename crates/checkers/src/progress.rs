@@ -95,7 +95,7 @@ impl<W: Ord + Clone + Debug> Progress<W> {
                 "progress: the run ended at {now:?}, but {what:?} is not due until {by:?}"
             )),
             None if self.done == 0 => {
-                Verdict::Unknown("progress: nothing was waited for".to_owned())
+                Verdict::Unknown("progress: there was nothing to wait for".to_owned())
             }
             None => Verdict::Holds,
         })

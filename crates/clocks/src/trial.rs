@@ -153,11 +153,11 @@ fn condition<C: Clock>(events: &[Event<C::Stamp>]) -> Result<(), String> {
     for Event { node, sent, stamp, .. } in events {
         let Some(stamp) = stamp else { continue };
         if let Some(before) = last.insert(*node, stamp).filter(|before| *before >= stamp) {
-            return Err(format!("n{node} stamps {before:?}, and after it {stamp:?}"));
+            return Err(format!("n{node} issued timestamp {stamp:?} after {before:?}"));
         }
         let cause = sent.and_then(|sent| events[sent].stamp.as_ref());
         if let Some(cause) = cause.filter(|cause| *cause >= stamp) {
-            return Err(format!("n{node} receives what was sent at {cause:?} at {stamp:?}"));
+            return Err(format!("n{node} received timestamp {cause:?}, but then issued {stamp:?}"));
         }
     }
     Ok(())
@@ -168,7 +168,7 @@ fn total<C: Clock>(events: &[Event<C::Stamp>]) -> Result<(), String> {
     for Event { node, stamp, .. } in events {
         let Some(stamp) = stamp else { continue };
         if let Some(other) = stamped.insert(stamp, *node) {
-            return Err(format!("an event of n{other} and one of n{node} are stamped {stamp:?}"));
+            return Err(format!("n{other} and n{node} both issued timestamp {stamp:?}"));
         }
     }
     Ok(())
@@ -179,10 +179,12 @@ fn close<C: Clock>(events: &[Event<C::Stamp>], claim: Close) -> Result<(), Strin
         let Some(stamp) = stamp else { continue };
         let (l, most) = (C::wall(stamp), highest + restarts * claim.block);
         if l < *wall {
-            return Err(format!("n{node} stamps {stamp:?}, and its wall clock says {wall}"));
+            return Err(format!(
+                "n{node} issued {stamp:?}, which is behind its wall clock, {wall}"
+            ));
         }
         if l > most {
-            return Err(format!("n{node} stamps {stamp:?}, and nobody has got beyond {most}"));
+            return Err(format!("n{node} issued {stamp:?}, but no clock has passed {most}"));
         }
     }
     Ok(())
@@ -194,7 +196,7 @@ fn refusal<C: Clock>(events: &[Event<C::Stamp>], claim: Option<Close>) -> Result
         let far = claim.is_some_and(|claim| C::wall(cause) > wall + claim.epsilon);
         if far == stamp.is_some() {
             let did = if far { "accepts" } else { "refuses" };
-            return Err(format!("n{node}, whose wall clock says {wall}, {did} {cause:?}"));
+            return Err(format!("n{node} {did} timestamp {cause:?} at wall time {wall}"));
         }
     }
     Ok(())

@@ -27,7 +27,7 @@ impl Profile {
     pub const fn about(self) -> &'static str {
         match self {
             Self::Network => "the protocol inside its tokio server, simulated",
-            Self::Tcp => "the same with its connections, over madsim's TCP",
+            Self::Tcp => "the same, over madsim's simulated TCP",
         }
     }
 

@@ -4,7 +4,7 @@ use proc_macro2::{Span, TokenStream};
 use quote::{format_ident, quote};
 use syn::{Attribute, Data, DeriveInput, Error, Field, Fields, Ident, LitStr, parse_quote};
 
-const KNOWN: &str = "only `with = \"humantime_serde\"` is known here: take serde's own derive";
+const KNOWN: &str = "only `with = \"humantime_serde\"` is supported: use serde's derive";
 
 pub fn derive(input: &DeriveInput) -> Result<TokenStream, Error> {
     if let Some(attribute) = input.attrs.iter().find(|it| it.path().is_ident("serde")) {
@@ -45,7 +45,7 @@ pub fn derive(input: &DeriveInput) -> Result<TokenStream, Error> {
             };
             (quote!(::node::reading::choice(from)), Some(choice))
         }
-        Data::Union(_) => return Err(Error::new_spanned(ident, "a union cannot be read")),
+        Data::Union(_) => return Err(Error::new_spanned(ident, "unions are not supported")),
     };
     Ok(quote! {
         #[automatically_derived]

@@ -81,7 +81,8 @@ fn the_articles_ring_is_broken() {
     let [edges] = &found[..] else { panic!("{found:?}") };
     assert_eq!(
         edges.to_string(),
-        "H6 edges: “key 2422.0” is at None, none of the nodes (1); nodes [\"n1\"], and \"n0\" to come"
+        "H6 edges: “key 2422.0” is at None, not at a member (of 1); nodes [\"n1\"], \
+         joining node \"n0\""
     );
 }
 

@@ -226,7 +226,7 @@ impl Processes {
         let muted = request.logs && self.limits.loud;
         let idle = if muted { None } else { lock(&self.idle).pop() };
         let worker = idle.map_or_else(|| self.start(self.limits.loud && !muted), Ok);
-        let mut worker = worker.map_err(|why| format!("no process for a case: {why}"))?;
+        let mut worker = worker.map_err(|why| format!("cannot start a case's process: {why}"))?;
         let longest = request.deadline.saturating_mul(MAX_DEADLINES);
         let answer = worker.ask(request, longest.saturating_add(REPORT_TIME));
         let Answer { outcome, record } = answer.map_err(|silence| match silence {

@@ -84,7 +84,7 @@ pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: they switch at system calls, so races between instructions are missed",
     "appends that reach the disk out of order: for those, set `posix = true`",
     "a process's own statics: closures share them, also across a crash; `machine.run` does not",
-    "bad bits: disks and connections deliver what was written",
+    "data corruption: disks and connections deliver what was written",
 ];
 
 /// Checks that trials can run on this platform.
@@ -110,10 +110,10 @@ pub fn kinds(list: &str) -> Result<Faults, String> {
     for name in list.split(',').map(str::trim).filter(|name| !name.is_empty()) {
         let kind: FaultKind = name
             .parse()
-            .map_err(|_| format!("no fault kind {name:?}: a service can have {there}"))?;
+            .map_err(|_| format!("no fault kind {name:?}: services support {there}"))?;
         if !KINDS.has(kind) {
             return Err(format!(
-                "fault kind {name:?} is not available for a service: it can have {there}"
+                "fault kind {name:?} is not available for a service: choose from {there}"
             ));
         }
         kinds.add(kind);

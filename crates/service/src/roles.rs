@@ -119,6 +119,6 @@ pub fn trial(name: &str, manifest: &str) -> Result<Told, String> {
             wrong(format!("the process ended before it reported an outcome ({how})"))
         }
         Silence::Nonsense(what) => wrong(format!("it says {what}")),
-        Silence::Deadline(time) => wrong(format!("it has said nothing for {time:?}")),
+        Silence::Deadline(time) => wrong(format!("it did not respond within {time:?}")),
     })
 }

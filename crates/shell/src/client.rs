@@ -161,7 +161,7 @@ impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
             };
             let Ok(Wire::Answer { call: number, answer, life, nth }) = WireOf::<N>::decode(&frame)
             else {
-                tracing::warn!(%from, "a frame that is no answer was dropped");
+                tracing::warn!(%from, "dropped a frame that is not a response");
                 self.transport.distrust(from);
                 continue;
             };

@@ -197,7 +197,9 @@ where
             }
             Ok(Wire::Peer(_)) => Refused::OutOfPlace("a message between nodes, from a client"),
             Ok(Wire::Request { .. }) => Refused::OutOfPlace("a client's request, from a node"),
-            Ok(Wire::Answer { .. }) => Refused::OutOfPlace("an answer: nodes ask nothing"),
+            Ok(Wire::Answer { .. }) => {
+                Refused::OutOfPlace("a response, although nodes send no requests")
+            }
             Err(error) => error.into(),
         };
         self.observer.refused(from, &refused);
@@ -323,7 +325,7 @@ where
     fn reply(&mut self, request: RequestId, answer: &Answer<N::Ret>) -> Result<(), Stop> {
         let RequestId { client, call } = request;
         if client.0 < self.servers {
-            let why = format!("{} answers {request:?}, which no client has asked", self.me);
+            let why = format!("{} answers {request:?}, which no client has sent", self.me);
             return Err(Stop::Failed(Error::Misuse(why)));
         }
         let (life, nth) = (self.incarnation, self.answers);

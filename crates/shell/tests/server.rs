@@ -377,7 +377,7 @@ fn frames_that_say_nothing_here_are_refused() {
     let lines = diary.lines.borrow();
     assert_eq!(lines.len(), 8, "{lines:?}");
     assert!(lines[2].starts_with("refused n1: version 103, expected 1"));
-    assert_eq!(lines[3], "refused n1: an answer: nodes ask nothing");
+    assert_eq!(lines[3], "refused n1: a response, although nodes send no requests");
     assert_eq!(lines[4], "refused n1: a client's request, from a node");
     assert_eq!(lines[5], "refused n3: a message between nodes, from a client");
     assert!(lines[6].starts_with("refused n2: checksum"));

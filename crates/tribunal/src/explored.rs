@@ -5,7 +5,7 @@ use crate::watch::Watch;
 use explorer::printable;
 use explorer::{
     AnyScenario, Budget, Drafts, Effort, Exhibit, Expected, Progress, Report, ReproError, Scenario,
-    SeedToken, Verdict, invocation, page, repro,
+    SeedToken, Swept, Verdict, invocation, page, repro,
 };
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
@@ -182,7 +182,8 @@ impl Explored {
         self.report.verdict()
     }
 
-    /// Asserts that the scenario holds, and that its saved cases match their status.
+    /// Asserts that the scenario holds, and that its saved cases match their status. After a
+    /// sweep, it prints the bound that was exhausted.
     ///
     /// # Panics
     /// Otherwise. The message has the story of the shrunk case, and the file that it is saved in.
@@ -210,6 +211,9 @@ impl Explored {
             problems.extend(self.save_later_findings());
         }
         assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
+        if let Some(bound) = self.report.shown_by_sweep() {
+            println!("{}: {bound}\n  {}", printable(&self.report.scenario), Swept::limits());
+        }
     }
 
     /// Saves a case of each signature after the first, without shrinking it. Returns their reports.

@@ -62,7 +62,7 @@ impl Watch<'_> {
     fn status(&self) -> String {
         let runs = self.effort.runs.load(Ordering::Relaxed);
         match runs {
-            0 => "the search goes on".to_owned(),
+            0 => "still searching".to_owned(),
             _ => format!("shrinking: {runs} runs so far"),
         }
     }

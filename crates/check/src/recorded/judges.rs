@@ -19,7 +19,7 @@ pub static MODELS: &[Judge] = &[
     },
     Judge {
         name: "multi-register",
-        about: "txn of [:read k v] and [:write k v]: registers that are used together",
+        about: "txn of [:read k v] and [:write k v]: transactions over several registers",
         judge: registers::multi_register,
     },
     Judge {
@@ -39,7 +39,7 @@ pub static MODELS: &[Judge] = &[
     },
     Judge {
         name: "mutex",
-        about: "acquire, release: a lock that anybody may release",
+        about: "acquire, release: a lock that any client may release",
         judge: |terms, lines| object(terms, lines, UnownedMutex),
     },
     Judge {
@@ -54,7 +54,7 @@ pub static MODELS: &[Judge] = &[
     },
     Judge {
         name: "fenced-mutex",
-        about: "acquire, release, with a fence: a lock whose grants have growing numbers",
+        about: "acquire, release, with a fence: a lock with increasing fencing tokens",
         judge: |terms, lines| object(terms, lines, FencedMutex),
     },
     Judge {
@@ -89,12 +89,12 @@ pub static CHECKERS: &[Judge] = &[
     },
     Judge {
         name: "counter",
-        about: "add, read: a read lies between what must have been added and what may",
+        about: "add, read: each read lies between the acknowledged and the attempted total",
         judge: counters::counter,
     },
     Judge {
         name: "set",
-        about: "add, read: what was added is in the last read, and nothing else",
+        about: "add, read: the final read has every added element, and no other",
         judge: |terms, lines| sets::last_read(terms, lines, false),
     },
     Judge {
@@ -104,19 +104,19 @@ pub static CHECKERS: &[Judge] = &[
     },
     Judge {
         name: "total-queue",
-        about: "enqueue, dequeue, drain: what goes in comes out, in whatever order",
+        about: "enqueue, dequeue, drain: every element is dequeued, in any order",
         judge: super::queues::total,
     },
     Judge {
         name: "unique-ids",
-        about: "generate, or whatever answers with an identifier: none is given twice",
+        about: "generate, or any operation that returns an identifier: all are unique",
         judge: |terms, lines| {
             rule::<workloads::Generate>(terms, lines, "delivery", unique_ids_citing)
         },
     },
     Judge {
         name: "monotonic",
-        about: "add, read of rows: values grow with the times that a database gives them",
+        about: "add, read of rows: values increase with their database timestamps",
         judge: |terms, lines| rule(terms, lines, "delivery", monotonic_citing),
     },
     Judge {

@@ -103,7 +103,10 @@ fn arrange<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         let usable = match table.writer(key, value) {
             None => {
                 facts.flaw(Phenomenon::Phantom, || {
-                    (vec![reader], format!("T1 read {value:?} in {name:?}, and nobody appends it"))
+                    (
+                        vec![reader],
+                        format!("T1 read {value:?} in {name:?}, but no transaction appends it"),
+                    )
                 });
                 None
             }
@@ -338,7 +341,7 @@ fn misfit<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     for value in list {
         match table.writer(key, value) {
             None => facts.flaw(Phenomenon::Phantom, || {
-                (vec![txn], format!("T1 read {value:?} in {name:?}, and nobody appends it"))
+                (vec![txn], format!("T1 read {value:?} in {name:?}, but no transaction appends it"))
             }),
             Some(write) if !table.writes[write as usize].ambiguous && !seen.insert(write) => {
                 duplicate(table, txn, write, facts);
@@ -359,7 +362,7 @@ fn duplicate<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         let Write { txn, key, .. } = table.writes[write as usize];
         let (value, name) = (table.value(write), &table.keys[key as usize]);
         let message =
-            format!("T1 read {value:?} more than once in {name:?}, and T2 appends it only once");
+            format!("T1 read {value:?} more than once in {name:?}, but T2 appends it only once");
         (vec![reader, txn], message)
     });
 }

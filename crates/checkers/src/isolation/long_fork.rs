@@ -38,7 +38,7 @@ pub fn long_fork_citing<K: Ord + Debug, V: Ord + Debug>(
             let known = value.map(|value| (value, *values.entry(key).or_insert(value)));
             if known.is_some_and(|(value, known)| value != known) {
                 return Verdict::Unknown(format!(
-                    "long fork: {key:?} had more than one value, expected one write a key"
+                    "long fork: {key:?} had more than one value, expected one write per key"
                 ));
             }
             if matches!(mop, RwOp::Read(..)) {

@@ -138,7 +138,7 @@ fn written<'h, K: Debug + Eq + Hash, V: Debug + Eq + Hash>(
     let name = &table.keys[mop.key as usize];
     if mop.write == NONE {
         facts.flaw(Phenomenon::Phantom, || {
-            (vec![txn], format!("T1 read {value:?} in {name:?}, and nobody writes it"))
+            (vec![txn], format!("T1 read {value:?} in {name:?}, but no transaction writes it"))
         });
         return None;
     }

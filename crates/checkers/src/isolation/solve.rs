@@ -133,7 +133,7 @@ impl Solver<'_> {
             }
             if self.steps == 0 {
                 return self.bound(
-                    "the search for an order of the rest reached its limit",
+                    "the search for the remaining write order reached its limit",
                     Some(&closure),
                 );
             }
@@ -296,7 +296,9 @@ impl Solver<'_> {
                 return Saturated::Done(closure);
             }
             if self.steps == 0 {
-                return Saturated::Bound("the search for an order of the rest reached its limit");
+                return Saturated::Bound(
+                    "the search for the remaining write order reached its limit",
+                );
             }
         }
     }
@@ -409,7 +411,7 @@ impl Solver<'_> {
         let groups = self.groups.iter().map(|group| &group.writers);
         let pairs: usize = groups.clone().map(|all| all.len() * (all.len() - 1) / 2).sum();
         let Some(closure) = closure else {
-            return Solution::Bound(format!("{pairs} pairs of writes are to be ordered; {reason}"));
+            return Solution::Bound(format!("{pairs} pairs of writes must be ordered; {reason}"));
         };
         let mut ordered = 0;
         for writers in groups {

@@ -58,7 +58,7 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     }
     match contradicts(&sight, guarantee, &mut order) {
         None => {
-            let processes = "too many processes for so many transactions";
+            let processes = "too many processes for this number of transactions";
             return Verdict::Unknown(format!("{guarantee}: {processes}"));
         }
         Some(true) => return violated(guarantee.to_string(), told(table, &order.cycle(), cite)),

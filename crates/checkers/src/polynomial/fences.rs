@@ -96,7 +96,7 @@ fn release(
             hold.acquire = unknown.get_mut(&hold.owner).and_then(VecDeque::pop_front);
         }
         if hold.acquire.is_none() || *fence == 0 {
-            let reason = format!("fence {fence} was released, and never granted");
+            let reason = format!("fence {fence} was released, but never granted");
             return Err(conflict(hold.places(), reason));
         }
     }

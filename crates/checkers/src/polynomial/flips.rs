@@ -49,12 +49,9 @@ pub(crate) fn decide(operations: &[(Span, Look)], name: impl Fn() -> String) -> 
                 Look::Turns(to) => !to,
                 Look::Sees(so) => so,
             };
-            let (state, way) =
-                if there { ("there", "put it there") } else { ("gone", "remove it") };
-            let reason = format!(
-                "{} must have been {state}, but all that could {way} had already done so",
-                name()
-            );
+            let (state, way) = if there { ("present", "add") } else { ("absent", "remove") };
+            let reason =
+                format!("{} must have been {state}, but no operation was left to {way} it", name());
             let since = events[calm..=now].iter().map(|(_, nth)| *nth);
             let operations = since.chain([before]).filter_map(|nth| operations.get(nth as usize));
             return conflict(operations.map(|(span, _)| span.place), reason);

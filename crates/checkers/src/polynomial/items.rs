@@ -197,7 +197,7 @@ fn list(names: impl Iterator<Item = String>) -> String {
     match names.as_slice() {
         [one] => format!("{one} was"),
         [one, other] => format!("{one} and then {other} were"),
-        [first, .., last] => format!("values from {first} on to {last}, one after the other, were"),
+        [first, .., last] => format!("in turn, the values from {first} to {last} were"),
         [] => String::new(),
     }
 }

@@ -221,7 +221,7 @@ impl<'a, N: Fn(u32) -> String> Register<'a, N> {
                 // Either it was read, or a swap expected it and is reported in its own iteration.
                 if block.end.1 != NONE {
                     let value = (self.name)(value);
-                    let reason = format!("{value} was read, and no write of it took effect");
+                    let reason = format!("{value} was read, but no write of it took effect");
                     return Err(self.conflict(&[block.end.1], reason));
                 }
                 continue;

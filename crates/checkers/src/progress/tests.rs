@@ -36,7 +36,7 @@ fn waits() {
         (&[Due(1, 5), Due(2, 6), Done(2, 2), Done(1, 5)], "HOLDS"),
         // A wait that was never started, and one that starts again.
         (&[Done(2, 90), Due(1, 5), Done(1, 3), Due(1, 9), Done(1, 9)], "HOLDS"),
-        (&[], "UNKNOWN   progress: nothing was waited for"),
+        (&[], "UNKNOWN   progress: there was nothing to wait for"),
         (&[Due(1, 200)], "UNKNOWN   progress: the run ended at 100s, but 1 is not due until 200s"),
         // K1, D9, G3: retried for ever, granted to nobody, hanging.
         (&[Due(1, 9), Due(2, 5)], "VIOLATED   in doubt: 2 was due by 5s, but is pending at 100s"),

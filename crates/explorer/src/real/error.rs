@@ -89,7 +89,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The journal for the engine cannot be written.
-    #[error("the journal cannot be written any more")]
+    #[error("the journal is no longer writable")]
     Journal,
 }
 

@@ -29,7 +29,7 @@ pub enum StartError {
         source: io::Error,
     },
     /// The process exited before it was listening.
-    #[error("{node} did not come up: {said}")]
+    #[error("{node} failed to start: {said}")]
     Ended {
         /// The node.
         node: NodeId,

@@ -125,14 +125,13 @@ impl<N: Node> Sim<N> {
         let origin = machine.host.boot;
         if !kept {
             let message = format!(
-                "{id} starts with {} records, which are not the {durable} that were durable with \
-                 more behind them",
+                "{id} starts with {} records, which do not begin with the {durable} durable ones",
                 log.len()
             );
             self.report(Verdict::violated("log", "durable record lost", message));
         }
         if incarnation <= before {
-            let message = format!("{id} starts life {incarnation} after life {before}");
+            let message = format!("{id} starts incarnation {incarnation} after {before}");
             self.report(Verdict::violated("log", "life begun again", message));
         }
         self.changed.push(id);

@@ -100,7 +100,7 @@ impl<N: Node> Sim<N> {
                     }
                 }
                 None => {
-                    let message = format!("{id} ends, and its disk has done nothing: {error}");
+                    let message = format!("{id} exited without a disk fault: {error}");
                     self.report(Verdict::violated("log", "refused for nothing", message));
                 }
             },

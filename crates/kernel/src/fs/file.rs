@@ -117,7 +117,8 @@ impl File {
             return Ok(std::fs::File::open(path).map_err(errno)?.into());
         }
         self.copy_up(u64::MAX)?;
-        let exhausted = |error| Stop::Unsupported(format!("a map that the host refuses: {error}"));
+        let exhausted =
+            |error| Stop::Unsupported(format!("a memory map that the host refuses: {error}"));
         let mirror = match &mut self.mirror {
             Some(mirror) => mirror,
             vacant => {

@@ -296,7 +296,7 @@ impl FileSystem {
             Some(slot) if self[slot.directory].mount == self[inode].mount => {
                 self.describe_slot(slot)
             }
-            _ => "its folder".to_owned(),
+            _ => "the data directory".to_owned(),
         }
     }
 

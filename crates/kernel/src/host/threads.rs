@@ -151,7 +151,7 @@ impl Locked {
                 Ok(Ok(false)) => return self,
                 Ok(Err(Stop::Unsupported(what))) => format!("not simulated: {what}"),
                 Ok(Err(Stop::Failure(why))) => why,
-                Ok(Err(stop)) => format!("a program's thread cannot go on ({stop:?})"),
+                Ok(Err(stop)) => format!("a program's thread cannot continue ({stop:?})"),
                 Err(reason) => halt(self, reason),
             };
             let stacks = self.kernel.describe_task(thread).unwrap_or_default();

@@ -28,7 +28,7 @@ fn changes_are_logged_relative_to_the_disk() {
             (Write, "the length of data/new: 2"),
             (Name, "renames data/new to db"),
             (Sync, "db"),
-            (Sync, "its folder"),
+            (Sync, "the data directory"),
             (Name, "removes db"),
         ];
         assert_eq!(seen, expected);

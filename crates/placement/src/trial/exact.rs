@@ -54,7 +54,7 @@ pub fn search<P: Placement, E: Fn() -> P>(
         Ok(()) => Ok(()),
         Err(TestError::Fail(reason, members)) => {
             let Membership { nodes, newcomer, .. } = members;
-            let counterexample = format!("{reason}; nodes {nodes:?}, and {newcomer:?} to come");
+            let counterexample = format!("{reason}; nodes {nodes:?}, joining node {newcomer:?}");
             Err(Violation { property, counterexample, figure: figure.get() })
         }
         Err(TestError::Abort(reason)) => {
@@ -93,21 +93,20 @@ pub fn set<P: Placement>(
     detour.leave(newcomer);
     let others = [
         ("in reverse order", build(empty, &order)),
-        ("and one more that came, came again and went", detour),
+        ("after another node joined twice and left", detour),
     ];
     let expected = straight.place(keys);
     for (how, other) in others {
         if let Some((key, one, two)) = moved(keys, &expected, &other.place(keys), |_, _| true) {
             let key = text(key);
-            let message =
-                format!("{key} is at {one:?}, and with the same nodes, {how}, at {two:?}");
+            let message = format!("{key} is at {one:?}, but at {two:?} with the same nodes {how}");
             return Err(message.into());
         }
         for key in keys.iter().take(50) {
             let (one, two) = (straight.replicas(key, 3), other.replicas(key, 3));
             if one != two {
                 let key = text(key);
-                return Err(format!("{key} has replicas {one:?}, and {how} {two:?}").into());
+                return Err(format!("{key} has replicas {one:?}, but {two:?} {how}").into());
             }
         }
     }
@@ -128,7 +127,7 @@ pub fn monotone<P: Placement>(
     let coming = moved(keys, &before, &with, |_, to| to.as_ref() != Some(newcomer));
     if let Some((key, from, to)) = coming {
         let key = text(key);
-        return Err(format!("{newcomer} came, and {key} moved from {from:?} to {to:?}").into());
+        return Err(format!("{newcomer} joined, and {key} moved from {from:?} to {to:?}").into());
     }
     let anyone = nodes.get(members.draw as usize % nodes.len());
     let leaver = anyone.filter(|_| placement.claims().any_leaves).unwrap_or(newcomer);
@@ -137,7 +136,7 @@ pub fn monotone<P: Placement>(
     let going = moved(keys, &with, &without, |from, _| from.as_ref() != Some(leaver));
     if let Some((key, from, to)) = going {
         let key = text(key);
-        return Err(format!("{leaver} went, and {key} moved from {from:?} to {to:?}").into());
+        return Err(format!("{leaver} left, and {key} moved from {from:?} to {to:?}").into());
     }
     Ok(())
 }
@@ -162,7 +161,7 @@ pub fn replicas<P: Placement>(
             if (replicas.len(), distinct.len(), members) != (all, all, true) || first != owner {
                 let key = text(key);
                 let message = format!(
-                    "{key} of {owner:?} has as {count} replicas {replicas:?}, expected {all} \
+                    "{key} of {owner:?}: {count} replicas gave {replicas:?}, expected {all} \
                      distinct nodes"
                 );
                 return Err(message.into());
@@ -184,7 +183,7 @@ pub fn edges<P: Placement>(
         let found = found.or_else(|| placement.replicas(&keys[0], 2).pop());
         found.map_or(Ok(()), |node| Err(format!("{when}, and {node} has a key")))
     };
-    nobody(&placement, "no node has come")?;
+    nobody(&placement, "no node has joined")?;
     let Membership { nodes, newcomer, .. } = members;
     placement.join(newcomer, 1);
     let alone = std::slice::from_ref(newcomer);
@@ -194,11 +193,11 @@ pub fn edges<P: Placement>(
         let member = |place: &Option<Name>| place.as_ref().is_some_and(|at| nodes.contains(at));
         if let Some((key, place)) = places.find(|(_, place)| !member(place)) {
             let (key, count) = (text(key), nodes.len());
-            return Err(format!("{key} is at {place:?}, none of the nodes ({count})").into());
+            return Err(format!("{key} is at {place:?}, not at a member (of {count})").into());
         }
     }
     placement.leave(newcomer);
-    Ok(nobody(&placement, "the only node has gone")?)
+    Ok(nobody(&placement, "the only node has left")?)
 }
 
 /// Checks H8: bounded load.

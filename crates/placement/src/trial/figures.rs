@@ -38,7 +38,7 @@ pub fn balance<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<()
             let seen = (load * count) as f64 / trial.keys as f64;
             let bound = 1.0 + 7.0 * spread(&placement.claims(), count, trial.keys);
             hold(Property::Balance, Figure { seen, bound }, || {
-                format!("the highest load of {count} nodes, at {node}, in averages")
+                format!("the load of {node}, the highest of {count} nodes, over the average")
             })?;
         }
     }
@@ -75,7 +75,7 @@ pub fn moves<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<(), 
     let handed_on = claims.epsilon.map_or(1.0, |e| 1f64.max(spread * 1000.0 / f64::from(e)));
     let bound = 1.0 + 3.0 * spread * handed_on;
     hold(Property::Moves, Figure { seen, bound }, || {
-        format!("moved by one node of {NODES} that goes, such as {node}, in averages")
+        format!("keys moved when {node} leaves {NODES} nodes, over the average load")
     })
 }
 
@@ -96,7 +96,9 @@ pub fn weights<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<()
             let load = loads.get(node).copied().unwrap_or_default() as f64;
             let seen = (load / share).max(share / load); // too little is wrong, too
             hold(Property::Weights, Figure { seen, bound }, || {
-                format!("the load of {node}, of weight {weight} in {all}, by which it is off")
+                format!(
+                    "the factor by which the load of {node} misses its weight, {weight} of {all}"
+                )
             })?;
         }
     }

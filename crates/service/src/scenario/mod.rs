@@ -150,7 +150,7 @@ impl Scenario for Service {
     }
 
     fn check(&self, _: &Run<Served>) -> Verdict {
-        Verdict::Unknown("a service runs on its own engine alone".into())
+        Verdict::Unknown("a service runs only on the service engine".into())
     }
 }
 
@@ -173,7 +173,7 @@ impl Scenario for AnyService {
     }
 
     fn check(&self, _: &Run<Served>) -> Verdict {
-        Verdict::Unknown("a service runs on its own engine alone".into())
+        Verdict::Unknown("a service runs only on the service engine".into())
     }
 }
 

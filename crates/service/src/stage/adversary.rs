@@ -117,8 +117,8 @@ impl State {
 
     /// Ends the run because the body is stuck.
     pub(super) fn give_up(&mut self) {
-        let what = "the test's body has not ended, long after all faults have \
-                    (`finish_timeout` sets the limit)";
+        let what =
+            "the test's body is still running long after the faults ended (see `finish_timeout`)";
         self.found(Verdict::violated("progress", "no end", what));
     }
 

@@ -18,8 +18,11 @@ impl SharedRun {
     pub(crate) async fn work(&self, workload: Workload) -> Lines {
         let clients = {
             let mut state = self.state();
-            assert!(state.workload.is_none(), "expected one call of `clients`: this is the second");
-            assert!(!state.groups.is_empty(), "expected a node before clients begin");
+            assert!(
+                state.workload.is_none(),
+                "`clients` was called twice: a trial can call it once"
+            );
+            assert!(!state.groups.is_empty(), "create a node before starting the clients");
             state.workload = Some(workload);
             state.last_call = kernel::now();
             // This run only collects the declarations, which are now complete.

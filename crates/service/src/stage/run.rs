@@ -61,7 +61,7 @@ where
         (None, Verdict::Violated(anomaly)) => Err(anomaly.to_string()),
         (None, Verdict::Unknown(why)) => Err(why),
         (None, Verdict::Holds) => {
-            Err("it ends without clients: expected `trial.clients(…)`".into())
+            Err("the test's body ended without clients: expected `trial.clients(…)`".into())
         }
     }
 }

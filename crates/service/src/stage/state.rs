@@ -363,7 +363,10 @@ impl State {
     fn named(&mut self, name: &str, count: RangeInclusive<u16>) -> Vec<NodeId> {
         let known = self.groups.iter().any(|group| group.name == name);
         if !known {
-            assert!(self.workload.is_none(), "{name}: expected every machine before clients begin");
+            assert!(
+                self.workload.is_none(),
+                "{name}: create every machine before starting the clients"
+            );
             if self.case.is_none() {
                 let before = self.names.len();
                 self.names.resize(before + usize::from(*count.end()), Name(name.to_owned()));

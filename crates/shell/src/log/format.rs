@@ -194,7 +194,7 @@ fn proof(salt: u32, seq: u64, bytes: &[u8]) -> Option<usize> {
 
 fn read_head(bytes: &[u8]) -> Result<(Head, usize), Damage> {
     let corrupt = |offset, why: String| {
-        let why = format!("{why}, and a file gets its name when its head has been synced");
+        let why = format!("{why}, although a log is renamed into place only after a sync");
         Damage::Corrupt { offset, why }
     };
     let Some(prefix) = bytes.first_chunk::<PREFIX>() else {
@@ -210,10 +210,10 @@ fn read_head(bytes: &[u8]) -> Result<(Head, usize), Damage> {
     }
     let len = u32::from_le_bytes([*l0, *l1, *l2, *l3]) as usize;
     let Some(content) = bytes[PREFIX..].get(..len) else {
-        return Err(corrupt(LENGTH, format!("a head of {len} bytes is longer than the file")));
+        return Err(corrupt(LENGTH, format!("a header of {len} bytes is longer than the file")));
     };
     match codec::decode(content) {
         Ok(head) => Ok((head, PREFIX + len)),
-        Err(error) => Err(corrupt(LENGTH, format!("its head is damaged ({error})"))),
+        Err(error) => Err(corrupt(LENGTH, format!("its header is damaged ({error})"))),
     }
 }

@@ -286,7 +286,9 @@ impl<D: Disk> Log<D> {
         let disk = &mut self.disk;
         disk.sync(BESIDE).await.map_err(|e| failed("sync", &disk.place(BESIDE), e))?;
         disk.rename(BESIDE, LOG).await.map_err(|e| failed("rename", &disk.place(BESIDE), e))?;
-        disk.sync_names().await.map_err(|e| failed("sync the name of", &disk.place(LOG), e))?;
+        disk.sync_names()
+            .await
+            .map_err(|e| failed("sync the directory of", &disk.place(LOG), e))?;
         (self.next, self.synced) = (head.base, head.base);
         self.head = head;
         Ok(())

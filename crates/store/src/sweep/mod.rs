@@ -60,9 +60,10 @@ pub fn test(test: &Test, sweep: &Sweep) -> Result<String, String> {
             (false, headline("UNKNOWN   the store never wrote to the directory that it was given"))
         }
         (_, Some(expected)) => (false, headline(&format!("no failure matches {expected:?}"))),
-        (_, None) if search.coverage.images.is_empty() => {
-            (false, headline("UNKNOWN   the workload itself fails, and that failure is set aside"))
-        }
+        (_, None) if search.coverage.images.is_empty() => (
+            false,
+            headline("UNKNOWN   the workload itself fails, with a signature that is ignored"),
+        ),
         (_, None) => (true, headline("holds")),
     };
     for (finding, count) in others {

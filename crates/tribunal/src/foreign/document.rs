@@ -301,7 +301,7 @@ impl<D: Document> Scenario for DocumentScenario<D> {
     }
 
     fn about(&self) -> String {
-        "replicas of a document that are edited alone".into()
+        "independently edited replicas of a document".into()
     }
 
     fn shape(&self) -> Shape {
@@ -347,7 +347,7 @@ impl<D: Document> Scenario for DocumentScenario<D> {
         compare(run.scene).unwrap_or_else(|| match run.case.lost().next() {
             // Only its author sends an edit.
             Some(_) => Verdict::Holds,
-            None => Verdict::Unknown("edits are still under way: the deadline is too short".into()),
+            None => Verdict::Unknown("edits are still in flight: the deadline is too short".into()),
         })
     }
 }

@@ -248,7 +248,7 @@ impl<M: Membership> Scenario for MembershipScenario<M> {
     }
 
     fn about(&self) -> String {
-        "members of a cluster that watch each other".into()
+        "cluster members that monitor each other".into()
     }
 
     fn shape(&self) -> Shape {
@@ -294,7 +294,7 @@ impl<M: Membership> Scenario for MembershipScenario<M> {
                     (None, true) => ("lost member stays", "alive"),
                     _ => continue,
                 };
-                let message = format!("{id} still takes {other} for {belief} at the end");
+                let message = format!("{id} still considers {other} {belief} at the end");
                 return Verdict::violated("membership", class, message);
             }
         }

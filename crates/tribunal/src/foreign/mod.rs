@@ -204,6 +204,6 @@ impl<M: Debug, C: Codec<M>> Serialize for Foreign<M, C> {
 impl<'de, M: Debug, C: Codec<M>> Deserialize<'de> for Foreign<M, C> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let value = C::decode(&Vec::<u8>::deserialize(deserializer)?);
-        value.map(Self::new).ok_or_else(|| D::Error::custom("these are not its bytes"))
+        value.map(Self::new).ok_or_else(|| D::Error::custom("invalid encoding of the value"))
     }
 }

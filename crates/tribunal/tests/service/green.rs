@@ -203,7 +203,7 @@ reports!(a_panic_of_the_harness_is_unknown, {seeds: 1}, {},
         let _too_late = trial.node("second");
         Verdict::Holds
     },
-    ["UNKNOWN", "expected every machine before clients begin"]);
+    ["UNKNOWN", "create every machine before starting the clients"]);
 
 reports!(block_in_place_names_the_runtime_that_it_needs, {seeds: 1}, {},
     |trial| once(trial, async || tokio::task::block_in_place(|| ())),

@@ -1,6 +1,6 @@
 //! The seed that a failure prints finds it again, and one seed runs once.
 
-use super::{folder, forgetful, panic_of};
+use super::{Keeps, folder, forgetful, panic_of};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -152,4 +152,17 @@ fn log_lines_appear_with_node_and_time_and_change_nothing() {
     assert!(plain.contains("PANIC while handling 5 (from client 0)"), "{plain}");
     let page = std::fs::read_to_string(line(&logged, "  view     ")).expect("a page");
     assert!(page.contains("sum=10"));
+}
+
+#[test]
+fn a_passing_sweep_prints_its_bound() {
+    if std::env::var_os("TRIAL_CHILD").is_some() {
+        let budget = Budget { strategy: Search::Sweep, ..Budget::seeds(3_000) };
+        let scenario = Keeps { name: "swept", syncs: true };
+        return tribunal::explore_with(&scenario, budget, &folder("swept")).assert_holds();
+    }
+    let mut child = Command::new(std::env::current_exe().expect("this test"));
+    child.args(["a_passing_sweep_prints_its_bound", "--nocapture"]).env("TRIAL_CHILD", "");
+    let printed = String::from_utf8(child.output().expect("it runs").stdout).expect("text");
+    assert!(printed.contains("swept: exhausted: every schedule of "), "{printed}");
 }

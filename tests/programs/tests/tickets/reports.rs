@@ -3,6 +3,7 @@
 use super::{one_server, tickets, unique};
 use std::fs;
 use std::os::unix::process::CommandExt as _;
+use std::os::unix::{fs::MetadataExt, process::CommandExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -117,6 +118,7 @@ fn checkout(directory: &Path) -> PathBuf {
 #[test]
 fn a_repro_travels_and_names_the_file_that_has_changed() {
     const NAME: &str = "reports::a_repro_travels_and_names_the_file_that_has_changed";
+    const NOBODY: u32 = 65_534;
     if let Some(package) = std::env::var_os("PACKAGE") {
         let manifest: &'static str = package.to_string_lossy().into_owned().leak();
         let name = format!("tickets::{NAME}").leak();
@@ -149,6 +151,10 @@ fn a_repro_travels_and_names_the_file_that_has_changed() {
             ("TRIBUNAL_ARGUMENTS", &call),
             ("TZ", "JST-9"),
         ]);
+        // Only root can become another user.
+        if fs::metadata(second).unwrap().uid() == 0 {
+            command.uid(NOBODY).gid(NOBODY);
+        }
         // The command answers on its standard input.
         output(command.env("PACKAGE", second).current_dir(second).stdin(answer));
         fs::read_to_string(second.join("answer")).unwrap()

@@ -25,7 +25,7 @@ use world::{Case, Scene};
 ///   long enough [calm stretch](crate::foreign::progress::calm_stretches) (only if the adapter
 ///   names the [`leader`](ReplicatedLog::leader), and in cases that change no members)
 /// - `follower stalls`: within a calm stretch, no server joins the leader that all others follow,
-///   learns none of its decisions, and then gives up on it (under the same conditions)
+///   learns none of its decisions, and then abandons it (under the same conditions)
 /// - `no such node`: every message goes to a server that exists
 /// - `request never ends`: after heal every server that runs answers whom it has let wait (only if
 ///   `progress` is set: such runs are longer)
@@ -91,7 +91,7 @@ fn requests_end<L: ReplicatedLog>(run: &Run<Server<L>>) -> Verdict {
         for request in server.open.keys() {
             let since = asked(request.call).max(settled);
             if since + patience < run.case.end_at {
-                let message = format!("{id} still lets {request:?} wait at the end");
+                let message = format!("{request:?} is still pending at {id} at the end");
                 return Verdict::violated("progress", "request never ends", message);
             }
         }

@@ -162,7 +162,7 @@ impl Stalls {
                     let (from, to) = (time(during.start), time(during.end));
                     let message = format!(
                         "{follower} follows {leader} but learns none of its decisions from {from} \
-                         to {to}, without a fault, and then gives up on it"
+                         to {to}, without a fault, and then abandons it"
                     );
                     return Verdict::violated("progress", "follower stalls", message);
                 }
