@@ -1,6 +1,5 @@
-//! A fuzzer's bytes as the text of a repro file, on the way that `tribunal replay` takes: header,
-//! scenario, case, run. A file comes from anywhere, so none may panic, here or in the engine; it is
-//! refused with a reason, or it runs.
+//! Fuzzes the parsing and replay of repro files. Files are untrusted, so each must either run or be
+//! refused with a reason, and never panic.
 //!
 //! ```console
 //! $ cargo +nightly fuzz run case_toml -- -max_total_time=60
@@ -8,10 +7,9 @@
 //!
 //! A find is a repro file already: `tribunal replay fuzz/artifacts/case_toml/crash-…` runs it.
 //!
-//! What a file asks for is bounded here: [`MOST_BYTES`] of text, [`MOST_STEPS`] of the engine. A
-//! verdict, whatever it is, is no find: a file may configure a cluster that keeps no promise, and a
-//! node that panics over its configuration is told as a violation. That a judge or the engine
-//! panics is a find, although the run catches it.
+//! The input is limited to [`MOST_BYTES`], and the run to [`MOST_STEPS`]. Any verdict is
+//! acceptable, because a file can configure a cluster that is unsafe or whose nodes panic. A panic
+//! in a checker or in the engine is a bug, even though the run catches it.
 
 #![no_main]
 

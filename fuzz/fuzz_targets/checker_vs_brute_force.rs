@@ -1,6 +1,5 @@
-//! A fuzzer's bytes as a tiny history of some object, judged by every checker of linearizability
-//! and by trying every permutation: none may say anything else. An order that a checker gives is
-//! replayed, and the history is judged line by line too.
+//! Compares every linearizability checker, including the online one, with brute force on tiny
+//! fuzzed histories. Each order that a checker returns is validated.
 //!
 //! ```console
 //! $ cargo +nightly fuzz run --no-default-features checker_vs_brute_force -- -max_total_time=60

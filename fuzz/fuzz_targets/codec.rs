@@ -1,14 +1,12 @@
-//! A fuzzer's bytes as what the shell reads from strangers: frames of a connection, and the bytes
-//! of a log.
+//! Fuzzes the shell's untrusted input: a connection's frames, and a log's bytes.
 //!
 //! ```console
 //! $ cargo +nightly fuzz run codec -- -max_total_time=60
 //! ```
 //!
-//! The first byte chooses. Nobody finds a checksum by chance, so half of the time it is put under
-//! the bytes, which then reach what is behind it. Nothing may panic, and a log that was damaged is
-//! read up to the damage or refused: a record that is proved to have been synced is never lost in
-//! silence, and nothing comes out that was not written.
+//! The first byte selects the target. A fuzzer cannot guess a checksum, so half of the inputs get a
+//! valid one. Nothing may panic. A damaged log must be refused or read up to the damage: a record
+//! that was provably synced is never dropped silently, and no record is invented.
 
 #![no_main]
 
@@ -62,8 +60,7 @@ fn headed(bytes: &[u8]) {
     }
 }
 
-/// A log as the bytes say (how many records a file began with, which lengths, when it was synced),
-/// then damaged as they say.
+/// Builds a log from the input (initial records, lengths and syncs), and then damages it.
 fn damaged(bytes: &[u8]) {
     let mut bytes = bytes.iter().copied();
     let (Some(base), Some(count)) = (bytes.next(), bytes.next()) else { return };

@@ -1,8 +1,8 @@
-//! Faults counted as explicit-state explorers count them, to compare a shrunk case with the fewest
-//! that an explorer needed.
+//! Counts a shrunk case's faults as a model checker would, to compare it with that checker's
+//! minimum.
 //!
-//! A crash counts, a copy, and a timeout that changed something. What is late, lost or out of order
-//! counts nothing: an explorer delivers messages in any order and lets them lie.
+//! Crashes, duplicates and timeouts with an effect count. Delays, losses and reordering do not,
+//! because a model checker delivers messages in any order, or never.
 
 use mutants::Bug;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,8 +32,7 @@ pub fn fewest(bug: &Bug) -> Option<usize> {
     what.starts_with("fault").then(|| number.parse().ok())?
 }
 
-/// The faults of a shrunk case of this protocol: its text, in which every fault is placed, and the
-/// events of its run.
+/// Counts the faults of a shrunk case, from its text and the events of its run.
 pub fn faults(protocol: &str, repro: &str, events: &[TraceEvent]) -> usize {
     crashes(repro) + copies(events) + timeouts(protocol, events)
 }

@@ -32,8 +32,8 @@ impl Power {
         (self.hits > 0).then(|| (self.cases / u64::from(self.hits)).max(1))
     }
 
-    /// Whether that is what the bug's class asks for, by whoever is named: 29 of 30 for an E or
-    /// M, one of three for an H. A saved case speaks for a V.
+    /// Whether the result meets the bug's class: 29 campaigns of 30 for E and M, and one of three
+    /// for H. A bug of class V has a saved case instead.
     pub fn suffices(&self, class: Class) -> bool {
         let named = self.found + self.also;
         match class {
@@ -96,8 +96,7 @@ pub fn measure(scenario: &dyn AnyScenario, bug: &Bug, campaigns: u32) -> Power {
     power
 }
 
-/// The checker that nobody else's eyes replace: of those that have found the bug, the one without
-/// which a campaign of so many cases stays green.
+/// Returns the checker without which a campaign of this many cases misses the bug.
 pub fn alone(scenario: &dyn AnyScenario, bug: &Bug, power: &Power, cases: u64) -> Option<String> {
     let checker = |signature: &String| Some(signature.split_once(" / ")?.0.to_owned());
     let checkers: BTreeSet<String> = power.by.keys().filter_map(checker).collect();

@@ -1,8 +1,8 @@
 //! How much the engine costs beside a bare loop over the same nodes: deliveries a second of a
 //! request/response workload, five nodes, five messages in flight.
 //!
-//! The bare loop has what no simulator can do without (a heap of messages in the order of time and
-//! a reused buffer of effects) and nothing else: no dice, no digest, no faults, no traces.
+//! The bare loop has only what every simulator needs: a queue of messages ordered by time, and a
+//! reused buffer of effects. It has no RNG, digest, faults or traces.
 
 use divan::counter::ItemsCount;
 use divan::{Bencher, black_box};

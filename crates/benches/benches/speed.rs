@@ -1,7 +1,6 @@
-//! The speed table: how long checks take for the shapes of history that it names, as a ratio to a
-//! fixed loop too, and how much memory beside the history. `cargo bench -p benches --bench speed`
-//! prints all rows, each from a process of its own; with words after `--` those that contain them.
-//! `-- curve` prints instead how the main checkers fare as histories grow.
+//! Measures the checkers' time and memory on named shapes of history, also relative to a fixed
+//! loop. `cargo bench -p benches --bench speed` runs each row in its own process; words after `--`
+//! filter the rows. `-- curve` shows instead how the main checkers scale with a history's length.
 
 #[path = "common/etcd.rs"]
 mod etcd;

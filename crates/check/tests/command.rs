@@ -1,5 +1,4 @@
-//! `tribunal check` held to its word: verdicts told by the lines of a file, machines' lines, exit
-//! codes, and what it complains of.
+//! Tests the `check` command: its reports, JSON output, exit codes and error messages.
 
 use flate2::{Compression, write::GzEncoder};
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
@@ -8,17 +7,17 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Histories of our own, and beside each what is said of it.
+/// The directory of sample histories and their expected reports.
 const OWN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/histories");
 
-/// A file with this content.
+/// Writes a temporary file.
 fn file(name: &str, text: impl AsRef<[u8]>) -> String {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::write(&path, text).expect("a file");
     path.to_str().expect("a path in UTF-8").to_owned()
 }
 
-/// What `check` says with these arguments between spaces, and that it ends so.
+/// Runs `check` with space-separated arguments, asserts its exit code, and returns its output.
 #[track_caller]
 fn check(arguments: &str, code: u8) -> String {
     let words = ["tribunal-check"].into_iter().chain(arguments.split(' '));
@@ -30,13 +29,12 @@ fn check(arguments: &str, code: u8) -> String {
     said
 }
 
-/// An own history.
+/// Returns the path of a sample history.
 fn own(name: &str) -> String {
     format!("{OWN}/{name}")
 }
 
-/// Holds what is said of a history to the file beside it, but for how it was found: there may be
-/// faster ways one day.
+/// Compares a history's report with the file beside it, ignoring the method, which may change.
 #[track_caller]
 fn golden(history: &str, flags: &str, file: &str) {
     let said = check(&format!("{} {flags}", own(history)), 1).replace(&own(""), "");
@@ -94,7 +92,7 @@ fn a_history_comes_from_standard_input_too() {
     assert!(out.starts_with("standard input   VIOLATED"), "{out}");
 }
 
-/// One packed file, or several one after the other.
+/// Compressed files are read, including concatenated ones.
 #[test]
 fn what_is_packed_is_unpacked() {
     let text = "{:process 0, :type :invoke, :f :write, :value \"é\"}\n\
@@ -127,7 +125,7 @@ fn what_is_no_text_is_called_by_its_name() {
     }
 }
 
-/// 2: nothing was proved.
+/// Exit code 2: the verdict is unknown.
 #[test]
 fn what_constrains_nothing_is_unknown() {
     let failed = "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :fail, :f :read}\n";
@@ -141,7 +139,7 @@ fn what_constrains_nothing_is_unknown() {
     }
 }
 
-/// 64: the command line.
+/// Exit code 64: a usage error.
 #[test]
 fn usage() {
     for (arguments, words) in [
@@ -165,7 +163,7 @@ fn usage() {
     assert!(check("--help", 0).contains("Examples:\n"));
 }
 
-/// 65: what is in the file. The complaint is one line that names it, its line, and what was
+/// Exit code 65: invalid content. The one-line error names the file, the line and what was
 /// expected.
 #[test]
 fn bad_histories() {
@@ -196,7 +194,7 @@ fn bad_histories() {
     }
 }
 
-/// 74: the page is lost, and the verdict is told.
+/// Exit code 74: the page cannot be written, but the verdict is still printed.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_full_disk_costs_the_page_and_not_the_verdict() {
@@ -205,7 +203,7 @@ fn a_full_disk_costs_the_page_and_not_the_verdict() {
     assert!(said.contains("VIOLATED") && !said.contains("  view "), "{said}");
 }
 
-/// 74: no such file, or none that can be read.
+/// Exit code 74: the file is missing or unreadable.
 #[test]
 fn histories_that_cannot_be_read() {
     assert!(check("no/such.edn --model mutex", 74).contains("no/such.edn"));
@@ -213,7 +211,7 @@ fn histories_that_cannot_be_read() {
     assert!(check("no/such.txt --isolation causal", 74).contains("no/such.txt"));
 }
 
-/// Who stands further down in the file need not have come later.
+/// The order of sessions in the file implies no real-time order.
 #[test]
 fn sessions_tell_nothing_of_time() {
     let path = file("sessions.txt", "w 0 1\nr 1 0\n=====\nw 1 7\n-----\nr 0 0\n");
@@ -226,7 +224,7 @@ fn sessions_tell_nothing_of_time() {
     assert!(said.contains("needs times"), "{said}");
 }
 
-/// What a transaction wrote that aborted stands under -1.
+/// Plume lists the writes of aborted transactions under the id -1.
 #[test]
 fn aborted_writes_of_plume() {
     let text = "w(0,1,0,0)\nw(0,2,0,-1)\nw(0,3,0,-1)\nr(0,1,1,0)\n";
@@ -238,7 +236,7 @@ fn aborted_writes_of_plume() {
     }
 }
 
-/// Nothing is announced that does not come.
+/// The report has no heading without content.
 #[test]
 fn what_one_operation_shows_is_told_by_it_alone() {
     let line = |what: &str, value: &str| format!("{{:process 0, {what}, :value {value}}}\n");

@@ -14,7 +14,7 @@ fn shared() -> Option<PathBuf> {
     candidates.find(|folder| folder.join("found/EXPECTED.tsv").is_file())
 }
 
-/// The exit code of `tribunal check FILE FLAGS`, and what it said.
+/// Runs `tribunal check FILE FLAGS`, and returns its exit code and output.
 fn check(folder: &Path, file: &str, flags: &str) -> (u8, String) {
     let file = folder.join(file);
     let words = ["check", file.to_str().expect("a path in UTF-8")];
@@ -24,8 +24,8 @@ fn check(folder: &Path, file: &str, flags: &str) -> (u8, String) {
     }
 }
 
-/// Every row of a folder's EXPECTED.tsv: a file, its flags, and the verdict or its exit code. A
-/// format that is named must be found without its name too.
+/// Checks every row of a directory's EXPECTED.tsv: a file, its flags, and the verdict or exit code.
+/// A named format must also be detected without its flag.
 fn hold(folder: &Path) {
     let expected = fs::read_to_string(folder.join("EXPECTED.tsv")).expect("the verdicts");
     let (mut right, mut complaints) = (0, Vec::new());

@@ -1,5 +1,4 @@
-//! Recorded histories through every model, kind of transaction and checker that has a name: one
-//! that holds, one that does not, one that proves nothing, and what is refused.
+//! Tests every named model and checker on valid, invalid, vacuous and malformed histories.
 
 #[path = "recorded/rows.rs"]
 mod rows;
@@ -10,7 +9,7 @@ use checkers::isolation::Level;
 use history::recorded::{Format, read};
 use rows::ROWS;
 
-/// A history in short: `process type f value`, one operation or two lines each.
+/// Expands lines of `process type f value` to EDN.
 fn edn(lines: &[&str]) -> String {
     let line = |line: &&str| {
         let mut words = line.splitn(4, ' ');
@@ -48,7 +47,7 @@ fn every_judge_holds_violates_and_refuses() {
     }
 }
 
-/// Nothing at all, and the first line of every history: nobody has been answered.
+/// An empty history proves nothing, nor does a single invocation.
 #[test]
 fn what_proves_nothing_is_unknown() {
     for (judges, name, holds, ..) in ROWS {
@@ -66,7 +65,7 @@ fn what_proves_nothing_is_unknown() {
     assert!(matches!(opinion.verdict, Verdict::Unknown(why) if why.contains("can be wrong")));
 }
 
-/// Independent keys: as a pair with the value, or beside it.
+/// An independent key can be paired with the value, or be in its own field.
 #[test]
 fn objects_of_many_keys_are_told_apart() {
     let register = named(MODELS, "cas-register");

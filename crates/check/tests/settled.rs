@@ -1,5 +1,5 @@
-//! What recorded lines leave to be understood: values that clients choose late, completions without
-//! invocations, times, keys, drains. Nothing is left out in silence.
+//! Tests how incomplete lines are interpreted: late arguments, completions without invocations,
+//! times, keys and drains. Nothing may be skipped silently.
 
 use check::recorded::{CHECKERS, Judge, MODELS, Opinion, TXNS, Terms};
 use checkers::Verdict;
@@ -9,7 +9,7 @@ fn named(judges: &'static [Judge], name: &str) -> &'static Judge {
     judges.iter().find(|judge| judge.name == name).expect("a name of the list")
 }
 
-/// What a judge says of lines in short, `process type f value`, with `@time` behind the type.
+/// Checks lines of `process type f value`. A time can follow the type, as `@time`.
 fn opinion(judge: &Judge, lines: &[&str]) -> Result<Opinion, String> {
     let mut text = String::new();
     for line in lines {
@@ -37,7 +37,8 @@ fn violated(judge: &Judge, lines: &[&str]) {
     assert!(verdict.is_violated(), "{verdict}");
 }
 
-/// A judge, an operation whose value only its end tells, and what is then seen: rightly, wrongly.
+/// Checkers, an operation whose argument is only in its completion, and a valid and an invalid
+/// read.
 type Chosen = (&'static [Judge], &'static str, [&'static str; 2], [&'static str; 3]);
 
 const CHOSEN: &[Chosen] = &[
@@ -69,7 +70,7 @@ fn a_client_may_choose_the_value_late() {
     }
 }
 
-/// It may have been any value, at any time from its beginning on.
+/// The operation may have had any argument, and taken effect at any time after its invocation.
 #[test]
 fn an_unknown_argument_of_unknown_outcome_constrains_nothing() {
     let register = named(MODELS, "cas-register");
@@ -93,7 +94,7 @@ fn an_unknown_argument_of_unknown_outcome_constrains_nothing() {
     violated(set, &[&added[..], &["0 ok read #{7}"]].concat());
 }
 
-/// Elle's examples are often written so.
+/// Elle's examples often have no invocations.
 #[test]
 fn completions_alone_are_a_history_of_transactions() {
     for process in ["_", "0", "\"a\""] {

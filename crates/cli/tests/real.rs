@@ -346,7 +346,7 @@ fn a_damaged_cluster_is_refused_or_whole() {
     assert!(!damaged.out.contains("is up"), "{}", damaged.out);
 }
 
-/// A client waits for a lost node until the case is over. Then it calls another node.
+/// A client waits for a lost node until the case ends, and only then calls another node.
 #[test]
 fn an_operation_that_begins_late_gets_its_time() {
     let saved = include_str!("../../../tests/repros/coordination/bef7f535.toml");

@@ -34,26 +34,25 @@ pub const VERSION: u8 = 2;
 /// The version whose values are postcard.
 const POSITIONAL: u8 = 1;
 
-/// The longest encoding, in bytes: a length that a stranger sent must not decide how much memory
-/// is taken.
+/// The maximum length of an encoding, so that untrusted input cannot force a large allocation.
 pub const MAX_LEN: usize = 16 << 20;
 
 /// The bytes of the checksum at the end.
 const TRAILER: usize = 4;
 
-/// Why bytes were refused.
+/// A decoding error.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Error {
     /// Too few bytes for a version and a checksum.
     #[error("{len} bytes, expected at least {}", 1 + TRAILER)]
     Truncated {
-        /// How many there are.
+        /// The length of the input.
         len: usize,
     },
     /// More than [`MAX_LEN`].
     #[error("{len} bytes, expected at most {MAX_LEN}")]
     TooLarge {
-        /// How many there are.
+        /// The length of the input.
         len: usize,
     },
     /// Written by another version, or damaged in the first byte.
@@ -62,15 +61,15 @@ pub enum Error {
     /// Damaged.
     #[error("checksum {found:08x}, expected {computed:08x}")]
     Checksum {
-        /// What the last four bytes say.
+        /// The stored checksum.
         found: u32,
-        /// What the bytes before them give.
+        /// The computed checksum.
         computed: u32,
     },
-    /// The value ends before its bytes do.
+    /// There are extra bytes after the value.
     #[error("{len} bytes left after the value, expected none")]
     TrailingBytes {
-        /// How many are left.
+        /// The number of extra bytes.
         len: usize,
     },
     /// Undamaged, but not a value of this type.
@@ -83,7 +82,7 @@ pub enum Error {
 /// # Panics
 ///
 /// If the type's `Serialize` fails (derived ones do not), or if the encoding is longer than
-/// [`MAX_LEN`], which no peer would read. Both are bugs of whoever made the value.
+/// [`MAX_LEN`], which no peer would read. Both are bugs in the caller.
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::new();
     encode_into(value, &mut bytes);
@@ -133,8 +132,7 @@ fn seal(start: usize, out: &mut Vec<u8>) {
 ///
 /// # Errors
 ///
-/// Every [`Error`]; the version is looked at before the checksum, for another version may have
-/// another one.
+/// Any [`Error`]. The version is checked first, because another version may use another checksum.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     let (value, left) = match unseal(bytes)? {
         (POSITIONAL, payload) => {

@@ -1,4 +1,4 @@
-//! The engine as campaigns see it: a pool of workers, one for each thread that asks.
+//! The engine's host side: a pool of workers, one for each campaign thread.
 
 use crate::profile::Profile;
 use crate::request::{Request, WORKER};
@@ -123,7 +123,7 @@ impl Engine for Madsim {
     }
 }
 
-/// Starts a worker and lets it say who it is.
+/// Starts a worker and checks its identity.
 fn start(program: &Path, is_own: bool) -> Result<Worker, String> {
     let mut command = Command::new(program);
     // A user's `main` may need its arguments to reach Tribunal's command line.

@@ -1,51 +1,49 @@
-//! The madsim engine: the tokio shell on trial.
+//! The madsim engine, which tests a protocol inside the tokio shell.
 //!
-//! Each node of a case runs as it is deployed, by `shell::Server` with its frames, its codec and
-//! its write-ahead log, and each client by `shell::Client`. Under them stand madsim's executor
-//! and node lifecycle, and our own network, disk and clocks, because madsim's are not honest: its
-//! datagrams are never doubled or kept for a later life, its cuts lose nothing that is under way,
-//! and its files survive every power loss.
+//! Each node runs as it is deployed, in `shell::Server` with its frames, codec and write-ahead log,
+//! and each client in `shell::Client`. madsim provides the executor and the node lifecycle. The
+//! network, disk and clocks are Tribunal's, because madsim's are too forgiving: datagrams are never
+//! duplicated or delivered to a later incarnation, partitions drop nothing in flight, and files
+//! survive every power loss.
 //!
-//! madsim needs `--cfg madsim` for a whole program. So this crate is two things: the program
-//! `engine-madsim`, a worker that is compiled with the flag, and a library without it that builds
-//! the worker, hands it cases ([`Request`]) and judges its silence. For a user's scenarios, the
-//! worker is the user's own program, compiled again with the flag.
+//! madsim needs `--cfg madsim` for a whole program, so this crate has two parts. The program
+//! `engine-madsim` is a worker, compiled with the flag. The library builds the worker, sends it
+//! cases ([`Request`]), and detects when it hangs or dies. For a user's scenarios, the worker is
+//! the user's own program, compiled again with the flag.
 //!
-//! # What is the same as on the heap engine, and what is not
+//! # Differences from the heap engine
 //!
-//! Cases, faults, addresses, histories, judges and repros are the same, and so are the fates of
-//! messages: they come from the same dice by the same addresses. Schedules are not: a start reads
-//! and forces its log, a record is bytes, a request waits in an inbox. The node's own dice differ
-//! too. So a failing case of one engine need not fail on the other, unless its faults stand at
-//! effects, on messages or on calls.
+//! Cases, faults, addresses, histories, checkers and repros are the same. So are the fates of
+//! messages, which are drawn by the same addresses. Schedules differ: a starting node reads and
+//! syncs its log, and requests wait in an inbox. A node's own random numbers differ too. So a case
+//! that fails on one engine may pass on the other, unless its faults are placed at effects,
+//! messages or calls.
 //!
 //! # Faults
 //!
-//! Every kind of fault works over our network. Three differ in what they touch:
+//! Tribunal's network supports every kind of fault. The disk faults act on bytes, not on records:
 //!
-//! - `power_loss` and `torn_write` take bytes and not records: any of those that were not synced,
-//!   and of the names that were not synced.
-//! - `failed_sync`, also of the sync at a start. What vanishes with the next power loss does so
-//!   here, unless the shell writes it anew.
-//! - `bit_rot` strikes bytes of which the log can prove that they had been synced. It promises no
-//!   more: see `shell::log`.
+//! - `power_loss` and `torn_write` discard any unsynced bytes and directory entries.
+//! - `failed_sync` can also hit the sync at startup. The data is lost in the next power loss,
+//!   unless the shell writes it again.
+//! - `bit_rot` corrupts only bytes that the log can prove were synced, because it promises no more:
+//!   see `shell::log`.
 //!
-//! `corrupt` flips a bit of a frame, and the codec of the shell must refuse it.
+//! `corrupt` flips a bit of a frame, which the shell's codec must reject.
 //!
-//! # A second profile: madsim's TCP
+//! # madsim's TCP
 //!
-//! Below the frames stands `shell::tcp`, which our network leaves out. [`Profile::Tcp`] puts it on
-//! trial over madsim's streams: framing, reconnects, keep-alives, outboxes. Time is madsim's there.
-//! What strikes single frames is missing (`delay`, `loss`, `duplicate`, `reorder`,
-//! `corrupt`), and so is `slow_link`, for all links are alike. A `cut` keeps segments from leaving
-//! and not from arriving. Who caused a message is not known, so faults at effects with an origin
-//! may find none. And a killed process is seen by its peers at once, which no real network does.
+//! [`Profile::Tcp`] also tests `shell::tcp`, over madsim's streams and with madsim's time: framing,
+//! reconnects, keep-alives and outboxes. It lacks the faults on single frames (`delay`, `loss`,
+//! `duplicate`, `reorder`, `corrupt`), and `slow_link`, because all links are alike. A `cut` blocks
+//! segments when they are sent, not when they arrive. Messages have no known origin, so faults
+//! placed by one may miss. Peers notice a killed process at once, unlike on a real network.
 //!
-//! # What the engine asks of the shell
+//! # Checks of the shell
 //!
-//! A start must find every record that was durable, or the whole snapshot that was about to take
-//! its place, and it may only be refused where a fault has damaged the log: anything else is a
-//! finding of the checker `log`.
+//! A starting node must find every durable record, or the whole snapshot that was replacing them.
+//! It may refuse to start only if a fault has damaged its log. The checker `log` reports anything
+//! else.
 
 mod host;
 mod profile;

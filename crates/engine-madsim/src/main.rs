@@ -1,6 +1,6 @@
 //! The worker: takes cases over its standard input and answers over its standard output.
 
-/// Without the flag there is nothing to simulate on.
+/// Without `--cfg madsim`, the worker can only report that it is unusable.
 #[cfg(not(madsim))]
 fn main() -> std::process::ExitCode {
     use std::io::Write as _;

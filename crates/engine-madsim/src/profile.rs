@@ -2,10 +2,10 @@
 
 use world::{FaultKind, Faults};
 
-/// What carries the frames.
+/// The transport below the shell.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Profile {
-    /// Our network: every kind of fault.
+    /// Tribunal's network, which supports every kind of fault.
     Network,
     /// madsim's TCP under the shell's connections.
     Tcp,
@@ -23,7 +23,7 @@ impl Profile {
         }
     }
 
-    /// What it runs, in one line.
+    /// Returns a one-line description.
     pub const fn about(self) -> &'static str {
         match self {
             Self::Network => "the protocol inside its tokio server, simulated",
@@ -31,7 +31,7 @@ impl Profile {
         }
     }
 
-    /// The kinds of faults that it has.
+    /// Returns the kinds of faults that it supports.
     pub const fn kinds(self) -> Faults {
         match self {
             Self::Network => Faults::ALL,
@@ -40,8 +40,8 @@ impl Profile {
     }
 }
 
-/// What madsim's TCP cannot do to a frame: it knows segments and no frames, loses and doubles
-/// nothing, and all its links are alike.
+/// The faults that madsim's TCP lacks. It has no message boundaries, never loses or duplicates
+/// data, and treats all links alike.
 const OF_MESSAGES: Faults = Faults::of(&[
     FaultKind::Delay,
     FaultKind::Loss,

@@ -1,4 +1,4 @@
-//! What the host asks of the worker: one case at a time.
+//! The host's request to a worker.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Histories survive their file, and files that no run could have written are refused.
+//! Tests that histories survive a round trip, and that impossible files are refused.
 
 use history::jsonl::{self, MAX_LINE};
 use history::recorded::{Format, read};
@@ -177,7 +177,7 @@ fn lines_that_are_refused() {
     );
 }
 
-/// As editors and shells leave them.
+/// Editors and shells add these.
 #[test]
 fn blank_lines_and_a_byte_order_mark_say_nothing() {
     let ok = line(0, 0, 0, OK);
@@ -265,7 +265,7 @@ fn a_projection_is_a_history_of_its_own() {
     assert_eq!(writes.operations()[0].completed, usize::MAX);
 }
 
-/// Faults stand among the events: people read them, and judges pass over them.
+/// Faults are recorded among the events for readers, and checkers skip them.
 #[test]
 fn faults_stand_where_they_struck() {
     let event = |at, what| Event { at, op: 0, actor: Actor::Client(0), process: 0, call: 0, what };

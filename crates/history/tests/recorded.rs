@@ -1,17 +1,16 @@
-//! Recorded histories: what is read out of every format, what is refused and how, and that no
-//! text makes a reader panic.
+//! Tests the readers of every format: what they accept, what they refuse, and that none panics.
 
 use history::recorded::{Format, Kind, Process, Recorded, read};
 use history::value::{Scalar, Value};
 use history::{Actor, Answer, Event, History, Told, What, edn, jsonl};
 use proptest::prelude::*;
 
-/// Every line of a text, or the first complaint.
+/// Reads every line, or returns the first error.
 fn lines(format: Format, text: &str) -> Result<Vec<Recorded<'_>>, String> {
     read(format, text).collect::<Result<_, _>>().map_err(|misread| misread.to_string())
 }
 
-/// The history that a text tells, of functions and values as they are.
+/// Builds a history with untyped functions and values.
 fn told(format: Format, text: &str) -> Result<Told<String, String>, String> {
     History::told(
         read(format, text),
@@ -109,7 +108,7 @@ fn what_nobody_has_written_is_sniffed_as_nothing() {
     assert_eq!(Format::sniff("[\n  {\"type\": 1}]"), Some(Format::Json));
 }
 
-/// Each with the line and what was expected.
+/// Each error names the line and what was expected.
 #[test]
 fn bad_input_is_refused_with_its_line() {
     const WRITE: &str = "{:process 0, :type :invoke, :f :write, :value 4}\n";
@@ -239,7 +238,7 @@ fn a_value() -> impl Strategy<Value = Value<'static>> {
 
 type Untyped = History<(String, Value<'static>), Value<'static>>;
 
-/// Clients of which each does one thing after the other.
+/// Generates a history of sequential clients.
 fn a_history() -> impl Strategy<Value = Untyped> {
     let step = ("[a-z]{1,5}", a_value(), a_value(), 0..4_u8, 0..5_u16);
     prop::collection::vec(step, 0..12).prop_map(|steps| {
@@ -272,7 +271,7 @@ fn a_history() -> impl Strategy<Value = Untyped> {
     })
 }
 
-/// What is left of a history in a file: kinds, functions, values.
+/// Returns the parts of a history that a file preserves: kinds, functions and values.
 fn content(history: &Untyped) -> Vec<What<(String, Value<'static>), Value<'static>>> {
     history.events.iter().map(|event| event.what.clone()).collect()
 }
@@ -345,7 +344,7 @@ proptest! {
         }
     }
 
-    /// As above, of what such files are made of.
+    /// As above, with input built from the formats' own tokens.
     #[test]
     fn no_pieces_make_a_reader_panic(
         pieces in prop::collection::vec(prop::sample::select(PIECES), 0..40),

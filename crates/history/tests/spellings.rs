@@ -1,10 +1,10 @@
-//! Histories as people have them: one small history in the spellings of Jepsen's versions, of
-//! other languages' writers and of spreadsheets is the same history in each.
+//! Tests that one history reads the same from each version of Jepsen, other languages and
+//! spreadsheets.
 
 use history::recorded::{Format, Process, Recorded, read};
 use history::text::decode;
 
-/// What a text tells, as `line kind process f value` of its clients; found by its content.
+/// Detects a text's format, and returns its clients' lines as `line kind process f value`.
 fn told(text: &str) -> Result<Vec<String>, String> {
     let format = Format::sniff(text).ok_or("no format")?;
     let short = |recorded: Recorded<'_>| {
@@ -19,7 +19,7 @@ fn told(text: &str) -> Result<Vec<String>, String> {
     lines.map(|line| line.map(short).map_err(|misread| misread.to_string())).collect()
 }
 
-/// The same without their lines.
+/// The same, without line numbers.
 fn operations(text: &str) -> Vec<String> {
     let lines = told(text).unwrap_or_else(|complaint| panic!("{complaint}:\n{text}"));
     lines.into_iter().map(|line| line.split_once(' ').expect("two words").1.to_owned()).collect()
@@ -234,7 +234,7 @@ fn numbers_keep_every_digit() {
     }
 }
 
-/// A compare-and-set constrains what it found only where the history says that it found another.
+/// A failed compare-and-set is an observation only if its error says that the value differed.
 #[test]
 fn why_a_compare_and_set_failed() {
     for (error, is) in [

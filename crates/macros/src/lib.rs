@@ -9,8 +9,8 @@ use quote::quote;
 use syn::meta::ParseNestedMeta;
 use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_macro_input};
 
-/// Puts an async service on trial: `async fn name(trial: Trial)` is run once for each case, in a
-/// simulation that crashes, cuts and pauses its nodes. See `tribunal::service`.
+/// Tests an async service under faults. `async fn name(trial: Trial)` runs once for each case, in a
+/// simulation that crashes, partitions and pauses its nodes. See `tribunal::service`.
 ///
 /// - `seeds = 200`: how many cases to run (default: 200)
 /// - `faults = "crash,cut,pause"`: the kinds of faults (default: all supported ones but `retry`,
@@ -47,9 +47,9 @@ pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     test.unwrap_or_else(|error| error.to_compile_error()).into()
 }
 
-/// Reads a type as serde's own derive does, and is compiled in a fraction of the time: what is the
-/// same for all types stands once, in `node::reading`. It knows no attribute but
-/// `#[serde(with = "humantime_serde")]` on a field.
+/// Derives `Deserialize` like serde's own macro, but compiles much faster, because the shared code
+/// is in `node::reading`. The only supported attribute is `#[serde(with = "humantime_serde")]` on a
+/// field.
 #[proc_macro_derive(Deserialize, attributes(serde))]
 pub fn deserialize(item: TokenStream) -> TokenStream {
     let item = parse_macro_input!(item as DeriveInput);

@@ -1,4 +1,4 @@
-//! `#[derive(Deserialize)]` over `node::reading`, which has all that is the same for every type.
+//! `#[derive(Deserialize)]`. The code that all types share is in `node::reading`.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{format_ident, quote};
@@ -98,7 +98,7 @@ fn variant(of: &str, ident: &Ident, fields: &Fields) -> Result<TokenStream, Erro
     Ok(read)
 }
 
-/// How fields are taken from what was read, and made into their type.
+/// The generated code that unpacks the fields and constructs the value.
 struct Read {
     /// `(field_0, (field_1, ()))`
     nested: TokenStream,
@@ -124,7 +124,7 @@ impl Read {
     }
 }
 
-/// A field out of its local: a duration is read as people write it.
+/// Generates a field's value from its local variable, unwrapping a human-readable duration.
 fn value(field: &Field, local: &Ident) -> Result<TokenStream, Error> {
     let Some(attribute) = field.attrs.iter().find(|it| it.path().is_ident("serde")) else {
         return Ok(quote!(#local));

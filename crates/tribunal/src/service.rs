@@ -42,11 +42,10 @@
 //! `docs/services.md` in Tribunal's repository lists the options, the faults and what is not
 //! simulated.
 //!
-//! Each case runs in a process of its own. A failing one is shrunk (faults, operations, nodes),
-//! saved below `tests/repros`, and run before all others from then on. `tribunal replay`, `view`
-//! and `shrink` accept its file. `TRIBUNAL_SEED=0x…` runs one case, with what its nodes print;
-//! `TRIBUNAL_SEEDS` and `TRIBUNAL_CAMPAIGN` say how many cases a trial tries, and which stream of
-//! them. `TRIBUNAL_BUDGET` sets a time limit instead.
+//! Each case runs in its own process. A failing one is shrunk, saved below `tests/repros`, and run
+//! first from then on. `tribunal replay`, `view` and `shrink` accept its file. `TRIBUNAL_SEED=0x…`
+//! runs one case and shows its nodes' output. `TRIBUNAL_SEEDS` sets the number of cases,
+//! `TRIBUNAL_CAMPAIGN` selects other ones, and `TRIBUNAL_BUDGET` sets a time limit.
 //!
 //! Below each verdict, the trial prints what it did not test.
 

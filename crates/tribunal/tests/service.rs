@@ -1,7 +1,7 @@
-//! Async services on trial: what a trial finds, what it refuses, and that it simulates.
+//! Tests service trials: what they find, what they refuse, and that they are simulated.
 //!
-//! The example is put on trial here too, so that its text is held to in the workspace. Everything
-//! is one test program, which starts itself again for each trial and for each case.
+//! The template's service is tested here too. Everything is one test program, which starts itself
+//! again for each trial and each case.
 
 #![expect(clippy::disallowed_methods, reason = "a service reads its clocks")]
 
@@ -48,7 +48,7 @@ use tribunal::prelude::{Deserialize, Outcome, Serialize, Strategy, Verdict};
 use tribunal::service::{KINDS, Test, target};
 use tribunal::{Client, Failure, Trial};
 
-/// A test of this file, that no attribute made.
+/// Creates the settings that `#[tribunal::test]` would pass.
 fn named(name: &'static str) -> Test {
     Test {
         name,
@@ -70,10 +70,10 @@ fn named(name: &'static str) -> Test {
     }
 }
 
-/// Where failures are saved that nobody has to look at.
+/// The directory for these tests' throwaway repros.
 const REPROS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros");
 
-/// A test finds what it must anew each time. What its trial has to find is still to come then.
+/// Deletes a test's saved cases, so that it must find its failure again.
 fn forget(test: &Test) {
     if std::env::var_os("TRIBUNAL_ROLE").is_none() {
         let folder = repro::folder(Path::new(test.repros), test.name, None);
@@ -81,7 +81,7 @@ fn forget(test: &Test) {
     }
 }
 
-/// What a test says that must fail. Its trial tells that to the test that cargo runs, and ends.
+/// Runs a trial that must fail, and returns its report.
 fn failure<F, Fut>(test: &Test, body: F) -> String
 where
     F: Fn(Trial) -> Fut + Sync,
@@ -91,7 +91,7 @@ where
     tribunal::service::tell(test, body).expect_err("the test fails")
 }
 
-/// Answers every byte with one that says how many bytes this life has answered.
+/// Answers each byte with the number of bytes that this incarnation has answered.
 async fn count(address: SocketAddr) -> std::io::Result<()> {
     let answered = Arc::new(AtomicU32::new(0));
     let listener = TcpListener::bind(address).await?;
@@ -123,7 +123,7 @@ fn asks() -> impl Strategy<Value = Ask> {
     (0..9u8).prop_map(Ask)
 }
 
-/// No number is given twice by one server. It is, after a crash: what it counts is in memory.
+/// Checks that no number is returned twice. A crash breaks that, because the counter is in memory.
 async fn no_number_twice(trial: Trial) -> Verdict {
     for machine in trial.nodes("counter", 1..=3) {
         machine.serve(count);
@@ -141,7 +141,7 @@ async fn no_number_twice(trial: Trial) -> Verdict {
     Verdict::Holds
 }
 
-/// Faults, operations and nodes are left out until none is too many.
+/// Shrinking removes every fault, operation and node that the failure does not need.
 #[test]
 fn a_violation_is_made_small() {
     let test = named("service::a_violation_is_made_small");
@@ -152,7 +152,7 @@ fn a_violation_is_made_small() {
     assert!(text.contains("not exercised   two threads"), "{text}");
 }
 
-/// What a test says that passes.
+/// Runs a trial that must pass, and returns its report.
 fn told<F, Fut>(test: &Test, body: F) -> String
 where
     F: Fn(Trial) -> Fut + Sync,
@@ -161,7 +161,7 @@ where
     tribunal::service::tell(test, body).unwrap_or_else(|why| panic!("{why}"))
 }
 
-/// Every kind meets calls, in a service that holds whatever happens.
+/// Every kind of fault hits a call, in a service that always holds.
 #[test]
 fn every_kind_of_fault_meets_calls() {
     // All of them, including those that must be named.
@@ -199,8 +199,7 @@ fn every_kind_of_fault_meets_calls() {
     }
 }
 
-/// The first crash brings a version that writes more than the old one can read, the second takes it
-/// back.
+/// The first crash upgrades to a version whose data the old one cannot read. The second rolls back.
 #[test]
 fn a_version_that_cannot_be_rolled_back_is_found() {
     let test = named("service::a_version_that_cannot_be_rolled_back_is_found");
@@ -228,7 +227,7 @@ fn a_version_that_cannot_be_rolled_back_is_found() {
     assert!(text.contains("format 2 is unknown"), "{text}");
 }
 
-/// One body that goes wrong in some way, and what is found.
+/// Runs a body that misbehaves, and returns the report.
 fn wrong(name: &'static str, life: fn() -> Wrong, expected: &str) {
     let text = failure(&named(name), move |trial: Trial| async move {
         trial.node("wrong").serve(move |_| life());
@@ -274,7 +273,7 @@ fn a_run_without_an_end_is_unknown() {
     assert!(text.contains("UNKNOWN") && text.contains("real time"), "{text}");
 }
 
-/// A body that waits for what never comes is ended by the clock of the run.
+/// A body that waits forever is ended by the virtual clock.
 #[test]
 fn a_body_without_an_end_is_a_finding() {
     let test = named("service::a_body_without_an_end_is_a_finding");
@@ -327,8 +326,7 @@ fn a_body_without_clients_is_refused() {
     assert!(text.contains("expected `trial.clients(…)`"), "{text}");
 }
 
-/// One server that answers when the other side has ended, as a server that reads to the end does.
-/// It keeps what it was told in a file, and syncs it or not.
+/// Reads each request to its end, stores it in a file, optionally syncs, and answers.
 async fn keep(address: SocketAddr, file: PathBuf, synced: bool) -> std::io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     loop {
@@ -347,7 +345,7 @@ async fn keep(address: SocketAddr, file: PathBuf, synced: bool) -> std::io::Resu
     }
 }
 
-/// What is kept never gets less, if it is synced before it is told.
+/// Checks that stored data never shrinks, which holds if it is synced before the response.
 async fn never_less(trial: Trial, synced: bool) -> Verdict {
     let machine = trial.node("log");
     let file = machine.folder().join("log");
@@ -397,7 +395,7 @@ fn what_was_written_outlives_a_crash() {
     assert!(text.contains("HOLDS"), "{text}");
 }
 
-/// Two machines whose clocks run differently do not agree on how long something took.
+/// Two machines with different clock rates measure different durations.
 #[test]
 fn clocks_differ() {
     let test = named("service::clocks_differ");

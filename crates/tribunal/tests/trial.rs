@@ -1,5 +1,5 @@
-//! What a user's test does when it fails: a story, a saved case, and a replay that holds it. The
-//! example of a user's own protocol is held to its text here too.
+//! Tests what a failing test produces: a story, a saved case and its replay. The template's
+//! protocol is tested here too.
 
 extern crate self as protocol;
 
@@ -27,7 +27,7 @@ use std::process::Command;
 use tribunal::explorer::{AnyScenario, repro};
 use tribunal::prelude::*;
 
-/// A server that keeps what it is given; whether it syncs before it answers is its configuration.
+/// A server that stores values. Its configuration says whether it syncs before answering.
 struct Vault {
     syncs: bool,
     kept: Vec<u32>,
@@ -64,7 +64,7 @@ impl Node for Vault {
     fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
 }
 
-/// What was answered is kept. Both vaults go by one name, as a bug and its fix do.
+/// Checks that acknowledged values are kept. Both variants share a name, like a bug and its fix.
 struct Keeps {
     name: &'static str,
     syncs: bool,
@@ -115,7 +115,7 @@ fn folder(name: &str) -> PathBuf {
     folder
 }
 
-/// What it panics with.
+/// Returns the message that `f` panics with.
 #[track_caller]
 fn panic_of(f: impl FnOnce()) -> String {
     let panic = catch_unwind(AssertUnwindSafe(f)).expect_err("a panic");
@@ -132,7 +132,7 @@ fn failed(name: &'static str) -> (String, PathBuf) {
     (told, saved[0].clone())
 }
 
-/// The file with one of its lines changed.
+/// Replaces text in a file.
 fn edit(path: &Path, from: &str, to: &str) {
     let text = fs::read_to_string(path).expect("a repro");
     assert!(text.contains(from), "no {from:?} in:\n{text}");
@@ -263,7 +263,7 @@ fn a_planted_bug_is_found_and_nothing_is_written() {
     assert!(told.contains("HOLDS in 5 cases, expected a violation"), "{told}");
 }
 
-/// The environment is a process's own, so this one runs itself: once to look, once as CI.
+/// Runs itself in a child process, which has its own environment: once normally, and once as in CI.
 #[test]
 fn nothing_is_written_to_the_source_tree_in_ci() {
     let tree = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/repros/as_ci");
@@ -286,7 +286,7 @@ fn nothing_is_written_to_the_source_tree_in_ci() {
     fs::remove_file(Path::new(env!("CARGO_MANIFEST_DIR")).join(saved)).expect("it is there");
 }
 
-/// `TRIBUNAL_SEED` is for a person who looks at one case: no other one runs, large or small.
+/// With `TRIBUNAL_SEED`, only that case runs, and it is not shrunk.
 #[test]
 fn a_seed_runs_alone() {
     if std::env::var_os("TRIBUNAL_SEED").is_some() {

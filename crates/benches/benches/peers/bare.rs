@@ -1,7 +1,7 @@
 //! The floor: the same nodes under the least loop that can run them.
 //!
-//! A binary heap by (time, sequence), one delay for all, one [`Cx`] whose buffer is reused. No
-//! dice, digest, history, trace, clocks or faults: what an engine adds is what it costs over this.
+//! It has a binary heap ordered by time and sequence, a constant delay, and one reused [`Cx`]. With
+//! no RNG, digest, history, trace, clocks or faults, it is the baseline for an engine's overhead.
 
 use benches::workload::{Config, Msg, Peer};
 use benches::{DELAY, NODES, Size};

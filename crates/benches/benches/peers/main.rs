@@ -13,9 +13,9 @@
 //! | the shell | the madsim engine: the shell's servers on our network, without judges |
 //! | turmoil | a tokio runtime per host, moved in ticks: datagrams and streams |
 //!
-//! Ours hand typed messages over, the peers carry 33 bytes: that is what their interfaces take.
-//! Ours run with the overflow checks of this workspace's release profile,
-//! the peers with cargo's usual one.
+//! Tribunal's contestants pass typed messages and the peers carry 33 bytes, as their interfaces
+//! require. Tribunal's are built with overflow checks, and the peers with cargo's default release
+//! profile.
 
 mod bare;
 mod heap;

@@ -6,12 +6,12 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-/// A bug that can be run.
+/// A runnable planted bug.
 struct Copy {
     id: String,
-    /// The module with its node.
+    /// The module that contains its node.
     module: String,
-    /// Its number in a module that it shares with others; 0 in one of its own.
+    /// Its number in a shared module, or 0 if it has its own.
     on: usize,
 }
 
@@ -146,7 +146,7 @@ fn mount<'a>(
     ))
 }
 
-/// The module with the node that is any copy of a protocol.
+/// Generates the module with the enum of all copies of a protocol.
 fn one_node(protocol: &Protocol, planted: &[Copy]) -> String {
     let Protocol { name, node, shared } = protocol;
     let right = format!("protocols::{node}");

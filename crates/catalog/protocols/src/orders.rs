@@ -54,12 +54,12 @@ pub enum Ret {
     Unknown,
 }
 
-/// Why an order was given up.
+/// Why an order was aborted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Cause {
-    /// There was not enough of the item.
+    /// The item is out of stock.
     SoldOut,
-    /// The customer had not enough to pay it.
+    /// The customer's balance is too low.
     Declined,
     /// A client cancelled it.
     Cancelled,
@@ -125,7 +125,7 @@ pub struct Config {
     pub payment: NodeId,
     /// The shipping service.
     pub shipping: NodeId,
-    /// How many there are of each item at first, or how many coins each customer has: by role.
+    /// The initial stock of each item or balance of each customer, depending on the role.
     pub opening: u32,
     /// How long the orchestrator waits for an answer before it asks again.
     #[serde(with = "humantime_serde")]

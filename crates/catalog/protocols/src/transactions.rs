@@ -42,7 +42,7 @@ pub enum Action {
     Append,
     /// Replaces the list with one [`element`].
     Write,
-    /// Change an account by so much; refused if it would fall below 0.
+    /// Adds this amount to an account; refused if the balance would fall below 0.
     Add(i64),
     /// Creates a file or directory with this unused inode, at the [`file_system`] entry that the
     /// key names.
@@ -140,7 +140,7 @@ pub enum Isolation {
     /// Snapshot isolation, which allows write skew.
     #[default]
     Snapshot,
-    /// As if one ran after the other.
+    /// Transactions appear to run serially.
     Serializable,
 }
 
@@ -159,7 +159,7 @@ pub struct Config {
     /// How long a lock lasts without renewal before others may roll its transaction back.
     #[serde(with = "humantime_serde")]
     pub lock_ttl: Duration,
-    /// How long a worker waits for an answer before it asks again, and twice as long each time.
+    /// A worker's first retransmission timeout, which doubles each time.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
     /// The longest pause after the first conflict. It doubles with each further conflict.

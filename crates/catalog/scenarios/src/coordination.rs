@@ -213,7 +213,7 @@ where
             return judged;
         }
         let violated = |what, message| Verdict::violated("progress", what, message);
-        // Workers first: what is left behind is worse where somebody waits for it.
+        // Check workers first: a leftover node matters more if a worker waits for it.
         let nodes = workers(&run.case.nodes).chain((0..SERVERS).map(NodeId));
         for (node, view) in nodes.filter_map(|node| Some((node, run.state(node)?.view()))) {
             match view {
@@ -337,7 +337,7 @@ where
         let Some(LockNode { item, .. }) = locks.get(&node).filter(|_| seen <= zxid) else {
             continue;
         };
-        // Those before it that are still there were there when it looked.
+        // Any predecessor that still exists also existed when the worker listed them.
         let before = locks.iter().filter(|(other, l)| **other < node && l.item == *item);
         let before = before.map(|(other, _)| *other).max().unwrap_or_default();
         match lock {

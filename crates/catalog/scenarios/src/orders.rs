@@ -24,7 +24,7 @@ use std::fmt;
 use std::time::Duration;
 use world::{Case, FaultKind, Faults, Kind, Scene};
 
-/// How many customers there are, and at most how many items.
+/// The number of customers, and the maximum number of items.
 const ACCOUNTS: u16 = 3;
 const ROLES: [Role; 4] = [Role::Orchestrator, Role::Stock, Role::Payment, Role::Shipping];
 
@@ -399,7 +399,7 @@ struct Observed {
     heard: usize,
     books: Map<Role, Book>,
     claims: Reservations<Claim>,
-    /// Of each order, the steps that are done and not undone.
+    /// The steps of each order that are done and not compensated.
     done: Map<u32, Set<Step>>,
     ends: Map<u32, End>,
 }

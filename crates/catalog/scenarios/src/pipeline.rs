@@ -87,7 +87,7 @@ fn workers(nodes: &[Config]) -> Vec<u8> {
     nodes.iter().filter_map(partition).collect()
 }
 
-/// How many partitions inputs have: each has a worker.
+/// Counts the input partitions. Each has a worker.
 fn inputs(nodes: &[Config]) -> u8 {
     workers(nodes).into_iter().max().map_or(0, |last| last + 1)
 }

@@ -38,7 +38,7 @@ enum Profile {
     Jumps,
     /// A restarted server answers at once.
     Amnesia,
-    /// No update may be lost.
+    /// Also requires that no update is lost.
     Effects,
 }
 

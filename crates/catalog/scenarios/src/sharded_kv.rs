@@ -295,7 +295,7 @@ impl Model for Keys {
     type Op = Op;
     type Ret = Ret;
     type State = u32;
-    /// None for moves.
+    /// The key, or `None` for a move.
     type Key = Option<u8>;
 
     fn key(&self, op: &Op) -> Option<u8> {

@@ -2,7 +2,7 @@
 
 use check::recorded::{CHECKERS, Judge, MODELS, TXNS};
 
-/// A judge, a history that holds, one that is violated, and one that is refused with this.
+/// A checker, a valid history, an invalid one, and a malformed one with its expected error.
 pub type Row = (
     &'static [Judge],
     &'static str,

@@ -11,7 +11,7 @@ fn hash(value: impl std::hash::Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
-/// The same changes leave the same keys and values, in the same order, with the same text.
+/// `Map` must match `BTreeMap` in contents, order and `Debug` output.
 #[test]
 fn a_map_is_what_a_tree_is() {
     for seed in 0..200 {

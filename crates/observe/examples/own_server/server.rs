@@ -13,7 +13,7 @@ use tokio::time::sleep;
 struct Store {
     value: Cell<Option<i64>>,
     file: String,
-    /// Writes the file before it answers, and not when there is time.
+    /// Whether to write the file before answering, instead of in the background.
     promptly: bool,
     failed: RefCell<Option<io::Error>>,
 }

@@ -86,32 +86,32 @@ pub trait Document: Sized + 'static {
 /// How updates reach [`Document::merge`]. Every update arrives eventually.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Delivery {
-    /// In any order, and some more than once.
+    /// In any order, at least once.
     Any,
-    /// In any order, and each once.
+    /// In any order, exactly once.
     Once,
-    /// Each once, and after all that its author had when it made the edit.
+    /// Exactly once, after every update that its author had seen.
     Causal,
 }
 
-/// What replicas say to each other.
+/// A message between replicas.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "serde", bound = "Update: Data")]
 pub enum Msg<Update> {
-    /// My edit of this number.
+    /// The sender's edit with this number.
     Edit(u32, Update),
-    /// I have yours.
+    /// Acknowledges the edit with this number.
     Got(u32),
-    /// My edit of this number, for when you have so many edits of each replica.
+    /// An edit, with the number of each replica's edits that must be merged before it.
     EditAfter(u32, Update, Vec<u32>),
 }
 
-/// An update in a replica's log: whose, and which. Its own come with their request and edit.
+/// A log record: an update, with its author and number. A local one also has its request and edit.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(crate = "serde", bound = "Update: Data, Edit: Data")]
 pub struct Known<Update, Edit>(NodeId, u32, Update, Option<(RequestId, Edit)>);
 
-// Digests and stories have the request and the edit already.
+// Digests and stories already have the request and the edit.
 impl<Update: Hash, Edit> Hash for Known<Update, Edit> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (self.0, self.1, &self.2).hash(hasher);
@@ -124,32 +124,31 @@ impl<Update: Debug, Edit> Debug for Known<Update, Edit> {
     }
 }
 
-/// The node that a [`Document`] stands in: each edit goes to every other replica until that one has
-/// it.
+/// The node that runs a [`Document`]. It resends each edit until every replica acknowledges it.
 pub struct Replica<D: Document> {
     me: NodeId,
     replicas: u16,
     document: D,
-    /// The edits that it has, by author and number.
+    /// The applied edits, by author and number.
     known: Set<(NodeId, u32)>,
-    /// A request that comes twice is one edit.
+    /// The requests already applied, so that a duplicate makes no second edit.
     answered: Set<RequestId>,
-    /// What others do not have yet, as far as this one knows.
+    /// The unacknowledged edits, by receiver and number.
     open: BTreeMap<(NodeId, u32), Msg<D::Update>>,
-    /// Updates that wait for those before them.
+    /// Updates whose causal dependencies have not arrived.
     early: Vec<(NodeId, u32, D::Update, Vec<u32>)>,
 }
 
-/// What has no answer is sent again after this time.
+/// The retransmission interval.
 const AGAIN: Duration = Duration::from_millis(200);
 
 impl<D: Document> Replica<D> {
-    /// How many edits of an author it has.
+    /// Counts the applied edits of one author.
     fn count(&self, author: NodeId) -> u32 {
         self.known.iter().filter(|(from, _)| *from == author).count() as u32
     }
 
-    /// Makes an edit, which all others then lack. Returns its number and its update.
+    /// Applies a local edit and queues it for the other replicas. Returns its number and update.
     fn own(&mut self, request: RequestId, edit: D::Edit) -> (u32, D::Update) {
         let (nth, update) = (self.count(self.me), self.document.edit(edit));
         let all = (0..self.replicas).map(NodeId);
@@ -271,16 +270,16 @@ fn compare<D: Document>(scene: &dyn Scene<Replica<D>>) -> Option<Verdict> {
 /// edits have different [`content`](Document::content). They are compared at the end, and whenever
 /// all replicas have all edits, because a later edit or a restart may hide a difference.
 pub struct DocumentScenario<D> {
-    /// Its name.
+    /// The scenario's name.
     pub name: String,
-    /// Sizes, faults, promises. A case has from two to `nodes` replicas.
+    /// The size and faults of its cases. A case has from two to `nodes` replicas.
     pub shape: Shape,
-    /// The crate.
+    /// The adapter under test.
     pub document: PhantomData<fn() -> D>,
 }
 
 impl<D: Document> DocumentScenario<D> {
-    /// Convergence under every kind of fault but those of wall clocks.
+    /// Creates the scenario, with every kind of fault except those of wall clocks.
     pub fn new(name: impl Into<String>) -> Self {
         let shape = Shape {
             nodes: 4,

@@ -1,4 +1,4 @@
-//! Synchronous storage calls as effects.
+//! Turns a crate's synchronous storage calls into effects.
 
 use super::Foreign;
 use explorer::serde::de::DeserializeOwned;
@@ -80,7 +80,7 @@ impl<Call> Journal<Call> {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(crate = "serde")]
 pub enum Stored<Call> {
-    /// A call that changes something.
+    /// A storage call that writes.
     Call(Call),
     /// An empty record, forced only to sync the records before it.
     Sync,

@@ -67,10 +67,10 @@ use std::fmt;
 pub trait ReplicatedLog: Sized + 'static {
     /// The messages between servers. [`Foreign`](super::Foreign) can wrap the crate's own type.
     type Msg: Data;
-    /// A storage call that changes something.
+    /// A storage call that writes.
     type Call: Data;
 
-    /// Whether servers can leave and come back: [`change`](Self::change) is only called then.
+    /// Whether cases remove and add servers, through [`change`](Self::change).
     const CHANGES: bool = false;
     /// The names of unimportant messages, such as heartbeats.
     const NOISE: &'static [&'static str] = &[];
@@ -119,7 +119,7 @@ pub trait ReplicatedLog: Sized + 'static {
 pub struct Boot<'a, Call> {
     /// The server's id.
     pub me: NodeId,
-    /// The cluster.
+    /// The cluster's settings.
     pub setup: Setup,
     /// A seed for the crate's RNG.
     pub seed: u64,
@@ -151,13 +151,13 @@ pub enum Op {
     Change(Change),
 }
 
-/// A change of the members.
+/// A membership change.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "serde")]
 pub enum Change {
-    /// This server leaves.
+    /// Removes this server.
     Remove(NodeId),
-    /// This server comes, or comes back.
+    /// Adds this server, which may have been a member before.
     Add(NodeId),
 }
 
@@ -167,7 +167,7 @@ pub enum Change {
 pub enum Ret {
     /// The register's value after the operation.
     Value(u32),
-    /// The change has begun.
+    /// The membership change was accepted.
     Begun,
 }
 

@@ -62,7 +62,7 @@ pub trait Membership: Sized + 'static {
     /// How long the crate may take, after the faults end, until every member's list is correct.
     #[doc(alias = "timeout")]
     const PATIENCE: Duration;
-    /// Whether members publish keys and values: [`publish`](Self::publish) is only called then.
+    /// Whether members publish keys and values, through [`publish`](Self::publish).
     const PUBLISHES: bool = false;
     /// The names of unimportant messages, such as pings.
     const NOISE: &'static [&'static str] = &[];
@@ -102,7 +102,7 @@ pub struct Boot {
     pub seed: u64,
 }
 
-/// Where a member's messages and timers go.
+/// Collects a member's messages and timers.
 pub struct Out<'a, M: Membership> {
     cx: &'a mut Cx<Member<M>>,
     members: u16,
@@ -110,26 +110,26 @@ pub struct Out<'a, M: Membership> {
 }
 
 impl<M: Membership> Out<'_, M> {
-    /// Sends a message. One to a member that does not exist is a finding.
+    /// Sends a message. Sending to a member that does not exist is a violation.
     pub fn send(&mut self, to: NodeId, message: M::Msg) {
         self.stray.send(self.cx, self.members, to, message);
     }
 
-    /// Sets a timer. It replaces an equal one that still runs.
+    /// Sets a timer, replacing an equal one that is running.
     pub fn after(&mut self, time: Duration, timer: M::Timer) {
         self.cx.set_background_timer(time, Timer::Own(timer));
     }
 }
 
-/// What clients ask. The answer is the number of other members that are alive.
+/// A client's operation. The response is the number of other members that are alive.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "serde")]
 pub enum Op {
-    /// Only that.
+    /// Only counts the members.
     Members,
-    /// Publish this key with this value.
+    /// Publishes this key with this value.
     Set(u8, u8),
-    /// Delete this key.
+    /// Deletes this key.
     Delete(u8),
 }
 
@@ -137,7 +137,7 @@ pub enum Op {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(crate = "serde", bound = "Own: Data")]
 pub enum Timer<Own> {
-    /// One of the crate's.
+    /// A timer that the crate has set.
     Own(Own),
     /// The next tick.
     Tick,
@@ -211,21 +211,22 @@ impl<M: Membership> Node for Member<M> {
     }
 }
 
-/// A list of members on trial. These are its findings, some time after all faults are over:
+/// The scenario for a [`Membership`]. Some time after the faults have ended, it reports:
 ///
-/// - `members stay apart`: a running member takes another running one for down
-/// - `lost member stays`: a running member takes one for alive that is lost for good
+/// - `members stay apart`: a running member considers another running one down.
+/// - `lost member stays`: a running member considers a permanently lost one alive.
 pub struct MembershipScenario<M> {
-    /// Its name.
+    /// The scenario's name.
     pub name: String,
-    /// Sizes, faults, promises.
+    /// The size and faults of its cases.
     pub shape: Shape,
-    /// The crate.
+    /// The adapter under test.
     pub membership: PhantomData<fn() -> M>,
 }
 
 impl<M: Membership> MembershipScenario<M> {
-    /// Three members, of which one may be lost, under every fault but those of wall clocks.
+    /// Creates the scenario: three members, of which one may be lost, and every kind of fault
+    /// except those of wall clocks.
     pub fn new(name: impl Into<String>) -> Self {
         let shape = Shape {
             calls: if M::PUBLISHES { 12 } else { 4 },
@@ -252,8 +253,7 @@ impl<M: Membership> Scenario for MembershipScenario<M> {
     }
 
     fn shape(&self) -> Shape {
-        // With less time no list would ever be checked. Late messages, and patience with slow
-        // links, take a second each.
+        // A shorter run would never check a list. Late messages and slow links each add a second.
         let least = M::PATIENCE + Duration::from_millis(2500);
         Shape { deadline: self.shape.deadline.max(least), ..self.shape.clone() }
     }

@@ -7,14 +7,15 @@ use std::time::Duration;
 use world::parts::START;
 use world::{Case, Fault, Kind, Place};
 
-/// When the last message from before heal has arrived, and the last slow sync has ended. A check of
-/// progress counts from here: until then a correct crate may still be disturbed.
+/// Returns the time at which the last message from before the heal has arrived, and the last slow
+/// sync has ended. Progress checks count from here, because faults can delay a correct crate until
+/// then.
 pub fn settled_at<Op, Config>(case: &Case<Op, Config>) -> Duration {
     let network = &case.network;
     let late = network.delay > 0 || network.reorder > 0 || network.duplicate > 0;
     let mut latest = if late { network.tail } else { Duration::ZERO };
     if network.duplicate > 0 {
-        // A copy may take twice the usual way, however short the tail is.
+        // A duplicate may take twice the usual delay, however short the tail is.
         latest = latest.max(network.slowest);
     }
     let mut slower = Duration::ZERO;
@@ -75,28 +76,28 @@ fn active(fault: &Fault, heal_at: Duration) -> Option<Range<Duration>> {
     Some(at..(at + START).saturating_add(lasts).min(heal_at))
 }
 
-/// How long to wait for something in this case: for the crate's own `timeouts`, and for 40 of the
+/// Returns the deadline for progress in this case: the crate's own `timeouts`, plus 40 of the
 /// case's slowest messages with a sync each.
 pub fn patience<Op, Config>(case: &Case<Op, Config>, timeouts: Duration) -> Duration {
     timeouts + (case.network.slowest + case.sync) * 40
 }
 
-/// What one running server says at the end of a run, for [`leader_gets_on`].
+/// A running server's status at the end of a run, for [`leader_gets_on`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Standing {
-    /// Which server.
+    /// The server's id.
     pub id: NodeId,
-    /// Whom it takes for the leader. That may be itself.
+    /// The leader known to this server, possibly itself.
     pub leader: Option<NodeId>,
-    /// For how long it has done so.
+    /// How long it has followed that leader.
     pub follows_for: Duration,
-    /// For how long it has had a command waiting and has decided nothing.
+    /// How long it has had a pending command without deciding anything.
     pub stuck_for: Duration,
 }
 
-/// A leader in office gets on. A server is in office while it and a majority of the case's nodes
-/// take it for the leader. It must then decide something within [`patience`], if a command waits.
-/// Time before [`settled_at`] does not count, and no election has to end.
+/// Checks that an established leader makes progress. If a server and a majority of the case's nodes
+/// consider it the leader, it must decide a pending command within [`patience`]. Time before
+/// [`settled_at`] does not count, and elections are not required to end.
 pub fn leader_gets_on<Op, Config>(
     case: &Case<Op, Config>,
     servers: &[Standing],

@@ -1,4 +1,5 @@
-//! Documents: a register that replicas write alone, and one that tells how updates reach it.
+//! Tests the document kit with a replicated register, and with a document that checks delivery
+//! order.
 
 use crate::{signature, signatures};
 use explorer::{case_of_seed, judge};
@@ -8,7 +9,7 @@ use tribunal::foreign::document::{Delivery, Document, DocumentScenario};
 use tribunal::prelude::*;
 use world::{Call, Case, Fault, Kind, Network, Place, Seed};
 
-/// A number with the replica that wrote it: the largest stays. `BLIND`: the last one does.
+/// A register that keeps the largest value, or with `BLIND` the last to arrive.
 struct Largest<const BLIND: bool> {
     me: NodeId,
     value: (u8, NodeId),
@@ -88,7 +89,7 @@ fn a_run_that_compares_nothing_is_not_green() {
     assert!(matches!(verdict, Verdict::Unknown(_)), "{verdict}");
 }
 
-/// Notes the first update that is its own, comes twice, or comes before one that its author had.
+/// Records the first update that is its own, a duplicate, or out of causal order.
 struct Picky<const DELIVERY: usize> {
     me: NodeId,
     has: Vec<(NodeId, usize)>,
@@ -97,7 +98,7 @@ struct Picky<const DELIVERY: usize> {
 
 impl<const DELIVERY: usize> Document for Picky<DELIVERY> {
     type Edit = bool;
-    /// All that its author has; the last one is new.
+    /// Every edit that the author has seen. The last one is new.
     type Update = Vec<(NodeId, usize)>;
     const DELIVERY: Delivery = [Delivery::Any, Delivery::Once, Delivery::Causal][DELIVERY];
 

@@ -1,5 +1,5 @@
-//! The kit for published crates, on small ones that are made here. Each holds as it should be, and
-//! is found broken with a bug. This file has a log of one primary.
+//! Tests the kits on small local implementations, correct and broken. This file has a log with one
+//! primary.
 
 mod document;
 mod membership;
@@ -17,38 +17,38 @@ use tribunal::foreign::{Foreign, Journal};
 use tribunal::prelude::*;
 use world::{Case, Happening, Seed};
 
-/// Server 0 decides what stands in its log and on a majority of disks, and says what is decided
-/// with every tick. `DECIDES` says when.
+/// Server 0 is the primary, and broadcasts its decisions on every tick. `DECIDES` selects when it
+/// decides an entry.
 struct Primary<const DECIDES: u8> {
     me: NodeId,
     setup: Setup,
     log: Vec<Command>,
     decided: usize,
-    /// Who has how much.
+    /// The length of each server's durable log.
     has: BTreeMap<NodeId, usize>,
     disk: Journal<(usize, Command)>,
     out: Vec<(NodeId, Foreign<Msg>)>,
 }
 
-/// When a majority has it.
+/// When a majority has stored the entry.
 const MAJORITY: u8 = 0;
-/// When it stands on its own disk.
+/// When the primary has stored it.
 const ALONE: u8 = 1;
-/// Before it does.
+/// Before the primary has stored it.
 const EARLY: u8 = 2;
 /// At the next tick, which syncs.
 const LATER: u8 = 3;
 /// Not at all.
 const NEVER: u8 = 4;
-/// Alone, and it counts one server too many.
+/// Like `ALONE`, and it also sends to a server that does not exist.
 const STRAY: u8 = 5;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 enum Msg {
-    /// All of the log, and how much of it is decided.
+    /// The whole log, and the number of decided entries.
     Log(Vec<Command>, usize),
-    /// So much stands on my disk.
+    /// The length of the sender's durable log.
     Has(usize),
 }
 
@@ -142,14 +142,14 @@ impl<const DECIDES: u8> ReplicatedLog for Primary<DECIDES> {
     }
 }
 
-/// Nobody is lost for good: there is one primary.
+/// Creates the scenario. No node is permanently lost, because there is only one primary.
 fn primary<const DECIDES: u8>() -> LogScenario<Primary<DECIDES>> {
     let mut scenario = LogScenario::new("primary");
     scenario.shape.may_lose = 0;
     scenario
 }
 
-/// Requests must end too, which takes longer runs.
+/// Also requires every request to complete, which takes longer runs.
 fn patient<const DECIDES: u8>() -> LogScenario<Primary<DECIDES>> {
     LogScenario { progress: true, ..primary() }
 }
@@ -159,7 +159,7 @@ fn a_log_that_asks_a_majority_holds() {
     explore(&patient::<MAJORITY>(), Budget::seeds(600)).assert_holds();
 }
 
-/// What a handler has decided counts when its disk has it: a crash before that takes both.
+/// A decision counts only once it is on disk. An earlier crash undoes both.
 #[test]
 fn a_log_that_decides_alone_once_it_is_on_disk_holds() {
     explore(&patient::<ALONE>(), Budget::seeds(600)).assert_holds();
@@ -172,7 +172,7 @@ fn a_log_that_decides_too_early_is_found_broken() {
     assert!(exhibit.after.1 <= 2, "{:?}\n{}", exhibit.after, exhibit.story.join("\n"));
 }
 
-/// Links that are asked to be in order are so in every case, also in the smallest one.
+/// Ordered links stay ordered in every case, including the shrunk one.
 #[test]
 fn ordered_links_stay_ordered() {
     let mut scenario = primary::<EARLY>();
@@ -187,7 +187,7 @@ fn ordered_links_stay_ordered() {
     }
 }
 
-/// A case of one write at the primary, in which nothing goes wrong.
+/// Creates a case with one write at the primary, and no faults.
 fn calm<const DECIDES: u8>(scenario: &LogScenario<Primary<DECIDES>>) -> Case<Op, Setup> {
     let narrow = Narrow { faults: Some(Faults::NONE), max_calls: Some(1), ..Narrow::default() };
     let mut case = case_of_seed(scenario, Seed(0), &narrow);
@@ -199,7 +199,7 @@ fn signature<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> String {
     judge(scenario, case).verdict.anomaly().map(Anomaly::signature).unwrap_or_default()
 }
 
-/// The signatures that so many cases show.
+/// Returns the signatures found in this many cases.
 fn signatures(scenario: &dyn AnyScenario, cases: u64) -> Vec<String> {
     let report = scenario.explore(&Budget::seeds(cases), &Default::default());
     report.findings.iter().map(|finding| finding.anomaly.signature()).collect()

@@ -1,4 +1,5 @@
-//! Membership: each member beats with every tick, and is down after five ticks of silence.
+//! Tests the membership kit. Members send a heartbeat per tick, and are down after five silent
+//! ticks.
 
 use crate::signatures;
 use explorer::{case_of_seed, judge_recorded};

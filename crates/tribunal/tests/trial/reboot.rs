@@ -1,11 +1,11 @@
-//! A monotonic clock begins anew when a machine does: who keeps a time of it on disk is found out.
+//! A reboot resets the monotonic clock, which exposes a node that stores its readings on disk.
 
 use std::time::Duration;
 use tribunal::prelude::*;
 
 const FOR: Duration = Duration::from_millis(100);
 
-/// Lends one thing for a while. Until when stands in its log: by a clock that may begin anew.
+/// Grants one lease, and logs its expiry as a monotonic time.
 #[derive(Default)]
 struct Lender {
     until: Option<Duration>,

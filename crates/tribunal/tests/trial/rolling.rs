@@ -4,7 +4,7 @@ use tribunal::node;
 use tribunal::prelude::*;
 use tribunal::rolling::Rolling;
 
-/// What a version writes for a value.
+/// A version's encoding of a value.
 trait Format: 'static {
     type Record: node::Data;
     fn write(value: u32) -> Self::Record;
@@ -24,7 +24,7 @@ impl Format for Plain {
     }
 }
 
-/// With a number before it, which the old version does not know.
+/// Adds a prefix that the old version cannot read.
 struct Numbered;
 
 impl Format for Numbered {
@@ -81,7 +81,7 @@ impl<F: Format> Node for Highest<F> {
     fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
 }
 
-/// Nobody is told less than he gave.
+/// Checks that no response is below the value that its client sent.
 struct Keeps<N>(std::marker::PhantomData<fn() -> N>);
 
 impl<N: Node<Op = u32, Ret = u32, Config = ()>> Scenario for Keeps<N> {

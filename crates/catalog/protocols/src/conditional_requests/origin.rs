@@ -5,9 +5,9 @@ use super::{Context, Method, Msg, Record, Request, Response};
 use crate::conditional_requests::{Entry, Patient};
 use node::{Map, NodeId};
 
-/// 200 OK, for a GET and for a PUT that changes what is there.
+/// 200 OK, for a GET and for a PUT that replaces a record.
 const OK: u16 = 200;
-/// 201 Created, for a PUT where nothing was.
+/// 201 Created, for a PUT that creates a record.
 const CREATED: u16 = 201;
 /// 404 Not Found.
 const NOT_FOUND: u16 = 404;

@@ -104,7 +104,7 @@ pub enum Msg {
     Command { nth: u32, command: Command },
     /// Leader to worker.
     Answered { nth: u32, answer: Answer },
-    /// Server to worker: somebody else leads.
+    /// Server to worker: another server is the leader.
     Elsewhere { nth: u32, leader: Option<NodeId> },
     /// Worker to server: a read, of a state no older than `seen`.
     Look { nth: u32, seen: Zxid, look: Look },
@@ -140,7 +140,7 @@ pub enum Record {
 pub enum Timer {
     /// Server: a Raft timer.
     Ensemble(RaftTimer),
-    /// Server: has any session run out?
+    /// Server: checks for expired sessions.
     Audit,
     /// Worker: a request is unanswered.
     Answer,

@@ -50,7 +50,7 @@ pub enum Role {
     Server,
     /// Keeps the items, and refuses old fences.
     Store,
-    /// Does what clients ask, with the service's help.
+    /// Executes clients' requests, using the service.
     Worker,
 }
 
@@ -66,7 +66,7 @@ pub struct Config {
     /// How long a worker waits for an answer before it asks again.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// How long a worker has an item before it writes it.
+    /// How long a worker holds an item before it writes it.
     #[serde(with = "humantime_serde")]
     pub work: Duration,
     /// Whether lock nodes are ephemeral: they go with the session that made them.
@@ -81,7 +81,7 @@ pub struct Config {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Access {
     pub item: u8,
-    /// Under which fence it was read or written.
+    /// The fence of the read or write.
     pub fence: Zxid,
     /// The write, or `None` for a read.
     pub write: Option<Write>,

@@ -20,7 +20,7 @@ pub enum Path {
 pub struct Znode {
     /// The session that made it.
     pub(super) session: Zxid,
-    /// Whether it goes with that session.
+    /// Whether it is deleted when that session ends.
     ephemeral: bool,
     /// The decision stored in it, if any.
     pub(super) data: Option<Outcome>,

@@ -89,7 +89,7 @@ impl Worker {
         }
     }
 
-    /// Begins with the first request, if there is one.
+    /// Starts the first queued request, if there is one.
     fn begin(&mut self, cx: &mut Context) {
         let phase = match self.queue.front() {
             None => Phase::Idle,

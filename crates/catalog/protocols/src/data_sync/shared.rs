@@ -168,7 +168,7 @@ pub struct Stamped {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     pub life: Incarnation,
-    /// Every write that it knew of.
+    /// The version vector.
     pub seen: Seen,
     /// The number of timestamps issued in this incarnation.
     pub stamps: u64,

@@ -26,7 +26,7 @@ impl fmt::Debug for Key {
 pub struct Body {
     /// How much is credited to the tenant's account.
     pub amount: u32,
-    /// The amount is charged to a card first, at a provider that is no part of the store.
+    /// Whether the amount is first charged to a card, at an external provider.
     pub by_card: bool,
 }
 

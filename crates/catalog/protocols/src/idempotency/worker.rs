@@ -9,7 +9,7 @@ use node::{Map, RequestId};
 struct Task {
     op: Op,
     fence: u32,
-    /// What the provider said, once it has.
+    /// The provider's response, once it has arrived.
     outcome: Option<Outcome>,
 }
 

@@ -25,7 +25,7 @@ struct Waiting {
     owner: NodeId,
     req: ReqId,
     ttl: Duration,
-    /// When the last copy of it arrived.
+    /// When the request's latest retransmission arrived.
     heard: Duration,
 }
 

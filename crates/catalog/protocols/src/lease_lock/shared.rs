@@ -124,7 +124,7 @@ pub struct Config {
     pub ttl: Duration,
     /// The drift bound ρ, in parts per million: every monotonic clock runs at a rate within 1 ± ρ.
     pub drift_ppm: u32,
-    /// After how long an unanswered message is sent again.
+    /// The retransmission interval.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
     /// How long a holder works between its read and its write.
@@ -132,7 +132,7 @@ pub struct Config {
     pub work: Duration,
     /// How many requests for one object a holder may serve under one grant; at least one.
     pub batch: u32,
-    /// After how many records a log is replaced by a snapshot.
+    /// The number of records that triggers a snapshot.
     pub compact: u32,
 }
 

@@ -14,12 +14,12 @@ pub struct Cell {
     count: u64,
     /// Each client's last applied request.
     done: Map<NodeId, Receipt>,
-    /// The last writes, which a snapshot carries on for those who audit the log.
+    /// The latest writes, which snapshots keep for the checkers.
     recent: Vec<Applied>,
 }
 
-/// How many writes a snapshot carries on. Whoever audits the log may look at it only now and then:
-/// a store that has been paused can go through several snapshots in one moment.
+/// The number of writes that a snapshot keeps. Checkers see the log only between steps, and a
+/// resumed store can take several snapshots in one step.
 const CARRIED: usize = 32;
 
 /// An applied request: under which token, and what it wrote.

@@ -7,7 +7,7 @@ use super::*;
 pub struct Device {
     config: Config,
     sessions: Map<Account, u64>,
-    /// Up to which epoch sessions are known to have ended.
+    /// The highest epoch known to have ended, by account.
     ended: Map<Account, u64>,
     /// Requests that have not been answered.
     tasks: Map<RequestId, Task>,

@@ -8,7 +8,7 @@ pub struct Book {
     /// The highest epoch ever granted.
     epochs: Map<Account, u64>,
     live: Map<Account, Session>,
-    /// Sessions that have ended by another login, whose devices may not know.
+    /// Sessions replaced by another login, whose devices may not know yet.
     out: Map<(Account, NodeId), u64>,
     /// The last login of each client over each device.
     last: Map<(NodeId, NodeId), Login>,

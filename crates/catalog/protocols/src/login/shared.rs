@@ -1,5 +1,4 @@
-//! What clients and judges of exclusive logins share: operations, results, configuration, and what
-//! an invariant may look at.
+//! The types that clients and checkers of exclusive logins share.
 //!
 //! A cluster has one session server, one resource, and a few devices. A client asks its device to
 //! log in to an account, to act on it, and to log out. A device keeps its sessions in memory, as a
@@ -45,7 +44,7 @@ pub enum Ret {
     },
     /// The action was applied.
     Acted {
-        /// In which session.
+        /// The session's epoch.
         epoch: u64,
     },
     /// This device has no session any more.
@@ -74,10 +73,10 @@ pub struct Config {
     /// The lifetime of a session. Only the naive protocol uses it.
     #[serde(with = "humantime_serde")]
     pub ttl: Duration,
-    /// After how long an unanswered message is sent again.
+    /// The retransmission interval.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// After how many records a log is replaced by a snapshot.
+    /// The number of records that triggers a snapshot.
     pub compact: u32,
 }
 
@@ -106,7 +105,7 @@ pub struct Session {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Acted {
     pub account: Account,
-    /// In which session.
+    /// The session's epoch.
     pub epoch: u64,
     /// The client's request.
     pub request: RequestId,

@@ -70,7 +70,7 @@ type LockMsg = <LeaseLock as Node>::Msg;
 type LockRecord = <LeaseLock as Node>::Record;
 type LockTimer = <LeaseLock as Node>::Timer;
 
-/// How far an order has come.
+/// An order's progress.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Stage {
     /// The steps up to and including the charge may have run.
@@ -88,11 +88,11 @@ pub enum Stage {
 pub enum Msg {
     /// To the lock server, and from it.
     Lock(LockMsg),
-    /// Worker to shipping: how far is the order?
+    /// Worker to shipping: reads the order's stage.
     Read { number: u32, fence: u64 },
     /// Worker to shipping: advance the order to this stage.
     Write { order: Order, stage: Stage, fence: u64 },
-    /// Shipping to worker: how far it is now.
+    /// Shipping to worker: the order's current stage.
     State { number: u32, fence: u64, state: Option<(Order, Stage)> },
     /// Worker to service: run this step.
     Do { step: Step, order: Order, fence: u64 },

@@ -98,7 +98,7 @@ impl Worker {
         }
     }
 
-    /// A new attempt at the first order, if there is one.
+    /// Starts a new attempt at the first order, if there is one.
     fn acquire(&mut self, cx: &mut Context) {
         let Some(&number) = self.queue.front() else { return };
         self.attempts += 1;

@@ -3,7 +3,7 @@
 use super::{Cause, Config, Context, Msg, Op, Order, PIVOT, Record, Ret, Step, Timer, View};
 use node::{Map, RequestId, Set};
 
-/// Where an order stands.
+/// An order's phase.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     /// The steps before this one are done, and this one may be.

@@ -5,7 +5,7 @@ use super::{
 };
 use node::{Map, NodeId, RequestId, Set};
 
-/// An order, and how far it has come.
+/// An order and its progress.
 #[derive(Debug)]
 struct Progress {
     order: Order,
@@ -145,7 +145,7 @@ impl Coordinator {
         }
     }
 
-    /// Gives an order up, if it is not decided.
+    /// Cancels an order, unless it is decided.
     pub(super) fn cancel(&mut self, number: u32, cause: Cause, cx: &mut Context) {
         match self.orders.get(&number).map(|progress| progress.decided) {
             Some(None) => {}

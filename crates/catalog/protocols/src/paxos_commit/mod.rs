@@ -88,7 +88,7 @@ impl Group {
     }
 }
 
-/// An attempt to have something chosen. Ballots are ordered; a later one wins.
+/// A Paxos ballot. Ballots are ordered, and a higher one wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Ballot {
     /// 0 in the ballot that belongs to the participants.

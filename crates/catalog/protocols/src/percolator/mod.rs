@@ -122,7 +122,7 @@ pub enum Fate {
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Worker to oracle: what time is it?
+    /// Worker to oracle: requests a timestamp.
     GetTimestamp { question: Question },
     /// Oracle to worker: a new, unique timestamp.
     Timestamp { question: Question, ts: Ts },
@@ -155,7 +155,7 @@ pub enum Msg {
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Oracle: it may have given out everything up to here.
+    /// Oracle: timestamps up to this one are reserved.
     Reserved { ts: Ts },
     /// Tablet: data and lock of a row.
     Prewritten { tx: Tx, row: Row, value: Value },
@@ -168,7 +168,7 @@ pub enum Record {
 /// A worker's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// An operation's next step, or to ask again.
+    /// Runs an operation's next step, or retransmits.
     Next(RequestId),
 }
 

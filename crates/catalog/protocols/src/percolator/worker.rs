@@ -41,7 +41,7 @@ struct Task {
     writes: Map<Row, Value>,
     /// How many attempts have ended with a conflict.
     conflicts: u32,
-    /// How often it has asked again in this phase.
+    /// The number of retransmissions in this phase.
     repeats: u32,
 }
 

@@ -19,7 +19,7 @@ pub enum Topic {
     Input,
     /// The pipeline's outputs.
     Output,
-    /// How far inputs are processed: `__consumer_offsets`.
+    /// The consumers' committed offsets: `__consumer_offsets`.
     Offsets,
 }
 
@@ -92,7 +92,7 @@ pub enum Role {
 /// Where a worker commits its consumer offset.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Offsets {
-    /// In the transaction that has the outputs.
+    /// In the same transaction as the outputs.
     Inside,
     /// Separately, after the transaction. This is the broken variant.
     Apart,

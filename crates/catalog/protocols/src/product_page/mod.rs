@@ -82,7 +82,7 @@ pub struct Task {
     pub life: Incarnation,
 }
 
-/// The right to fill a page, as a cache gives it.
+/// A cache's permission to fill a page.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Lease {
     /// The cache's incarnation, since a restart loses all tombstones.

@@ -62,7 +62,7 @@ pub struct Config {
     pub database: NodeId,
     /// How many caches there are: the nodes after the database.
     pub caches: u16,
-    /// How many pages a cache remembers something of.
+    /// The maximum number of entries in a cache.
     pub capacity: u16,
     /// How long a reader has to fill a page before another gets the lease.
     #[serde(with = "humantime_serde")]
@@ -73,7 +73,7 @@ pub struct Config {
     /// How long a node waits for an answer.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// How long a front waits for another one that fills a page.
+    /// How long a front end waits while another one fills a page.
     #[serde(with = "humantime_serde")]
     pub pause: Duration,
 }

@@ -94,7 +94,7 @@ pub enum Letter {
     Reply { id: RequestId, reply_to: Stamp, ret: Ret },
 }
 
-/// Which of the broker's queues.
+/// One of the broker's queues.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Queue {
     /// The queue that workers consume.

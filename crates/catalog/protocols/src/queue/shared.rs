@@ -64,14 +64,14 @@ pub struct Config {
     /// How long a consumer waits for a message before it asks again.
     #[serde(with = "humantime_serde")]
     pub poll: Duration,
-    /// How often a message is tried before it is given up.
+    /// The number of deliveries before a message is dead-lettered.
     pub tries: u32,
     /// The percentage of attempts in which a worker fails.
     pub trouble: u8,
-    /// How long the store remembers what it has done: longer than any copy can be on its way.
+    /// How long the store keeps inbox rows. This exceeds the delay of any duplicate.
     #[serde(with = "humantime_serde")]
     pub retention: Duration,
-    /// After so many acknowledged messages the broker compacts its log.
+    /// The number of acknowledged messages that triggers the broker's compaction.
     pub compact_after: u32,
 }
 
@@ -82,7 +82,7 @@ pub enum Role {
     Broker,
     /// Stores the accounts.
     Store,
-    /// Takes clients' requests, and brings them the replies.
+    /// Publishes clients' requests, and returns the replies.
     Front,
     /// Does the jobs.
     Worker,

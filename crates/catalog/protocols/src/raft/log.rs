@@ -42,7 +42,7 @@ impl<C> Log<C> {
         Position { index: self.base.index + self.entries.len() as Index, term }
     }
 
-    /// The term of the entry at an index; none where the log does not reach.
+    /// Returns the term of the entry at an index, or `None` if it is outside the log.
     pub(super) fn term_at(&self, index: Index) -> Option<Term> {
         match index.checked_sub(self.base.index)? {
             0 => Some(self.base.term),

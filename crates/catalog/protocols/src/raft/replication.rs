@@ -92,7 +92,7 @@ impl<M: Machine> Raft<M> {
         cx: &mut Cx<Self>,
     ) -> Outcome {
         self.compact(cx);
-        // Before the beginning of the log all is committed, and so the same as the leader's.
+        // Entries before the start of the log are committed, so they match the leader's.
         let in_snapshot = prev.index < self.log.base().index;
         if !in_snapshot && self.log.term_at(prev.index) != Some(prev.term) {
             return Outcome::Lacks(self.commit);

@@ -81,7 +81,7 @@ pub enum Msg {
     Set { object: Object, token: Token },
     /// Holder to lock server: reset the key's TTL if it has this token.
     Extend { object: Object, token: Token, round: u32 },
-    /// Lock server to holder: whether it did so.
+    /// Lock server to holder: whether the request succeeded.
     Answer { token: Token, round: u32, done: bool },
     /// Holder to lock server: delete the key if it has this token.
     Release { object: Object, token: Token },
@@ -109,7 +109,7 @@ pub enum Timer {
     Round(Token, u32),
     /// No answer of the store yet.
     Resend(Token),
-    /// Half of what was left of the hold has passed.
+    /// Half of the hold's remaining time has passed.
     Extend(Token),
     /// The hold has ended by the holder's clock.
     Bound(Token),

@@ -43,7 +43,7 @@ pub enum Op {
     Increment(Object),
     /// A step: set the object's key on a majority.
     Acquire(Object),
-    /// A step: make it last longer.
+    /// A step: extend the lock's TTL.
     Extend { object: Object, token: Token },
     /// A step: delete the key everywhere. Its invocation ends the hold.
     Release { object: Object, token: Token },

@@ -154,11 +154,11 @@ pub struct QuorumRegister {
     config: Config,
     /// The state in the log. Nothing in it is revealed before it is forced.
     durable: Durable,
-    /// How many records the log has taken since it was compacted.
+    /// The number of records appended since the last compaction.
     appended: usize,
     /// The number of rounds begun in this incarnation.
     rounds: u32,
-    /// What runs here, by client: a newer request ends the older one.
+    /// The running operations, by client. A newer request replaces the older one.
     running: Map<NodeId, Running>,
 }
 

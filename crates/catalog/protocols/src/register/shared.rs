@@ -47,7 +47,7 @@ pub struct Config {
     /// The heartbeat interval, or zero for none. Heartbeats only add realistic background traffic.
     #[serde(with = "humantime_serde")]
     pub heartbeat: Duration,
-    /// How many records a log takes before it is compacted; 0: never.
+    /// The number of records that triggers compaction, or 0 for never.
     pub compact_after: u32,
 }
 

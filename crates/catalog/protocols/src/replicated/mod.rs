@@ -61,7 +61,7 @@ pub struct Config {
     pub heartbeat: Duration,
     /// The most entries in one message; at least 1.
     pub batch: u32,
-    /// How many applied entries a log keeps before a snapshot takes their place; 0: all.
+    /// The number of applied entries that triggers a snapshot, or 0 for never.
     pub compact_after: u32,
 }
 
@@ -98,7 +98,7 @@ impl Members {
         (0..64).map(NodeId).filter(move |server| self.contains(*server))
     }
 
-    /// Whether nobody is in it.
+    /// Whether the set is empty.
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
@@ -144,7 +144,7 @@ pub enum Payload<C> {
     Command { request: RequestId, command: C },
     /// The configuration that holds from this entry on.
     Configuration {
-        /// Who asked for the change.
+        /// The request that asked for the change.
         request: RequestId,
         /// All members.
         members: Members,
@@ -195,7 +195,7 @@ pub struct View {
     pub last: Index,
     /// The latest configuration in its log, committed or not.
     pub members: Members,
-    /// How many clients wait for it.
+    /// The number of pending requests.
     pub open: usize,
 }
 

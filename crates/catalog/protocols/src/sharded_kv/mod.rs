@@ -97,7 +97,7 @@ pub enum Msg {
     Ask { request: RequestId, op: Op, epoch: u32 },
     /// To the router: the response, or `None` if the client has since sent a newer request.
     Answer { request: RequestId, ret: Option<Ret> },
-    /// Server to router: somebody else has it.
+    /// Server to router: another server owns the range.
     Moved { range: Range, owner: Owner },
     /// Authority to server: hand the range over to `owner`.
     Give { range: Range, owner: Owner },
@@ -112,7 +112,7 @@ pub enum Msg {
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Authority: who has the range from this epoch on.
+    /// Authority: the range's owner from this epoch on.
     Assigned { range: Range, owner: Owner },
     /// Authority: the previous owner has confirmed the move.
     Settled { range: Range },

@@ -1,4 +1,4 @@
-//! A server: ranges that are here, and where the others have gone.
+//! A server: the ranges that it owns, and the owners of the others.
 
 use super::{
     Config, Context, Msg, Op, Owner, Range, Record, Ret, Shard, Timer, View, first_owners,

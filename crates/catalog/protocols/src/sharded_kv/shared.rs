@@ -64,7 +64,7 @@ pub enum Ret {
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Decides who has which range.
+    /// Assigns ranges to servers.
     Authority,
     /// Has ranges, and serves their keys.
     Server,
@@ -102,7 +102,7 @@ pub enum Step {
     /// The server started serving a range.
     Took {
         range: Range,
-        /// What its keys hold, of those that were ever written.
+        /// The values of its keys that have been written.
         cells: Map<u8, u32>,
     },
 }
@@ -110,7 +110,7 @@ pub enum Step {
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Who has which range, as far as it knows. A server that names itself serves it.
+    /// Each range's owner, as far as this node knows. A server serves those that name itself.
     pub owners: Map<Range, NodeId>,
     /// Router: the unanswered requests.
     pub running: Vec<RequestId>,

@@ -1,7 +1,7 @@
-//! Parcels on their way out of warehouses, in rows of a store of transactions.
+//! Parcel tracking on a transactional store.
 //!
-//! A parcel's row has its stage and its warehouse, and that of a warehouse the parcels that are
-//! there. A parcel leaves its warehouse when it is shipped.
+//! A parcel's row has its stage and warehouse, and a warehouse's row lists its parcels. A parcel
+//! leaves its warehouse when it is shipped.
 
 use super::Key;
 use macros::Deserialize;
@@ -45,7 +45,7 @@ impl Parcel {
         vec![self.stage, self.warehouse.0.into()]
     }
 
-    /// Whether it is in no warehouse any more.
+    /// Whether it has left all warehouses.
     pub fn has_left(self) -> bool {
         self.stage >= Stage::Shipped as i64
     }

@@ -98,9 +98,9 @@ pub enum Reply {
     Value(Option<Value>),
     /// The reply to SET.
     Queued,
-    /// To EXEC: all is done.
+    /// The reply to EXEC: every command ran.
     Executed,
-    /// To EXEC: something watched was written, and nothing is done.
+    /// The reply to EXEC: a watched key was written, so no command ran.
     Nil,
 }
 

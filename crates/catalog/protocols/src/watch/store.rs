@@ -9,7 +9,7 @@ struct Connection {
     /// The number of the next pipeline expected.
     next: u32,
     watched: Set<Key>,
-    /// Something watched has been written.
+    /// Whether a watched key has been written.
     spoiled: bool,
     /// The writes queued for EXEC.
     queue: Vec<(Key, Value)>,

@@ -96,7 +96,7 @@ impl Judge {
             return Ok(());
         }
         self.seen[node.index()] = (scene.rewrites(node), log.len());
-        // Of a part of the log, `durable` tells what that part says; balances need all of it.
+        // `durable` works on part of a log, except for balances, which need all of it.
         let durable = N::durable(&log[from..]);
         let party = node.index();
         for prepared in &durable.prepared {

@@ -127,7 +127,7 @@ fn a_lost_write_leaves_no_gap() {
     assert_eq!(lengths(outcomes(5, |file| file.write(510, "end", 1))), [5, 512, 513]);
 }
 
-/// Databases write a page and what leads to it, and sync both at once.
+/// Databases write a page and a pointer to it, and sync both at once.
 #[test]
 fn overwritten_pages_are_lost_independently() {
     let seen = page_outcomes(|file| {

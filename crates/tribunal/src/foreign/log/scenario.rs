@@ -1,4 +1,4 @@
-//! What must hold of every replicated log.
+//! The workload and checks for replicated logs.
 
 use super::stalls::Stalls;
 use super::{Change, Entry, Op, ReplicatedLog, Ret, Server, Setup};
@@ -16,32 +16,32 @@ use std::rc::Rc;
 use std::time::Duration;
 use world::{Case, Scene};
 
-/// A replicated log on trial. What must hold:
+/// The scenario for a [`ReplicatedLog`]. It checks that a register on top of the log is
+/// linearizable, and reports these failures:
 ///
-/// - `agreement`: what is decided at an index is the same on every server
-/// - `decided entry changed`, `decided entries lost`: and stays, as long as the server runs
-/// - a register over the log is linearizable
-/// - `leader does not get on`: a leader that a majority follows decides a waiting command, in every
-///   long enough [calm stretch](crate::foreign::progress::calm_stretches) (only if the adapter
-///   names the [`leader`](ReplicatedLog::leader), and in cases that change no members)
-/// - `follower stalls`: within a calm stretch, no server joins the leader that all others follow,
-///   learns none of its decisions, and then abandons it (under the same conditions)
-/// - `no such node`: every message goes to a server that exists
-/// - `request never ends`: after heal every server that runs answers whom it has let wait (only if
-///   `progress` is set: such runs are longer)
+/// - `agreement`: two servers decide different entries at one index.
+/// - `decided entry changed`, `decided entries lost`: a running server changes or drops a decision.
+/// - `leader does not get on`: a leader with a majority does not decide a pending command during a
+///   long [calm stretch](crate::foreign::progress::calm_stretches). This needs
+///   [`leader`](ReplicatedLog::leader), and a case without membership changes.
+/// - `follower stalls`: during a calm stretch, a server joins the leader that all others follow,
+///   learns none of its decisions, and then abandons it. The same conditions apply.
+/// - `no such node`: a message is sent to a server that does not exist.
+/// - `request never ends`: a running server still has a pending request long after the heal. This
+///   is checked only if `progress` is set.
 pub struct LogScenario<L> {
-    /// Its name.
+    /// The scenario's name.
     pub name: String,
-    /// Sizes, faults, promises.
+    /// The size and faults of its cases.
     pub shape: Shape,
-    /// Requests must end too.
+    /// Whether every request must complete after the heal. This makes runs longer.
     pub progress: bool,
-    /// The crate.
+    /// The adapter under test.
     pub log: PhantomData<fn() -> L>,
 }
 
 impl<L: ReplicatedLog> LogScenario<L> {
-    /// Agreement under every kind of fault but those of wall clocks.
+    /// Creates the scenario, with every kind of fault except those of wall clocks.
     pub fn new(name: impl Into<String>) -> Self {
         let shape = Shape {
             clients: 3,
@@ -56,9 +56,9 @@ impl<L: ReplicatedLog> LogScenario<L> {
     }
 }
 
-/// The three trials of a log, for a command line: `NAME` has links as TCP has them,
-/// `NAME_datagrams` loses, doubles and delays single messages too, and in `NAME_progress`, over
-/// TCP's links, requests must end.
+/// Creates a log's three scenarios. `NAME` has ordered links, like TCP. `NAME_datagrams` also
+/// loses, duplicates and delays single messages. `NAME_progress` has ordered links, and requires
+/// every request to complete.
 pub fn scenarios<L: ReplicatedLog>(name: &str) -> Vec<Box<dyn AnyScenario>> {
     let datagrams = LogScenario::<L>::new(format!("{name}_datagrams"));
     let mut ordered = LogScenario::<L>::new(name);
@@ -68,14 +68,14 @@ pub fn scenarios<L: ReplicatedLog>(name: &str) -> Vec<Box<dyn AnyScenario>> {
     vec![Box::new(ordered), Box::new(datagrams), Box::new(progress)]
 }
 
-/// The time of so many ticks.
+/// Converts a number of ticks to a duration.
 fn ticks(case: &Case<Op, Setup>, ticks: u32) -> Duration {
     Duration::from_millis(case.nodes.first().map_or(0, |setup| setup.tick_ms).into()) * ticks
 }
 
-/// Ticks for what a crate sends again, a few times.
+/// Enough ticks for several retransmissions.
 const RESENDS: u32 = 40;
-/// Ticks for an election that fails a few times.
+/// Enough ticks for several failed elections.
 const ELECTION: u32 = 40;
 
 fn requests_end<L: ReplicatedLog>(run: &Run<Server<L>>) -> Verdict {
@@ -117,7 +117,7 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
     }
 
     fn op(&self) -> impl Strategy<Value = Op> {
-        // Who has been removed need not answer.
+        // A removed server need not answer.
         let kinds = if L::CHANGES && !self.progress { 6 } else { 3 };
         let server = (0..16u16).prop_map(NodeId);
         (0..kinds, server, 1..100_000u32).prop_map(|(kind, server, value)| match kind {
@@ -136,7 +136,7 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
 
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Setup>> {
         let sizes = prop_oneof![3 => Just(3u16), 1 => Just(4), 1 => Just(5)];
-        // Where every message may be slower than a tick, no election need ever end.
+        // If every message can be slower than a tick, elections may never end.
         let ticks = if self.progress { 2 } else { 3 };
         let ticks = (0..ticks).prop_map(|drawn| if drawn < 2 { 40 } else { 10u16 });
         (sizes, ticks)
@@ -158,7 +158,7 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
 
     fn invariant(&self) -> impl FnMut(&dyn Scene<Server<L>>) -> Verdict {
         let mut log: Vec<(Entry, NodeId)> = Vec::new();
-        // How much has been looked at, of which life.
+        // For each server: its incarnation, and the number of entries already checked.
         let mut seen: Vec<(Incarnation, usize)> = Vec::new();
         let stalls = Rc::new(RefCell::new(Stalls::default()));
         move |scene: &dyn Scene<Server<L>>| {
@@ -195,7 +195,7 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
 
     fn progress(&self, run: &Run<Server<L>>) -> Verdict {
         let running = || run.ids().filter_map(|id| Some((id, run.state(id)?)));
-        // After a change of members, the kit does not know what a majority is.
+        // After a membership change, the kit does not know the size of a majority.
         let fixed = !run.case.calls.iter().any(|call| matches!(call.op, Op::Change(_)));
         let servers = running().filter(|_| fixed).map(|(id, server)| server.standing(id));
         let stalls = running().filter(|_| fixed).find_map(|(_, server)| server.stalls.get());
@@ -221,7 +221,7 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
             _ => None,
         };
         let mut history = run.history().project(asked, told);
-        // A command that is refused when it is proposed again may be in the log from before.
+        // A command whose retry is refused may already be in the log from its first proposal.
         for event in history.events.iter_mut().filter(|event| matches!(event.what, What::Fail(_))) {
             event.what = What::Info;
         }

@@ -1,4 +1,4 @@
-//! The node that a [`ReplicatedLog`] stands in: a register whose commands go through the log.
+//! The node that runs a [`ReplicatedLog`]: a register whose commands go through the log.
 
 use super::stalls::{Stalls, Status};
 use super::{Boot, Command, Entry, Op, Refused, ReplicatedLog, Ret, Setup, Short};
@@ -17,36 +17,37 @@ pub struct Server<L: ReplicatedLog> {
     log: Option<L>,
     calls: Journal<L::Call>,
     ticks: u32,
-    /// Whom it takes for the leader, and since which tick.
+    /// The leader known to this server, and the tick at which it learned of it.
     leader: (Option<NodeId>, u32),
-    /// The last tick at which nothing waited, or something was decided.
+    /// The last tick at which no command was pending, or an entry was decided.
     got_on: u32,
     pub(super) stray: Stray,
     value: u32,
     answers: BTreeMap<RequestId, u32>,
-    /// Which life this is.
+    /// The current incarnation.
     pub(super) life: Incarnation,
-    /// What is decided, as this life knows it.
+    /// The decided entries known to this incarnation.
     pub(super) decided: Vec<Entry>,
-    /// How much of that was decided by earlier handlers. Their storage calls have returned by now;
-    /// those of the last one may not, and a crash takes what it has decided with them.
+    /// The number of entries that earlier handlers decided. Their storage calls have returned.
+    /// Those of the latest handler may not have, so a crash can undo its decisions.
     pub(super) settled: usize,
-    /// What the last handler has done to that.
+    /// A violation by the latest handler, which changed or lost a decided entry.
     breaking: Option<Verdict>,
-    /// The same of earlier handlers, so that a story ends with the storage calls that did it.
+    /// The same, from an earlier handler. Reporting it one step late lets the story end with the
+    /// storage calls that caused it.
     pub(super) broken: Option<Verdict>,
-    /// Who still waits.
+    /// The pending requests, with the values that they write.
     pub(super) open: BTreeMap<RequestId, Option<u32>>,
     /// The run's stalls. The invariant attaches them to every server, so that they outlive crashes
     /// and reach the final check. The server itself never reads them.
     pub(super) stalls: OnceCell<Rc<RefCell<Stalls>>>,
 }
 
-/// An open command is proposed again after so many ticks, for a proposal may be lost.
+/// The ticks after which a pending command is proposed again, in case the proposal was lost.
 const AGAIN: u32 = 10;
 
 impl<L: ReplicatedLog> Server<L> {
-    /// The crate's own state; `None` before it has started.
+    /// Returns the adapter, or `None` before the node has started.
     pub fn log(&self) -> Option<&L> {
         self.log.as_ref()
     }
@@ -63,7 +64,7 @@ impl<L: ReplicatedLog> Server<L> {
         Status { life: self.life, leader: self.leader.0, decided, has_command }
     }
 
-    /// The crate, as a handler finds it.
+    /// Returns the adapter at the start of a handler.
     fn begin(&mut self) -> &mut L {
         self.settled = self.decided.len();
         self.broken.clone_from(&self.breaking);
@@ -74,7 +75,7 @@ impl<L: ReplicatedLog> Server<L> {
         self.log.as_mut().expect("an engine starts a node before anything else")
     }
 
-    /// What the crate has done since: storage calls, messages, decided entries.
+    /// Collects the crate's storage calls, messages and decided entries at the end of a handler.
     fn after(&mut self, cx: &mut Cx<Self>) {
         // A crate may call its storage while it hands out its messages.
         let messages = self.crate_of().messages();
@@ -102,7 +103,7 @@ impl<L: ReplicatedLog> Server<L> {
         }
     }
 
-    /// What was decided stays as it was.
+    /// Checks that no decided entry has changed or disappeared.
     fn hold(&mut self, now: &[Entry], me: NodeId) {
         let then = &self.decided;
         let changed = then.iter().zip(now).position(|(old, new)| old != new);

@@ -1,4 +1,4 @@
-//! Shorter texts for a crate's messages and storage calls.
+//! Abbreviates a crate's messages and storage calls in stories.
 
 use super::ReplicatedLog;
 use crate::foreign::{Records, Stored};
@@ -13,13 +13,13 @@ use std::marker::PhantomData;
 pub struct Short<T, L>(pub T, #[serde(skip)] PhantomData<fn() -> L>);
 
 impl<T, L> Short<T, L> {
-    /// The value with a short text.
+    /// Wraps a value.
     pub fn new(value: T) -> Self {
         Self(value, PhantomData)
     }
 }
 
-// Derived, these would ask the same of `L`.
+// Deriving these would put needless bounds on `L`.
 impl<T: Clone, L> Clone for Short<T, L> {
     fn clone(&self) -> Self {
         Self::new(self.0.clone())
