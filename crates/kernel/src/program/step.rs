@@ -84,9 +84,8 @@ impl Kernel {
         let task = self.programs.task(thread);
         let trap = task.real.resume(&mut task.registers.0, clocks)?;
         let registers = task.registers;
-        if let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()))
-            && monotonic + wall > 0
-        {
+        let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));
+        if monotonic + wall > 0 {
             self.uses.clock |= monotonic > 0;
             self.uses.wall |= wall > 0;
             self.now = machine.after(self.now, (monotonic + wall) * READ_TIME);

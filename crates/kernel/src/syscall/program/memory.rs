@@ -49,6 +49,7 @@ pub(crate) fn brk(call: &mut Call<'_>, end: Addr) -> SysResult {
 }
 
 /// Accesses the thread pointers. Like an older kernel, this knows neither AMX nor shadow stacks.
+#[cfg(target_arch = "x86_64")]
 pub(crate) fn arch_prctl(call: &mut Call<'_>, operation: usize, argument: usize) -> SysResult {
     const SYS_ARCH_PRCTL: i64 = 158;
     const SET_GS_TO_GET_GS: std::ops::RangeInclusive<usize> = 0x1001..=0x1004;

@@ -8,10 +8,12 @@ use crate::scheduler::Channel;
 use crate::syscall::{Call, process};
 use libc::{CLONE_FILES, CLONE_FS, CLONE_SIGHAND, CLONE_THREAD, CLONE_VFORK, CLONE_VM};
 
+#[cfg(target_arch = "x86_64")]
 pub(crate) fn fork(call: &mut Call<'_>) -> SysResult {
     clone(call, libc::SIGCHLD, Addr(0), Addr(0), Addr(0), Addr(0))
 }
 
+#[cfg(target_arch = "x86_64")]
 pub(crate) fn vfork(call: &mut Call<'_>) -> SysResult {
     clone(call, CLONE_VM | CLONE_VFORK | libc::SIGCHLD, Addr(0), Addr(0), Addr(0), Addr(0))
 }
@@ -180,6 +182,7 @@ fn find<'a>(call: &'a mut Call<'_>, pid: Pid) -> SysResult<(Pid, &'a mut Process
     process.map_or(fail(libc::ESRCH), |process| Ok((pid, process)))
 }
 
+#[cfg(target_arch = "x86_64")]
 pub(crate) fn getpgrp(call: &mut Call<'_>) -> SysResult {
     getpgid(call, 0)
 }

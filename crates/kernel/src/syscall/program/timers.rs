@@ -38,6 +38,7 @@ fn set_alarm(call: &mut Call<'_>, setting: Setting) -> Setting {
     previous.unwrap_or(DISARMED)
 }
 
+#[cfg(target_arch = "x86_64")]
 pub(crate) fn alarm(call: &mut Call<'_>, seconds: u32) -> SysResult {
     let left = set_alarm(call, Setting { value: u64::from(seconds) * SECOND, interval: 0 }).value;
     Ok((left.saturating_add(SECOND / 2) / SECOND).max(u64::from(left > 0)) as usize)
