@@ -131,7 +131,8 @@ impl Timeline {
         timeline
     }
 
-    /// Returns the page's `Operation`: a label, and the index of the invocation on `line` or -1.
+    /// Builds the page's `Operation`: a label, and the index of the invocation on `line` (-1 if it
+    /// is not drawn).
     fn operation(&self, line: u32, label: String) -> Value {
         let event = self.begins.get(&(line as usize)).map_or(-1, |event| *event as i64);
         json!([label, event])

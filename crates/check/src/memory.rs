@@ -1,8 +1,8 @@
 //! Ends a check that needs too much memory, before an allocation fails or the kernel kills it.
 //!
-//! The check runs on its own thread while the caller watches the process grow. That covers the
-//! reader and every checker alike. It relies on Linux's `/proc`; elsewhere there is no limit but
-//! that of the search.
+//! The check runs on its own thread while the caller polls the process's memory use, so the limit
+//! covers the parser and every checker. Polling needs Linux's `/proc`; elsewhere only the
+//! linearizability search's own memory budget applies.
 
 use std::fs;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -11,12 +11,12 @@ use std::time::Duration;
 
 const MIB: u64 = 1 << 20;
 
-/// What the thread and a small history need, whatever `--memory` says.
+/// An allowance on top of `--memory`, enough for the check's thread and a small history.
 const SLACK: u64 = 4 * MIB;
 
 const POLL: Duration = Duration::from_millis(2);
 
-/// The stack of the thread, which is that of a main thread.
+/// The stack size of the check's thread, the same as a main thread's.
 const STACK: usize = 8 << 20;
 
 /// How much the process may grow, in bytes.
@@ -24,9 +24,9 @@ const STACK: usize = 8 << 20;
 pub(crate) struct Limit {
     /// The limit that `--memory` sets.
     given: Option<u64>,
-    /// What the machine or the container has free.
+    /// 90% of the memory that is available to the machine or the container.
     free: Option<u64>,
-    /// What `ulimit` allows. It also counts memory that is allocated but not yet used.
+    /// The limit derived from `ulimit`, which also counts memory that is allocated but untouched.
     mapped: Option<u64>,
 }
 
@@ -40,13 +40,13 @@ impl Limit {
         let ulimits = [("Max address space", "VmSize:"), ("Max data size", "VmData:")];
         let left =
             |(limit, used)| Some(number("/proc/self/limits", limit)?.saturating_sub(status(used)));
-        // A vector can double between two polls, and each thread reserves address space.
+        // Leave a margin: a vector can double between polls, and threads reserve address space.
         let mapped = ulimits.into_iter().filter_map(left).min().map(|left| left / 3);
         Self { given, free, mapped }
     }
 
-    /// Runs `work`, or returns `None` as soon as it exceeds the limit. Its thread then runs on
-    /// unobserved, so the process should exit.
+    /// Runs `work` on a new thread. Returns `None` as soon as the limit is exceeded; the thread
+    /// then keeps running, so the process should exit.
     pub(crate) fn run<T: Send + 'static>(
         self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -88,7 +88,7 @@ impl Limit {
     }
 }
 
-/// Returns a size from the process's status, in bytes.
+/// Returns a size from `/proc/self/status`, in bytes.
 fn status(name: &str) -> u64 {
     number("/proc/self/status", name).map_or(0, |kib| kib << 10)
 }

@@ -79,7 +79,7 @@ fn told(told: &Told, evidence: &Evidence) -> String {
     format!("{lines:<16} {actor:<10}  {} {answer}", shortened(op))
 }
 
-/// Cuts a long value, such as a read of a large set. JSON has all of it.
+/// Truncates a long value, such as a read of a large set. The JSON output has all of it.
 fn shortened(value: &str) -> String {
     const SHOWN: usize = 200;
     match value.char_indices().nth(SHOWN) {
@@ -122,7 +122,7 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
     } else if !states.is_empty() {
         text.push_str("  No state ever allowed it.\n");
     }
-    // The prefix counts events: the next one is the culprit's completion.
+    // `prefix` is the number of valid events, so it indexes the culprit's completion.
     let end = evidence.line(*prefix as u32);
     text.push_str(&format!("  The history is valid before line {end}.\n"));
     // A core that has only the culprit adds nothing.

@@ -12,19 +12,19 @@ use std::borrow::Cow;
 pub(crate) struct Checked {
     pub(crate) file: String,
     pub(crate) format: Format,
-    /// Whether the format was detected, not given.
+    /// Whether the format was detected rather than given with `--format`.
     pub(crate) sniffed: bool,
     /// The flags that name the checked property.
     pub(crate) against: String,
     /// See [`Against::settings`].
     pub(crate) settings: String,
-    /// What was assumed in order to read the history.
+    /// The assumptions that were made to read the history.
     pub(crate) assumptions: Vec<String>,
     /// The flags that had no effect.
     pub(crate) ignored: Vec<&'static str>,
 }
 
-/// Returns the error in the flags, if there is one whatever the file holds.
+/// Returns a usage error if the flags are invalid regardless of the file's contents.
 pub(crate) fn usage(arguments: &Against) -> Option<Refused> {
     // For session files, `--isolation` alone suffices.
     let decided = arguments.isolation.is_none() && !arguments.format.is_some_and(of_transactions);
@@ -89,7 +89,7 @@ pub(crate) fn check(
     Ok((checked, opinion))
 }
 
-/// Returns what transactions must satisfy.
+/// Returns the criterion that transactions must satisfy.
 fn criterion(arguments: &Against, terms: &Terms, format: Format) -> Result<Criterion, Refused> {
     match arguments.isolation {
         Some(criterion) if of_transactions(format) && criterion.uses_real_time() => {
@@ -121,7 +121,7 @@ fn initial(
         }),
         ("cas-register" | "multi-register" | "kv" | "rw-register", value) => {
             Some(Ok(match value {
-                // The shell removes the quotes of a string.
+                // The shell strips quotes, so a bare word may have been meant as a string.
                 Scalar::Word(word)
                     if word.starts_with(char::is_alphabetic)
                         && (!text.contains(&format!(":{word}")) || format == Format::Json) =>
@@ -198,7 +198,7 @@ fn terms(arguments: &Against, format: Format) -> Terms {
         terms.options.budget.steps = Some(steps);
     }
     if let Some(mebibytes) = arguments.memory {
-        // The rest is for the history, and for the searches on other cores.
+        // One search gets half. The rest is for the history and for searches on other cores.
         terms.options.budget.memory = mebibytes.saturating_mul(1 << 19);
     }
     terms.options.threads = std::thread::available_parallelism().map_or(1, usize::from);

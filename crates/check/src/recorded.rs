@@ -57,10 +57,10 @@ pub(crate) use {counters::bank as check_bank, source::Source};
 pub struct Dialect {
     /// A register's initial value.
     pub initial: Scalar,
-    /// Whether a read of nil observed an absent value. Otherwise its result is unknown.
+    /// Whether a read of nil observed an absent value. If not, the read's result is unknown.
     pub nil_is_absent: bool,
-    /// Whether a failed compare-and-set observed a different value. Otherwise it only had no
-    /// effect.
+    /// Whether a failed compare-and-set observed a different value. If not, the failure only means
+    /// that it had no effect.
     pub refusal_observes: bool,
 }
 
@@ -109,8 +109,8 @@ pub trait Recording: Sized {
     /// The operation's result.
     type Ret;
 
-    /// Whether `:key` is an argument of the operation. Otherwise a key that repeats names one of
-    /// many objects, and unique keys are ignored as request ids.
+    /// Whether `:key` is an argument of the operation. If not, keys name independent objects, or
+    /// are ignored as request ids if no two operations share one.
     const OWN_KEYS: bool = false;
 
     /// Whether `:drain` expands to dequeues until the queue is empty.
@@ -122,20 +122,21 @@ pub trait Recording: Sized {
     /// Whether `:ok` repeats the argument, so that it can supply one that the invocation lacks.
     const ECHOES: bool = true;
 
-    /// What a result of nil stands for, such as "the empty set", if the report should say so.
+    /// The meaning of a nil result, such as "the empty set". If empty, the report does not mention
+    /// it.
     const NIL: &'static str = "";
 
-    /// What to append to the report of results that were skipped because they are nil.
+    /// A hint to append to the note that nil results were skipped.
     const NIL_HINT: &'static str = "";
 
-    /// Returns whether this line's pair is a `[key value]`, as in Jepsen's independent tests.
-    /// Returns `false` if there is only one object, or if a pair would be ambiguous.
+    /// Returns whether this line's value, a pair, means `[key value]` as in Jepsen's independent
+    /// tests. Returns `false` if there is only one object, or if a pair would be ambiguous.
     fn is_keyed(_recorded: &Recorded<'_>) -> bool {
         false
     }
 
     /// Returns whether function `f` takes an argument. If so, an invocation with nil gets its
-    /// argument from the completion, because a client may choose it late.
+    /// argument from the completion, because a client may choose it after invoking.
     fn takes_value(_f: &str) -> bool {
         false
     }
@@ -169,8 +170,8 @@ pub trait Recording: Sized {
         Vec::new()
     }
 
-    /// Returns whether this result is impossible in some state. A history without such a result is
-    /// trivially valid, and proves nothing.
+    /// Returns whether this result constrains the state, that is, some state could not produce it.
+    /// A history without such a result is trivially valid, and proves nothing.
     fn constrained_by(&self, _ret: &Self::Ret) -> bool {
         true
     }
@@ -264,7 +265,8 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// Returns the defaults for `format`: its dialect, explanations, and strict serializability.
+    /// Returns the defaults for `format`: its dialect, strict serializability, and explanations
+    /// enabled.
     pub fn of(format: Format) -> Self {
         Self {
             dialect: Dialect::of(format),
@@ -309,7 +311,7 @@ impl Judge {
         noted(Lines::Text(format, text.into()), |source| (self.judge)(terms, source))
     }
 
-    /// Checks a source, which collects the assumptions.
+    /// Checks the lines of `source`, and records any assumptions in it.
     pub(crate) fn run(&self, terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
         (self.judge)(terms, source)
     }
@@ -397,7 +399,7 @@ fn noted(
     Ok(opinion)
 }
 
-/// Counts a history's operations. The verdict is the one for a history with nothing to check.
+/// Counts a history's operations. The verdict is always unknown, as if nothing could be checked.
 fn tally<Op, Ret>(
     history: &History<Op, Ret>,
     constrained_by: impl Fn(&Op, &Ret) -> bool,

@@ -1,6 +1,6 @@
 //! Finds the history of a run in a Jepsen or Maelstrom store, and the check for its workload.
 //!
-//! A store has one directory per run, `store/NAME/TIME`, and links to the newest called `latest`.
+//! A store has one directory per run, `store/NAME/TIME`, and `latest` symlinks to the newest run.
 
 use crate::{Against, Refused, flags, recorded};
 use std::fs::{self, File};
@@ -28,8 +28,8 @@ pub(crate) struct Input {
     pub(crate) assumptions: Vec<String>,
 }
 
-/// Resolves a path to a file. For a run's directory, or one of its files without flags, the store
-/// supplies the flags that are missing.
+/// Resolves a path to a history file. Missing flags are inferred from the store if the path is a
+/// run's directory, or if it is a run's history file and no check was named.
 pub(crate) fn resolve(path: &str, against: &Against) -> Result<Input, Refused> {
     let mut input =
         Input { file: path.to_owned(), against: against.clone(), assumptions: Vec::new() };
@@ -110,7 +110,7 @@ fn history(run: &Path) -> Option<PathBuf> {
     names.map(|name| run.join(name)).find(|file| file.is_file())
 }
 
-/// Finds the run that a directory stands for, at most `depth` levels down.
+/// Finds a run's directory in or below `dir`, at most `depth` levels down.
 fn find_run(dir: &Path, depth: u8, notes: &mut Vec<String>) -> Result<Option<PathBuf>, Refused> {
     if history(dir).is_some() {
         return Ok(Some(dir.to_owned()));

@@ -25,7 +25,7 @@ fn check(folder: &Path, file: &str, flags: &str) -> (u8, String) {
 }
 
 /// Checks every row of a directory's EXPECTED.tsv: a file, its flags, and the verdict or exit code.
-/// A named format must also be detected without its flag.
+/// A row with `--format` must also pass without that flag.
 fn hold(folder: &Path) {
     let expected = fs::read_to_string(folder.join("EXPECTED.tsv")).expect("the verdicts");
     let (mut right, mut complaints) = (0, Vec::new());

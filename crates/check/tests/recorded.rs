@@ -56,7 +56,7 @@ fn what_proves_nothing_is_unknown() {
             assert!(matches!(verdict, Verdict::Unknown(_)), "{name}: {verdict}");
         }
     }
-    // What was done can be done, though nobody looked.
+    // A successful write makes the history valid rather than unknown, even if no read observes it.
     let writes = ["0 invoke write 1", "0 ok write 1", "0 invoke read", "0 ok read nil"];
     let opinion = judge(named(MODELS, "cas-register"), &writes).expect("a history");
     assert_eq!((opinion.verdict, opinion.constrained), (Verdict::Holds, 0));
@@ -82,7 +82,7 @@ fn objects_of_many_keys_are_told_apart() {
     assert_eq!(judge(register, &two).map(|opinion| opinion.verdict), Ok(Verdict::Holds));
     let said = judge(register, &["0 invoke write [:x 1]", "0 ok write [:y 1]"]).unwrap_err();
     assert!(said.contains("line 2: write of [:y 1]: expected the key of its invocation"), "{said}");
-    // Beside the value it is an object if it comes again, and else a field like any other.
+    // A separate `:key` field names an object if any key repeats, and is ignored otherwise.
     let line = |kind: &str, f: &str, key: &str, value: &str| {
         format!("{{:process 0, :type :{kind}, :f :{f}, :key {key}, :value {value}}}\n")
     };

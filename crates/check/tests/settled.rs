@@ -37,8 +37,8 @@ fn violated(judge: &Judge, lines: &[&str]) {
     assert!(verdict.is_violated(), "{verdict}");
 }
 
-/// Checkers, an operation whose argument is only in its completion, and a valid and an invalid
-/// read.
+/// A checker's table and name, an operation whose argument is only in its completion, and a read
+/// with a valid and an invalid result.
 type Chosen = (&'static [Judge], &'static str, [&'static str; 2], [&'static str; 3]);
 
 const CHOSEN: &[Chosen] = &[
@@ -131,9 +131,9 @@ fn times_decide_where_lines_disagree() {
     let newest = ["1 ok@4 read 1", "1 invoke@3 read", "0 ok@2 write 1", "0 invoke@1 write 1"];
     holds(register, &newest);
     violated(register, &[&["1 ok@8 read 2", "1 invoke@7 read"], &newest[..]].concat());
-    // Of one moment nobody knows the order.
+    // Events with equal times may have happened in either order.
     holds(register, &["0 invoke@5 write 1", "0 ok@6 write 1", "1 invoke@4 read", "1 ok@5 read 1"]);
-    // Durations are no times: in their order nobody could have done this.
+    // These are durations, not timestamps: sorting by them gives an impossible history.
     let durations = ["0 invoke@9 write 1", "0 ok@3 write 1", "0 invoke@8 read", "0 ok@1 read 2"];
     let opinion = opinion(register, &durations).expect("a history");
     assert!(

@@ -96,7 +96,7 @@ const CLOCKS: [fn(&Event) -> String; 14] = [
     |e| format!("{}:{:02}:00.5", 9 + e.tick / 10, e.tick % 10),
 ];
 
-/// The names of process, type, function, value and time.
+/// Alternative field names for the process, type, function, value and time.
 const NAMES: [[&str; 5]; 4] = [
     ["process", "type", "f", "value", "time"],
     ["Process", "TYPE", "F", "Value", "Time"],
@@ -104,7 +104,7 @@ const NAMES: [[&str; 5]; 4] = [
     ["thread_id", "event", "op", "val", "ts"],
 ];
 
-/// How a language writes nil, false, true, and the three parts around a pair's elements.
+/// A language's nil, false and true, then a pair's opening bracket, separator and closing bracket.
 type Literals = [&'static str; 6];
 const EDN: Literals = ["nil", "false", "true", "[", " ", "]"];
 const JSON: Literals = ["null", "false", "true", "[", ",", "]"];
@@ -168,7 +168,7 @@ fn with_fields(
     [edn, json, python, table]
 }
 
-/// Writes a history in the formats that have the order of their lines.
+/// Writes a history in the formats in which line order alone gives the order of events.
 fn without_fields(events: &[Event]) -> Vec<String> {
     let lines = |line: &dyn Fn(&Event) -> String| events.iter().map(line).collect::<String>();
     let printed = |e: &Event, gap: &str| {
@@ -233,7 +233,7 @@ fn a_register_gets_one_verdict() {
     }
 }
 
-/// The formats of sessions have only transactions, so they need a history of their own.
+/// The session formats hold only transactions, so they need a history of their own.
 #[test]
 fn transactions_get_one_verdict() {
     for (seed, lost) in (0..SEEDS).flat_map(|seed| [(seed, false), (seed, true)]) {

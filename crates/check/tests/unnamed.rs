@@ -5,7 +5,8 @@ mod common;
 use common::{code, edn};
 use std::fmt::Write as _;
 
-/// A check, a change without an argument, and two observations that each need one such change.
+/// The flags, a state change without an argument, and two observations that each need one such
+/// change.
 type Row = (&'static str, &'static str, [&'static str; 2]);
 
 const ROWS: &[Row] = &[

@@ -120,12 +120,12 @@ fn the_format_is_fixed() {
 "#;
     assert_eq!(text(&history), expected);
     assert_eq!(jsonl::read::<Op, Ret>(expected.as_bytes()).unwrap(), history);
-    // A last line without its end, and the line ends of another system.
+    // A missing final newline and CRLF line endings are accepted.
     assert_eq!(jsonl::read::<Op, Ret>(expected.trim_end().as_bytes()).unwrap(), history);
     assert_eq!(jsonl::read::<Op, Ret>(expected.replace('\n', "\r\n").as_bytes()).unwrap(), history);
 }
 
-/// A line of client 0: `what` as JSON.
+/// Formats an event of client 0. `what` must be JSON.
 fn line(op: u32, process: u32, call: u32, what: &str) -> String {
     let who = r#""actor":{"client":0}"#;
     format!(r#"{{"at":0,"op":{op},{who},"process":{process},"call":{call},"what":{what}}}"#) + "\n"
@@ -177,7 +177,7 @@ fn lines_that_are_refused() {
     );
 }
 
-/// Editors and shells add these.
+/// Editors and shells add blank lines and byte order marks.
 #[test]
 fn blank_lines_and_a_byte_order_mark_say_nothing() {
     let ok = line(0, 0, 0, OK);
@@ -265,7 +265,7 @@ fn a_projection_is_a_history_of_its_own() {
     assert_eq!(writes.operations()[0].completed, usize::MAX);
 }
 
-/// Faults are recorded among the events for readers, and checkers skip them.
+/// Faults are recorded among the events for people to read, and checkers skip them.
 #[test]
 fn faults_stand_where_they_struck() {
     let event = |at, what| Event { at, op: 0, actor: Actor::Client(0), process: 0, call: 0, what };

@@ -247,7 +247,7 @@ fn a_history() -> impl Strategy<Value = Untyped> {
         let mut open: Vec<(Event<_, _>, What<_, _>)> = Vec::new();
         for (op, (f, asked, answer, end, client)) in (0_u32..).zip(steps) {
             let process = &mut processes[usize::from(client)];
-            // Whoever is busy gets to its end first.
+            // If this client has an open operation, complete it first.
             open.retain(|(begun, end): &(Event<_, _>, _)| {
                 let same = begun.actor == Actor::Client(client);
                 if same {

@@ -19,7 +19,7 @@ fn told(text: &str) -> Result<Vec<String>, String> {
     lines.map(|line| line.map(short).map_err(|misread| misread.to_string())).collect()
 }
 
-/// The same, without line numbers.
+/// Like `told`, without line numbers.
 fn operations(text: &str) -> Vec<String> {
     let lines = told(text).unwrap_or_else(|complaint| panic!("{complaint}:\n{text}"));
     lines.into_iter().map(|line| line.split_once(' ').expect("two words").1.to_owned()).collect()
@@ -55,7 +55,7 @@ fn the_logs_of_jepsens_versions() {
         "2026-07-30 12:00:00,545{GMT}\tINFO\t[jepsen worker 0] jepsen.print: ",
         "\u{1b}[32m12:00 INFO\u{1b}[0m [main] my.own.logger: \u{1b}[1;33m",
         "node-1 | INFO [jepsen worker 0] jepsen.util: ",
-        // As a web page's blanks are copied.
+        // Text copied from a web page may have non-breaking spaces.
         "INFO [jepsen worker 0] jepsen.util:\u{a0}",
     ] {
         let after = if before.contains('\u{1b}') { "\u{1b}[0m" } else { "" };
@@ -65,7 +65,7 @@ fn the_logs_of_jepsens_versions() {
             let text = decode(text.into_bytes());
             assert_eq!(operations(&text), OPERATIONS, "{text}");
             assert_eq!(operations(&text.replace(end, &format!("  {end}"))), OPERATIONS, "{text}");
-            // A terminal's tabs are blanks once they have been copied.
+            // Copying from a terminal turns tabs into spaces.
             assert_eq!(operations(&text.replace('\t', "  ")), OPERATIONS, "{text}");
         }
     }

@@ -185,7 +185,7 @@ models! {
     OpenLog(Open<Log<Scalar>>),
 }
 
-/// The reason why a downcast cannot fail.
+/// The panic message for a failed downcast, which cannot happen.
 const ONE: &str = "a history is of one model";
 
 fn own<M: Known>(op: &AnyOp) -> &M::Op {

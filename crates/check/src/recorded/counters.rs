@@ -19,7 +19,8 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misr
         parse::<CounterOp>(&terms.dialect, source, Reading::WORKLOAD)?;
     let stray = unnamed.iter().find(|one| one.object.is_none());
     doubts.omitted = doubts.omitted.or(stray.map(Unnamed::describe));
-    // An unknown amount removes one bound. It is positive, unless the history has negative ones.
+    // An addition of unknown amount removes one bound on later reads. The amount is assumed to be
+    // positive unless the history has negative additions.
     let subtracts = told.history.events.iter().any(
         |event| matches!(&event.what, What::Invoke(of) if matches!(of.op, CounterOp::Add(..0))),
     );
@@ -78,7 +79,7 @@ pub(crate) fn bank(
     }))
 }
 
-/// Returns the one spelling of an account's name, whether it is a keyword, a string or a number.
+/// Returns the canonical form of an account's name, which may be a keyword, a string or a number.
 fn account(name: Scalar) -> Scalar {
     match name {
         Scalar::Word(name) | Scalar::Text(name) => {
@@ -174,7 +175,7 @@ impl Recording for BankOp<Scalar> {
 
     const NIL: &'static str = "that there are no accounts";
 
-    /// A pair of numbers is two balances.
+    /// A pair of numbers is the balances of two accounts, not `[key value]`.
     fn is_keyed(recorded: &Recorded<'_>) -> bool {
         !matches!(recorded.value.pair(), Some((_, Value::Int(_))))
     }

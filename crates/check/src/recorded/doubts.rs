@@ -4,7 +4,7 @@ use super::Opinion;
 use checkers::Verdict;
 use history::{Told, What};
 
-/// Makes a violation unknown, because `suspect` may explain it.
+/// Downgrades a violation to an unknown verdict if there is a `suspect` that may explain it.
 pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
     match (suspect, &opinion.verdict) {
         (Some(suspect), Verdict::Violated(anomaly)) => {
@@ -15,8 +15,8 @@ pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
     }
 }
 
-/// Checks a history. With `ties`, a violation must survive making all operations that share a
-/// moment concurrent.
+/// Checks a history. With `ties`, a violation counts only if it remains when events with equal
+/// times are treated as concurrent.
 pub(super) fn across_ties<Op, Ret>(
     ties: bool,
     mut told: Told<Op, Ret>,

@@ -61,8 +61,8 @@ fn expose_info(entry: &mut Entry<'_>, _: &Assumptions) {
     }
 }
 
-/// Gives each completion its real outcome. The steps of an unsuccessful one replace those of its
-/// invocation, where the checker expects them.
+/// Restores each completion's real outcome. For `:fail` and `:info`, moves the completion's steps
+/// to the invocation, where the checker expects them.
 fn restore_outcomes(told: Told<Of<Op>, Completion>) -> Told<Of<Op>, Vec<Step>> {
     let Told { mut history, lines } = told;
     let mut invocations = Vec::new();
@@ -123,7 +123,7 @@ impl Recording for Op {
             _ => return Ok(Answer::Ok(Completion { kind, steps: Vec::new() })),
         };
         let steps = match steps(value) {
-            // In place of its steps, a failure may have an error.
+            // A `:fail` line's value may be an error instead of steps.
             steps if kind == Kind::Fail && !steps.as_deref().is_some_and(has_offsets) => {
                 return Ok(Answer::Fail);
             }

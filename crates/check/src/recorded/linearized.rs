@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// A type-erased history of the objects of one model.
 type Asked = History<Of<AnyOp>, AnyRet>;
 
-/// Checks lines against a model whose operations have no arguments to leave out.
+/// Checks lines against a model whose operations cannot have an unknown argument.
 pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     terms: &Terms,
     source: Source<'_>,
@@ -26,7 +26,7 @@ pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     Ok(objects(terms, model, told, &doubts, Sayings::of::<M>()))
 }
 
-/// Checks lines against a model with symbolic semantics.
+/// Checks lines against a model that supports unknown arguments, through its symbolic semantics.
 pub(super) fn open<M>(terms: &Terms, source: Source<'_>, model: M) -> Result<Opinion, Misread>
 where
     M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
@@ -46,9 +46,9 @@ where
     with_unnamed(terms, parsed, exact, |parsed| symbolically(terms, model.clone(), parsed))
 }
 
-/// Checks a history that may have unnamed operations. `exact` gets it with the likeliest arguments
-/// filled in, which lets the fast algorithms prove that it holds. If it does not, `symbolic`
-/// considers all arguments.
+/// Checks a history that may have unnamed operations (argument and outcome unknown). First runs
+/// `exact` with the likeliest arguments filled in, so that the fast algorithms can prove the
+/// history valid. If they do not, `symbolic` considers all possible arguments.
 pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
     terms: &Terms,
     mut parsed: Parsed<Op, Op::Ret>,

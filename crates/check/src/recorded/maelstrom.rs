@@ -19,10 +19,10 @@ use rustc_hash::FxHashSet;
 struct Marked(CounterOp, bool);
 
 impl Recording for Marked {
-    /// The result, and whether the completion has the mark.
+    /// The result, and whether the completion is marked final.
     type Ret = (CounterRet, bool);
 
-    /// The `:key` field carries the mark.
+    /// The `:final?` mark is passed in the line's `:key` field.
     const OWN_KEYS: bool = true;
     const NIL: &'static str = CounterOp::NIL;
 
@@ -82,7 +82,7 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misr
     Ok(unless(suspect.as_deref(), opinion))
 }
 
-/// Marks the reads of Maelstrom's last phase, in which each process reads once.
+/// Marks as final the reads of Maelstrom's last phase, in which each process reads once.
 fn mark_last_reads(parsed: &mut Parsed<Marked, (CounterRet, bool)>) {
     let mut readers = FxHashSet::default();
     for event in parsed.told.history.events.iter_mut().rev() {

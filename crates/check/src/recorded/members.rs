@@ -21,8 +21,8 @@ use std::fmt;
 #[derive(Clone, PartialEq)]
 pub(super) enum MemberOp {
     Known(ListedSetOp<Scalar>),
-    /// From now on, one addition (`true`) or removal of this element may happen. `None` stands for
-    /// any element.
+    /// A token that allows one later addition (`true`) or removal (`false`) of this element. `None`
+    /// stands for any element.
     Token(bool, Option<Scalar>),
 }
 
@@ -50,19 +50,19 @@ pub(super) struct Members {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct State {
     cells: Cells,
-    /// The tokens for any element: removals, then additions.
+    /// The number of wildcard tokens, which fit any element: removals, then additions.
     any: [u32; 2],
 }
 
 impl State {
-    /// Makes an element present or absent, by spending a token if necessary.
+    /// Makes an element present or absent, spending a token if needed. `None` if there is no token.
     fn require(&mut self, number: u32, present: bool) -> Option<()> {
         let mut cell = self.cells.get(number);
         if cell.present == present {
             return Some(());
         }
         let kind = usize::from(present);
-        // A token for any element is worth more, so keep it if possible.
+        // Prefer the element's own token, because a wildcard token may be needed for another.
         let tokens = if cell.tokens[kind] > 0 { &mut cell.tokens } else { &mut self.any };
         tokens[kind] = tokens[kind].checked_sub(1)?;
         self.cells.set(number, Cell { present, ..cell });

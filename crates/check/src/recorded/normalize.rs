@@ -15,7 +15,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, VecDeque};
 use std::mem::replace;
 
-/// Words in the name of a function that changes the state. No checker skips such a function.
+/// Words that mark a function as state-changing if they are in its name. No checker skips such a
+/// function.
 const MUTATORS: [&str; 30] = [
     "add",
     "append",
@@ -87,7 +88,7 @@ impl Grammar {
             || self.is_surely_keyed(line)
     }
 
-    /// Returns whether a line invokes a function without arguments with `[key nil]`.
+    /// Returns whether a line is an invocation with `[key nil]` whose function takes no argument.
     fn is_surely_keyed(&self, line: &Recorded<'_>) -> bool {
         line.kind == Kind::Invoke
             && matches!(line.value.pair(), Some((key, Value::Nil)) if *key != Value::Nil)
@@ -146,7 +147,7 @@ impl Survey {
     }
 }
 
-/// Lines that can be turned into events one by one.
+/// A normalised history, whose lines can be turned into events one by one.
 pub(super) struct Normal<'a> {
     pub(super) lines: Vec<Recorded<'a>>,
     /// Whether values are `[key value]` pairs.
@@ -167,7 +168,8 @@ pub(super) fn normalize<'a>(
     }
     (lines, doubts.ties) = times::sort(lines, notes)?;
     let invocations = lines.iter().any(|line| line.kind == Kind::Invoke);
-    // The line that speaks for each operation.
+    // Selects one line per operation: its invocation, or its completion if there are no
+    // invocations.
     let leads = |line: &Recorded<'_>| line.kind == Kind::Invoke || !invocations;
     if !grammar.own_keys {
         resolve_keys(&mut lines, leads, notes)?;
@@ -184,8 +186,8 @@ pub(super) fn normalize<'a>(
     Ok(Normal { lines, keyed, unnamed, doubts })
 }
 
-/// Removes the lines of functions that the checker does not have. Returns a description of the
-/// first that had an argument and may have taken effect.
+/// Removes the lines of functions that the checker does not know. Returns a description of the
+/// first removed operation that had an argument and may have taken effect.
 fn skip_others(
     grammar: &Grammar,
     lines: &mut Vec<Recorded<'_>>,
@@ -216,7 +218,7 @@ fn skip_others(
         }
     }
     lines.retain(|line| known.contains(&*line.f));
-    // Without a query the checker can say nothing, so the history is meant for another one.
+    // If no reads remain, there is nothing to check: the history is meant for another checker.
     if let Some(first) = first.filter(|_| known.iter().all(|f| (grammar.takes_value)(f))) {
         return Err(first);
     }
@@ -226,7 +228,7 @@ fn skip_others(
     Ok(omitted)
 }
 
-/// Drops the `:key` fields if no two operations share one. They are then ids, and name no objects.
+/// Drops the `:key` fields if no two operations share one, because they are then request ids.
 fn resolve_keys(
     lines: &mut [Recorded<'_>],
     leads: impl Fn(&Recorded<'_>) -> bool,

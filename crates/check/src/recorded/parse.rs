@@ -27,14 +27,14 @@ impl<Op: fmt::Debug> fmt::Debug for Of<Op> {
     }
 }
 
-/// How a checker wants its lines read.
+/// A checker's options for reading lines.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Reading {
     /// Whether completions without invocations are refused.
     pub(super) needs_invocations: bool,
     /// Whether functions that the checker does not know are skipped, as Jepsen's checkers do.
     pub(super) skips_others: bool,
-    /// Moves what a checker needs from an entry's other fields into its line.
+    /// A hook that rewrites an entry's line using its other fields, such as its error.
     pub(super) rewrite: Option<fn(&mut Entry<'_>, &Assumptions)>,
 }
 
@@ -45,10 +45,10 @@ impl Reading {
         Self { needs_invocations: false, skips_others: true, rewrite: None };
 }
 
-/// A typed history, and what its file leaves open.
+/// A typed history, with the uncertainties that remain after parsing.
 pub(super) struct Parsed<Op, Ret> {
     pub(super) told: Told<Of<Op>, Ret>,
-    /// The operations of which neither argument nor outcome is known. They are not in `told`.
+    /// The operations whose argument and outcome are both unknown. They are not in `told`.
     pub(super) unnamed: Vec<Unnamed>,
     pub(super) doubts: Doubts,
 }
@@ -107,7 +107,8 @@ pub(super) fn parse_with<Op: Recording>(
         line
     });
     let built = build(&mut plain, keyed, &asked, &answer);
-    // An error may only mean that later lines have earlier times, or show another shape.
+    // With times or keys, an error is not final: normalising may fix it by reordering the lines or
+    // by reading pairs differently.
     if !survey.found && (built.is_ok() || !survey.timed && !keyed) {
         let (told, results) = built?;
         results.note::<Op>(notes);
@@ -123,16 +124,16 @@ pub(super) fn parse_with<Op: Recording>(
     Ok(Parsed { told, unnamed: normal.unnamed, doubts: normal.doubts })
 }
 
-/// The successful completions whose values were not taken literally.
+/// Counts the successful completions whose values were not taken literally.
 #[derive(Default)]
 struct Results {
-    /// Nil, and not checked.
+    /// The value was nil, and was not checked.
     skipped: Occurrences,
-    /// Nil, and checked as [`Recording::NIL`].
+    /// The value was nil, and was checked as [`Recording::NIL`].
     nil: Occurrences,
-    /// `false`, and taken as a failure.
+    /// The value was `false`, and was taken as a failure.
     declined: Occurrences,
-    /// Different from the argument that they should repeat.
+    /// The value differed from the argument that it should repeat.
     different: Occurrences,
 }
 

@@ -44,13 +44,13 @@ const NOTHING: &str = "that there was no element";
 fn taken(value: &Value<'_>) -> Option<Scalar> {
     match value {
         Value::Nil => None,
-        // JSON and CSV have no keywords.
+        // JSON and CSV have no keywords, so accept the string "empty" as well as `:empty`.
         value if value.word() == Some("empty") => None,
         value => Some(value.canonical()),
     }
 }
 
-/// Parses an element to insert. It must differ from the results that mean that there was none.
+/// Parses an element to insert. Rejects nil and `empty`, which as results mean "no element".
 fn element(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Scalar, Problem> {
     taken(value).ok_or_else(|| Problem::shape(recorded, "an element other than nil and empty"))
 }

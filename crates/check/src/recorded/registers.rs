@@ -18,7 +18,7 @@ pub(super) fn register(terms: &Terms, source: Source<'_>) -> Result<Opinion, Mis
     open(terms, source, Register(terms.dialect.initial.clone()))
 }
 
-/// Checks registers that transactions use together.
+/// Checks transactions over several registers.
 pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let notes = source.assumptions.clone();
     let parsed = parse::<Accesses>(&terms.dialect, source, Reading::MODEL)?;
@@ -49,10 +49,10 @@ pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Opinio
     Ok(open_parsed(terms, model, parsed))
 }
 
-/// Checks strings under keys.
+/// Checks a key-value store of strings.
 pub(super) fn key_value(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let parsed = parse::<KeyValueOp>(&terms.dialect, source, Reading::MODEL)?;
-    // Only the symbolic model can start with another string than the empty one.
+    // Only the symbolic model supports a non-empty initial string.
     Ok(match text(&terms.dialect.initial).is_empty() {
         true => open_parsed(terms, KeyValue, parsed),
         false => symbolically(terms, KeyValue, parsed),
@@ -133,7 +133,7 @@ fn is_success(value: &Value<'_>, old: &Scalar, new: &Scalar) -> bool {
     const WORDS: [&str; 6] = ["ok", "true", "success", "done", "applied", "swapped"];
     match (value, value.pair()) {
         (Value::Nil | Value::Bool(true), _) => true,
-        // It may stand for `false`.
+        // 0 may stand for `false`.
         (Value::Int(0), _) => false,
         (_, Some((first, second))) if first.canonical() == *old && second.canonical() == *new => {
             true

@@ -12,7 +12,7 @@ use history::{History, Told, What};
 use rustc_hash::FxHashMap;
 use std::cell::LazyCell;
 
-/// Runs a workload checker on each object. The checker itself detects that it had nothing to check.
+/// Runs a workload checker on each object. It is up to `check` to detect a vacuous history.
 pub(super) fn rule<Op: Recording>(
     terms: &Terms,
     source: Source<'_>,
@@ -45,7 +45,8 @@ pub(super) fn checked<Op: Recording>(
     Opinion { verdict, method: method.to_owned(), ..opinion }
 }
 
-/// Like [`each`], after letting the unnamed operations add the elements that nothing else added.
+/// Like [`each`], but first uses the unnamed operations to explain observed elements that nothing
+/// else added.
 pub(super) fn explained<Op: Recording>(
     parsed: Parsed<Op, Op::Ret>,
     judge: impl Fn(&mut Told<Op, Op::Ret>) -> Opinion,

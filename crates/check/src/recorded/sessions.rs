@@ -83,7 +83,7 @@ fn transactions(format: Format, text: &str) -> Result<Vec<Transaction>, Misread>
     let name = |value: &Value<'_>| names.of(value.scalar().unwrap_or_default());
     let mut transactions: Vec<Transaction> = Vec::new();
     let mut processes: FxHashMap<i64, u32> = FxHashMap::default();
-    // Keys start at 0, so a read of 0 sees the initial state unless the key is in this set.
+    // The keys to which 0 is written. For any other key, a read of 0 sees the initial state.
     let mut zeros: FxHashSet<Name> = FxHashSet::default();
     let mut of = None;
     let mut now: Accesses = Vec::new();

@@ -36,7 +36,7 @@ pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Opinion,
     Ok(with_unnamed(terms, parsed, exact, symbolic))
 }
 
-/// Checks a history in which nothing lists the set, so that each element is independent.
+/// Checks each element independently, for a history that never reads the whole set.
 fn by_element(terms: &Terms, told: Told<Of<Op>, Ret>, doubts: &Doubts) -> Opinion {
     let Told { history, lines } = told;
     let history = history.map(
@@ -143,7 +143,7 @@ pub(super) fn last_read(
     Ok(explained(parsed, |told| growing(told)))
 }
 
-/// Checks one set that only grows, and counts what became of its elements.
+/// Checks one grow-only set, and counts its stable, lost, stale and never-read elements.
 fn growing(told: &Told<Growing, delivery::SetRet<Scalar>>) -> Opinion {
     let SetTally { stable, lost, stale, never_read } = SetTally::of(&told.history);
     let method = format!(
@@ -199,7 +199,7 @@ impl Recording for Op {
             (Self::List, ..) => {
                 Answer::Ok(Ret::Members(elements(recorded, value)?.into_iter().collect()))
             }
-            // The result may only repeat the element.
+            // For a boolean element, a boolean result may just echo it, so it says nothing.
             (Self::One(SetOp::Add(Scalar::Bool(_)) | SetOp::Remove(Scalar::Bool(_))), ..) => {
                 one(SetRet::Done)
             }

@@ -56,7 +56,8 @@ pub(super) trait Symbolic: Model<Op: PartialEq> {
         ret: Option<&Self::Ret>,
     ) -> Option<Self::Partial>;
 
-    /// Returns a placeholder for an unknown operation, if none can be parsed from a number.
+    /// Returns a placeholder for an unknown operation, for models that reject a number as a dummy
+    /// argument.
     fn any_operation() -> Option<Self::Op> {
         None
     }
@@ -90,7 +91,8 @@ impl<M: Symbolic> Model for Open<M> {
         }
     }
 
-    /// A read with a result can bind an unknown value, so only one without changes nothing.
+    /// A read with a result can bind an unknown value, so only a read without a result is sure to
+    /// leave the state unchanged.
     fn observes(&self, op: &Self::Op, ret: Option<&M::Ret>) -> bool {
         ret.is_none() && matches!(op, Arg::Known(op) if self.0.observes(op, None))
     }
@@ -215,7 +217,7 @@ impl Symbolic for MultiRegister<Scalar, Scalar> {
 }
 
 impl Symbolic for KeyValue {
-    /// The known pieces of the string. Between each two is an unknown one.
+    /// The known pieces of the string, with an unknown piece between adjacent ones.
     type Partial = Vec<Arc<str>>;
 
     fn start(&self, initial: &Scalar) -> Self::Partial {
@@ -357,7 +359,7 @@ container!(Queue, QueueState, QueueOp::{Enqueue, Dequeue}, QueueRet);
 container!(Stack, StackState, StackOp::{Push, Pop}, StackRet);
 
 impl Symbolic for Log<Scalar> {
-    /// The log, and what was read at the offsets of its unknown entries.
+    /// The log, and the values that reads returned for its unknown entries, by offset.
     type Partial = (LogState<Slot>, Arc<BTreeMap<u64, Scalar>>);
 
     fn start(&self, _: &Scalar) -> Self::Partial {

@@ -104,7 +104,7 @@ fn starting_at(
     }
 }
 
-/// Describes a transaction of which neither the outcome nor what it wrote is known.
+/// Describes a transaction whose outcome and written values are both unknown, if there is one.
 fn unknown_writer<M: Micro>(
     history: &History<Of<Vec<M>>, Vec<M>>,
     unnamed: &[Unnamed],
@@ -113,7 +113,8 @@ fn unknown_writer<M: Micro>(
     unnamed.first().map(Unnamed::describe).or_else(blank)
 }
 
-/// Makes a read of a value that nothing wrote unknown, if `writer` may have written it.
+/// Downgrades a violation to an unknown verdict if it is a read of a never-written value, and there
+/// is a `writer` that may have written it.
 fn unless_written_by(writer: Option<&str>, opinion: Opinion) -> Opinion {
     let phantom = opinion.verdict.anomaly().map(|it| it.class == Phenomenon::Phantom.to_string());
     unless(writer.filter(|_| phantom == Some(true)), opinion)
@@ -276,7 +277,8 @@ fn committed<M: Micro>(
     }
 }
 
-/// Converts all values into a vector of exact capacity. A fallible `collect` would waste a third.
+/// Converts all values into a vector of exact capacity. A fallible `collect` would waste a third of
+/// its memory.
 fn all<'r, 'a, T>(
     values: &'r [Value<'a>],
     one: impl Fn(&'r Value<'a>) -> Result<T, Problem>,

@@ -8,7 +8,7 @@ use history::{Actor, Event, History, Outcome, Told, What};
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 
-/// An invocation without an argument that timed out or never completed.
+/// An invocation that has no recorded argument, and that timed out or never completed.
 #[derive(Clone)]
 pub(super) struct Unnamed {
     pub(super) line: Recorded<'static>,
@@ -56,14 +56,15 @@ impl Unnamed {
 
 /// Arguments for unnamed operations, chosen to explain the values that nothing else wrote.
 pub(super) struct Assignment<Op> {
-    /// For each unnamed operation, what it became, if it was needed.
+    /// For each unnamed operation, the operation with its chosen argument, or `None` if not needed.
     pub(super) operations: Vec<Option<Op>>,
-    /// Whether some value is left unexplained. No other choice would explain them all.
+    /// Whether some value is left unexplained. If so, no other assignment explains all values
+    /// either.
     pub(super) insufficient: bool,
 }
 
-/// Gives the earliest unnamed writes the values that were observed before any write of them began,
-/// earliest observation first.
+/// Finds the values that were observed before any write of them began, and assigns them to the
+/// earliest unnamed writes, in order of observation.
 pub(super) fn assign<Op: Recording>(
     history: &History<Of<Op>, Op::Ret>,
     unnamed: &[Unnamed],
@@ -110,8 +111,8 @@ pub(super) fn assign<Op: Recording>(
     assignment
 }
 
-/// Inserts unnamed operations into a history, as invocations that never complete. `operations` has
-/// an entry for each, and `None` leaves it out.
+/// Inserts unnamed operations into a history, as invocations that never complete. `operations` is
+/// parallel to `unnamed`; a `None` entry is skipped.
 pub(super) fn insert<Op, Ret>(
     told: Told<Of<Op>, Ret>,
     unnamed: &[Unnamed],
@@ -150,7 +151,7 @@ pub(super) fn insert<Op, Ret>(
     merged
 }
 
-/// Describes the first operation with an unknown outcome that `lacks_value` accepts.
+/// Describes the first operation that has an unknown outcome and satisfies `lacks_value`.
 pub(super) fn any_unknown<Op, Ret>(
     history: &History<Of<Op>, Ret>,
     lacks_value: impl Fn(&Op) -> bool,
@@ -159,7 +160,7 @@ pub(super) fn any_unknown<Op, Ret>(
         What::Invoke(of) => lacks_value(&of.op),
         _ => false,
     };
-    // Listing the operations is too expensive for the usual history, which has none.
+    // Scan the events first: listing the operations is expensive, and most histories have no match.
     history.events.iter().find(lacks)?;
     let mut operations = history.operations().into_iter();
     let found = operations.find(|it| matches!(it.outcome, Outcome::Info) && lacks_value(&it.op.op));

@@ -78,7 +78,7 @@ impl Cells {
                 || self.decimal_comma && text.split('.').skip(1).all(|group| group.len() >= 3))
     }
 
-    /// Parses a text that is not a string.
+    /// Parses a cell as nil, a boolean, a number or a keyword. Returns `None` for a plain string.
     fn scalar(&self, text: &str) -> Option<Value<'static>> {
         if MISSING.contains(&text) {
             self.assumptions.note(format!("`{text}` means nil"));

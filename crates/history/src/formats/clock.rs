@@ -35,7 +35,7 @@ struct Reading {
     order: Vec<usize>,
 }
 
-/// Converts all times of a file. `points_may_group` says that `1.000` may be a thousand.
+/// Converts all times of a file. If `points_may_group`, `1.000` may mean one thousand.
 pub(crate) fn convert(
     stamps: &[Stamp<'_>],
     points_may_group: bool,
@@ -108,7 +108,7 @@ impl Reading {
         Ok(Self { convention, notation, moments, order })
     }
 
-    /// Refuses the file if `other` orders two clients' lines differently.
+    /// Refuses the file if `other` puts any two client lines in a different order.
     fn check_same_order(&self, other: &Self, stamps: &[Stamp<'_>]) -> Result<(), Misread> {
         let clients = || self.order.iter().copied().filter(|&index| stamps[index].of_client);
         for (a, b) in clients().zip(clients().skip(1)) {
@@ -128,8 +128,8 @@ impl Reading {
         Ok(())
     }
 
-    /// Removes the time -1, which Jepsen gives to operations that have none, if it is repeated and
-    /// is the only negative time.
+    /// Removes the time -1, Jepsen's placeholder for a missing time, if it is repeated and is the
+    /// only negative time.
     fn drop_placeholders(&mut self, assumptions: &Assumptions) {
         let placeholder = Some(Moment { whole: -1, fraction: String::new() });
         let count = self.order.iter().take_while(|&&i| self.moments[i] == placeholder).count();
@@ -140,7 +140,7 @@ impl Reading {
         }
     }
 
-    /// Refuses times of day that are closer to each other across midnight than within one day.
+    /// Refuses times of day that span more than 12 hours, because they may cross midnight.
     fn check_midnight(&self, stamps: &[Stamp<'_>]) -> Result<(), Misread> {
         const HALF_A_DAY: i128 = 12 * 60 * 60;
         let mut clients = self.order.iter().copied().filter(|&index| stamps[index].of_client);
@@ -162,7 +162,7 @@ impl Reading {
         match &self.notation {
             Notation::Number if moments.clone().all(|moment| moment.fraction.is_empty()) => 0,
             Notation::Number => {
-                // Times since 1970 reveal their unit by their size.
+                // Infer the unit of a Unix timestamp from its magnitude.
                 let (places, unit) = match moments.next().map_or(0, |moment| moment.whole) {
                     100_000_000_000_000_000.. => (0, "nanoseconds"),
                     100_000_000_000_000.. => (3, "microseconds"),
@@ -188,8 +188,8 @@ impl Reading {
         }
     }
 
-    /// Returns the time of each stamp in nanoseconds. Times that differ by less than that are moved
-    /// apart, and times that do not fit are shifted or scaled.
+    /// Returns the time of each stamp in nanoseconds. Distinct times less than 1 ns apart are moved
+    /// apart, and times that do not fit in a `u64` are shifted or scaled.
     fn nanoseconds(&self, assumptions: &Assumptions) -> Vec<Option<u64>> {
         /// Leaves room for moving times apart.
         const LIMIT: i128 = (u64::MAX - u32::MAX as u64) as i128;

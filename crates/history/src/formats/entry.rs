@@ -6,7 +6,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-/// One line of a recorded history, with its error and its final mark.
+/// One line of a recorded history, with its `:error` and `:final?` fields.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Entry<'a> {

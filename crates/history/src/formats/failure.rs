@@ -51,7 +51,7 @@ pub(crate) fn observe_failed_cas(entry: &mut Entry<'_>, assumptions: &Assumption
     assumptions.note(format!("a cas that failed with `{name}` found a different value"));
     recorded.kind = Kind::Ok;
     match &mut recorded.value {
-        // [key [old new]], and not [old new].
+        // The value is `[key [old new]]` rather than `[old new]`, so keep the key.
         Value::List(pair) if matches!(pair[..], [_, Value::List(_)]) => {
             pair[1] = Value::Bool(false);
         }
@@ -59,8 +59,8 @@ pub(crate) fn observe_failed_cas(entry: &mut Entry<'_>, assumptions: &Assumption
     }
 }
 
-/// Returns the name of an error if the whole name says that the comparison failed. The name is a
-/// keyword, the start of a message, the head of a list, or a map's `:type` or the like.
+/// Returns an error's name if it exactly matches a known name for a failed comparison. The name is
+/// a keyword, the start of a message, the head of a list, or a map's `:type` or the like.
 fn comparison_error<'e>(error: &'e Value<'_>) -> Option<&'e str> {
     match error {
         Value::Word(text) | Value::Text(text) => {

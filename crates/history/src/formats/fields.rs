@@ -27,11 +27,11 @@ pub(crate) enum Role {
     End,
     /// A date, which may belong to a time of day in another field.
     Date,
-    /// A flag that repeats or contradicts the type.
+    /// A success flag, which may confirm or contradict the line's type.
     Success,
     /// Some time or duration, but not necessarily the time of the event.
     OtherTime,
-    /// The server of an operation, which stands for the process if there is none.
+    /// The server that handled an operation. It is used as the process if the line names none.
     Node,
     /// A field that is known not to affect a verdict.
     Metadata,
@@ -123,7 +123,7 @@ impl Role {
         }
     }
 
-    /// Describes what a field of this role does, to follow its name in a note.
+    /// Returns the phrase that follows a field's name in a note, such as "names the key".
     fn purpose(self) -> &'static str {
         match self {
             Self::Type => "is the type of event",
@@ -184,7 +184,7 @@ impl Names {
         Self { roles: BTreeMap::new(), used, ignored, assumptions }
     }
 
-    /// Sorts a map's entries by role. A standard field may be repeated only with the same value.
+    /// Groups a map's entries by role. A standard field may be repeated only with the same value.
     pub(crate) fn sort<'a>(
         &mut self,
         map: Vec<(Value<'a>, Value<'a>)>,
@@ -279,7 +279,7 @@ fn is_new(names: &mut BTreeSet<String>, name: &str) -> bool {
     names.len() < MAX_NOTES && !names.contains(name) && names.insert(name.to_owned())
 }
 
-/// Creates an error for two fields that give different answers to one question.
+/// Creates an error for two fields that have the same role but different values.
 pub(crate) fn conflict(first: &str, second: &str) -> Problem {
     let found = format!("`{}` and `{}` disagree", start_of(first), start_of(second));
     Problem::Text { found, expected: "only one of them" }

@@ -18,8 +18,8 @@ use crate::value::Value;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// The loggers that print operations. A truncated operation from them is an error, not other
-/// output.
+/// The loggers that print operations. A truncated operation from one of them is an error, rather
+/// than unrelated output to skip.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
 /// The fields in which structured logs keep their text.
@@ -80,7 +80,7 @@ struct Log {
 }
 
 impl Log {
-    /// Parses a line. Returns `None` if it is other output.
+    /// Parses a line. Returns `None` if it is unrelated output.
     fn line<'a>(&mut self, text: &'a str, line: usize) -> Option<Result<Entry<'a>, Problem>> {
         if let Some(payload) = payload(text, &self.named) {
             self.has_operations = true;
@@ -125,7 +125,7 @@ impl Log {
         let (value, after) = match first(rest) {
             _ if rest.is_empty() => return Err(unexpected(&"nothing", "one value")),
             Ok(parsed) => parsed,
-            // Their value is not used, and may be an exception that does not parse.
+            // A `:fail` or `:info` value is unused, and may be an exception that does not parse.
             Err(_) if completed => (Value::Nil, rest),
             Err(misread) => return Err(misread.problem),
         };
@@ -178,8 +178,8 @@ pub(crate) fn error(text: &str) -> Value<'_> {
     }
 }
 
-/// Returns the operation in a line, starting at its process. It may be truncated. `named` has the
-/// known clients that are not numbers.
+/// Returns the part of a line that holds an operation, starting at its process. The operation may
+/// be truncated. `named` holds the non-numeric client names seen so far.
 fn payload<'a>(line: &'a str, named: &BTreeSet<String>) -> Option<&'a str> {
     // The last two words, the text from the last one on, and the number of open braces before it.
     let (mut logger, mut process, mut from_process, mut braces) = ("", "", "", 0_isize);
@@ -223,7 +223,7 @@ fn payload<'a>(line: &'a str, named: &BTreeSet<String>) -> Option<&'a str> {
 }
 
 /// Returns whether a text has a number, a type and a keyword in a row, whatever separates them.
-/// Such a line must not be skipped as other output.
+/// Such a line must not be skipped as unrelated output.
 fn resembles_operation(text: &str) -> bool {
     /// Tabs as they are escaped by other loggers, and other separators.
     const SEPARATORS: [&str; 8] = ["\\t", "#011", "^I", "\t", " ", ",", "|", ";"];

@@ -7,8 +7,8 @@
 //! {"at":52000,"fault":"crash: server 0 is killed"}
 //! ```
 //!
-//! What [`read`] returns is well-formed: every completion has its invocation, and no process does
-//! two things at once. The order of the lines is the order of the run; `at` and faults are only
+//! A history from [`read`] is well-formed: every completion has its invocation, and no process runs
+//! two operations at once. The order of the lines is the order of the run; `at` and faults are only
 //! informative, and [`read`] skips the faults.
 
 use super::syntax::Syntax;

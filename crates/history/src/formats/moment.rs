@@ -43,7 +43,7 @@ impl Moment {
     }
 }
 
-/// The choices that a single time may leave open.
+/// A way to read ambiguous times: the decimal mark and the order of a date's parts.
 #[derive(Clone, Copy)]
 pub(crate) struct Convention {
     pub(crate) decimal_comma: bool,
@@ -77,7 +77,7 @@ pub(crate) enum Zone {
 }
 
 impl Notation {
-    /// Describes this notation, for a time that has a different one.
+    /// Describes this notation as the expected one, in the error for a time that uses another.
     pub(crate) fn like_the_first(&self) -> &'static str {
         match self {
             Self::Number => "a number, like the first time",
@@ -96,7 +96,7 @@ pub(crate) fn parse(value: &Value<'_>, convention: Convention) -> Option<(Notati
         Value::Word(word) if word.contains('/') => Some((Notation::Number, ratio(word)?)),
         Value::Word(text) | Value::Text(text) if text.len() <= MAX_LENGTH => {
             let text = text.trim();
-            // A word is a number of EDN or JSON, which always has a decimal point.
+            // A word is an EDN or JSON number, which never uses a decimal comma.
             let comma = convention.decimal_comma && matches!(value, Value::Text(_));
             match decimal(text, comma) {
                 Some(moment) => Some((Notation::Number, moment)),

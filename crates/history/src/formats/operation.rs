@@ -38,13 +38,13 @@ pub(crate) trait Source<'a>: 'a {
     }
 }
 
-/// The way in which the times of a file become nanoseconds.
+/// How the times of a file are converted to nanoseconds.
 enum Times {
     /// No line had a time yet.
     Undecided,
-    /// They are whole numbers, and stay as they are.
+    /// The times are whole numbers, and need no conversion.
     Whole,
-    /// They were converted in advance. These are the remaining ones.
+    /// The times were converted in advance. Holds those not yet consumed.
     Converted(std::vec::IntoIter<Option<u64>>),
 }
 
@@ -110,7 +110,8 @@ struct Interpreter {
     processes: Processes,
     /// The name of the field that has the times.
     time_field: Option<String>,
-    /// Unknown fields that were seen beside an argument or a result, and so do not stand for it.
+    /// Unknown fields that have appeared alongside an argument or a result, and so cannot be
+    /// another name for it.
     beside_values: BTreeSet<String>,
     has_invocations: bool,
     has_default_function: bool,
@@ -226,9 +227,10 @@ impl Interpreter {
         Cow::Borrowed("txn")
     }
 
-    /// Removes the time of a client's line. All such lines must have it in the same field.
+    /// Takes the time out of a client line's fields. All client lines must use the same field for
+    /// it.
     fn time<'a>(&mut self, kind: Kind, fields: &mut Fields<'a>) -> Result<Value<'a>, Problem> {
-        // Beside other times, `when` is more likely a detail of the operation.
+        // If another field holds the times, `when` is more likely a detail of the operation.
         for field in fields.others.iter_mut().filter(|field| field.name == "when") {
             if self.time_field.as_deref().is_some_and(|name| name != "when") {
                 field.role = Role::Unknown;
@@ -257,7 +259,7 @@ impl Interpreter {
         })
     }
 
-    /// Removes a time that is not in the standard field, and returns it with the field's name.
+    /// Takes a time out of a non-standard field, and returns it with the field's name.
     fn other_time<'a>(
         &mut self,
         kind: Kind,
@@ -287,7 +289,7 @@ impl Interpreter {
         }
     }
 
-    /// Removes the argument or result of a client's line.
+    /// Takes the argument or result out of a client line's fields.
     fn value<'a>(
         &mut self,
         kind: Kind,

@@ -48,9 +48,9 @@ impl Processes {
         Process::Other(Cow::Borrowed("nemesis"))
     }
 
-    /// Follows a line without a process. A completion belongs to the oldest open operation with its
-    /// function. That is refused if the line suggests another one: by its value, or by an `unknown`
-    /// field that may name the process.
+    /// Tracks a line that has no process. A completion is paired with the oldest open operation
+    /// with the same function. If several are open, this fails when the completion's value matches
+    /// a later one instead, or when the line has an `unknown` field, which may name the process.
     pub(crate) fn pair_unnamed(
         &mut self,
         recorded: &Recorded<'_>,

@@ -41,7 +41,7 @@ pub const ABORTED: i64 = -1;
 /// Whether an access is a write, its key, and its value.
 type Done<'a> = (bool, Value<'a>, Value<'a>);
 
-/// Returns whether a line is an access in the `plume` or else the `sessions` format.
+/// Returns whether a line is an access: in the `plume` format if `plume`, else in `sessions`.
 pub(crate) fn is_access(line: &str, plume: bool) -> bool {
     if plume { plume_access(line).is_some() } else { access(line).is_some() }
 }
@@ -100,7 +100,8 @@ fn is_write(f: &str) -> Option<bool> {
     }
 }
 
-/// Parses the accesses of a text in [`Format::Plume`] or else [`Format::Sessions`], in file order.
+/// Parses the accesses of a text in file order. Any `format` other than [`Format::Plume`] is read
+/// as [`Format::Sessions`].
 pub fn accesses(
     format: Format,
     text: &str,

@@ -478,7 +478,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Converts a key such as `"1"` to the integer that JSON cannot have as a key.
+/// Converts a key such as `"1"` to an integer, because JSON keys can only be strings.
 fn json_key(key: Value<'_>) -> Value<'_> {
     let Value::Text(text) = &key else { return key };
     let is_plain = text == "0" || !text.starts_with(['0', '+']) && !text.starts_with("-0");

@@ -1,5 +1,5 @@
 //! Tables: a header that names the columns `process`, `type`, `f`, `value`, `time`, and a row for
-//! each line of a history. Spreadsheets separate them by commas, semicolons or tabs.
+//! each line of a history. Cells are separated by commas, semicolons or tabs.
 //!
 //! ```text
 //! process,type,f,value,time
@@ -239,7 +239,7 @@ impl<'a> Source<'a> for Table<'a> {
     }
 }
 
-/// Returns whether a stray quote has made one cell of the following rows.
+/// Returns whether an unclosed quote has merged the following rows into one cell.
 fn has_open_quote(row: &StringRecord, raw: &[u8]) -> bool {
     row.as_slice().contains('\n') && raw.iter().filter(|byte| **byte == b'"').count() % 2 == 1
 }

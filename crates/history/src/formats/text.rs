@@ -23,7 +23,7 @@ pub fn decode(bytes: Vec<u8>) -> String {
     if plain.contains('\r') && !plain.contains('\n') {
         plain = Cow::Owned(plain.replace('\r', "\n"));
     }
-    // The cells of a table are data even without quotes.
+    // Keep escape sequences in a table, where even unquoted cells are data.
     if plain.contains("\u{1b}[") && Table::find(&plain).is_none() {
         plain = Cow::Owned(colourless(&plain));
     }
@@ -37,7 +37,7 @@ pub fn decode(bytes: Vec<u8>) -> String {
 fn colourless(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for mut rest in text.split_inclusive('\n') {
-        // Once a quote is not closed, no later one on that line is.
+        // After an unclosed quote, no later quote on the line can start a closed string.
         let mut strings = true;
         while let Some(at) = rest.find(['"', '\u{1b}']) {
             let (before, from) = rest.split_at(at);

@@ -116,7 +116,7 @@ impl<'a> Pairing<'a> {
             }
             None => {
                 self.unnamed.get_mut(&*recorded.f).and_then(VecDeque::pop_front).or_else(|| {
-                    // No operation has this function, so the error below names the oldest one.
+                    // No open operation has this function. Take the oldest, for the error below.
                     let open = self.unnamed.values_mut().filter_map(VecDeque::pop_front);
                     open.min_by_key(|open| open.event)
                 })

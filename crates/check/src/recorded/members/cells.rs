@@ -11,23 +11,24 @@ const WIDTH: usize = 1 << BITS;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Cell {
     pub(super) present: bool,
-    /// The unspent removals and additions.
+    /// The number of unspent tokens for this element: removals, then additions.
     pub(super) tokens: [u32; 2],
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Node {
     Leaf([Cell; WIDTH]),
-    /// The number of present elements below, and the children.
+    /// The number of present elements in this subtree, and the children.
     Branch(u32, [Arc<Node>; WIDTH]),
 }
 
-/// Equality is cheap: it compares the hashes first, and `Arc` skips shared subtrees.
+/// The array of cells. Equality is cheap: it compares the hashes first, and `Arc` skips shared
+/// subtrees.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Cells {
-    /// The sum of a hash of each cell, kept up to date.
+    /// The sum of the cells' hashes, updated incrementally.
     hash: u64,
-    /// How far to shift an element's number to get its child of the root.
+    /// The right shift that turns an element's number into the index of a child of the root.
     shift: u32,
     root: Arc<Node>,
 }

@@ -10,7 +10,8 @@ use rustc_hash::FxHashMap;
 
 type Call<'a> = Operation<'a, MemberOp, ListedSetRet<Scalar>>;
 
-/// Returns `None` if the history has other operations than reads and distinct additions.
+/// Decides linearizability. Returns `None` unless the history has only reads and distinct
+/// additions.
 pub(super) fn decide(operations: &[Call<'_>]) -> Option<Decision> {
     let (mut adds, mut reads) = (FxHashMap::default(), Vec::new());
     for (place, operation) in operations.iter().enumerate() {
@@ -27,8 +28,8 @@ pub(super) fn decide(operations: &[Call<'_>]) -> Option<Decision> {
         }
     }
     reads.sort_by_key(|(_, seen)| seen.len());
-    // Operations of a lower rank come first. A read of n elements has rank 2n + 1, and an addition
-    // comes just before the smallest read that has its element, its witness.
+    // Operations are ordered by rank. A read of n elements has rank 2n + 1. An addition ranks just
+    // before its witness, which is the smallest read that contains its element.
     let mut ranks = vec![usize::MAX; operations.len()];
     let mut witnesses = vec![None; operations.len()];
     for (nth, (read, seen)) in reads.iter().enumerate() {

@@ -8,8 +8,8 @@ use history::value::{Scalar, Value};
 use rustc_hash::FxHashSet;
 use std::cell::LazyCell;
 
-/// Copies each missing argument from its completion. A failed operation without an argument is
-/// dropped. One with an unknown outcome is returned separately.
+/// Copies each missing argument from the operation's completion. An operation that still has none
+/// is dropped if it failed, and returned separately if its outcome is unknown.
 pub(super) fn fill<'a>(
     grammar: &Grammar,
     keyed: bool,
@@ -80,7 +80,7 @@ fn observed(lines: &[Recorded<'_>]) -> FxHashSet<Scalar> {
     }
     let mut all = FxHashSet::default();
     for line in lines.iter().filter(|line| line.kind == Kind::Ok) {
-        // The deepest element is in `[key #{element}]`.
+        // Depth 2 reaches the element in `[key #{element}]`.
         collect(&line.value, 2, &mut all);
     }
     all

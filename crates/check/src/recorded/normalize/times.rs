@@ -3,8 +3,8 @@
 use history::recorded::{Assumptions, Kind, Misread, Problem, Process, Recorded};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// Sorts the lines by time, unless that order is impossible and the order of the lines is not. Also
-/// returns whether the result orders some operations that equal times leave concurrent.
+/// Sorts the lines by time, but keeps the file's order if only that one is a possible history. The
+/// returned flag says whether ties had to be broken between operations that may be concurrent.
 pub(super) fn sort<'a>(
     mut lines: Vec<Recorded<'a>>,
     notes: &Assumptions,
@@ -56,7 +56,7 @@ fn is_possible<'r>(lines: impl Iterator<Item = &'r Recorded<'r>>) -> bool {
     })
 }
 
-/// Orders the lines of one moment so that different processes' operations overlap. Returns `false`
+/// Orders lines with equal times so that different processes' operations overlap. Returns `false`
 /// if that is impossible, because two processes each end one operation and begin another.
 fn overlap(moment: &mut [usize], lines: &[Recorded<'_>]) -> bool {
     let (mut ended, mut continuing) = (FxHashSet::default(), FxHashSet::default());
