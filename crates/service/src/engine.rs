@@ -1,5 +1,5 @@
 //! The engine for services. It generates cases from what the test's body declares, and runs each in
-//! a new process, which a fork server makes from the same program.
+//! a new process, forked from a fork server that runs the same test binary.
 
 use crate::report::PROGRAM;
 use crate::roles::{BEFORE, CASE, open, role};
@@ -26,11 +26,12 @@ pub use crate::scenario::Service;
 
 /// How long a case's process may take after its deadline, to collect stacks or source lines.
 const REPORT_TIME: Duration = Duration::from_secs(60);
-/// A case gets the deadline once for each such span of virtual time in which faults are injected.
+/// A case's time limit is `deadline` times the number of these spans in its fault period.
 const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
-/// The most that a case gets, as a multiple of the deadline.
+/// The maximum time limit of a case, as a multiple of the deadline.
 const MAX_DEADLINES: u32 = 10;
-/// The number of consecutive cases that may halt before the rest are not run. A halt is slow.
+/// After this many consecutive halts, the remaining cases are skipped, because halts are slow. A
+/// halt is a run that is aborted without a verdict, for example by a timeout.
 const MAX_HALTS: u32 = 3;
 
 /// The settings for a case's process.
@@ -42,15 +43,15 @@ pub struct Limits {
     pub loud: bool,
 }
 
-/// How much a run returns.
+/// How much detail a run returns, besides its outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Detail {
     Outcome,
-    /// Also every event, with one for each system call.
+    /// Every trace event, without merging consecutive writes and syncs.
     Events,
-    /// Also source lines and stacks. Resolving their symbols takes longer than most cases.
+    /// The events, with source lines and stacks. Resolving symbols takes longer than most cases.
     Sources,
-    /// The events, and one for every system call of a program.
+    /// The events, plus one for every system call that a program node makes.
     Calls,
     /// In place of the events, the fingerprints of the host's files that programs have read.
     Inputs,
@@ -70,7 +71,7 @@ struct Request {
     echo: bool,
 }
 
-/// The engine, which has a fork server for each case that is running.
+/// The engine for services. It keeps one fork server for each concurrently running case.
 #[derive(Debug)]
 struct Processes {
     program: PathBuf,
@@ -82,7 +83,7 @@ struct Processes {
     idle: Mutex<Vec<Worker>>,
     /// The number of consecutive cases that have halted, and the last one's outcome.
     halts: Mutex<(u32, Option<Outcome>)>,
-    /// Whether a case has failed. Shrinking it must go on, however many candidates halt.
+    /// Whether a case has failed. If so, halts are not counted, so that shrinking can continue.
     has_failed: AtomicBool,
     /// Whether a case has run a program.
     has_programs: AtomicBool,
@@ -111,7 +112,7 @@ where
     Ok((service, Arc::new(engine)))
 }
 
-/// Runs the cases that the parent process sends, each in a forked process, until it hangs up.
+/// Reads cases from the parent process until it hangs up, and runs each in a forked process.
 ///
 /// # Errors
 /// If a process cannot be forked, or a result cannot be sent.
@@ -130,7 +131,7 @@ where
         }
         let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
             Ok(case) => {
-                // Stacks take time. If this run timed out, a failure would seem not to repeat.
+                // Allow time to collect stacks. A timeout would make the failure look flaky.
                 let extra =
                     if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
                 let deadline = prolong(deadline, &case).saturating_add(extra);
@@ -149,13 +150,15 @@ where
     }
 }
 
-/// Returns a case's limit in real time. A service's timers make a stretched case take longer.
+/// Returns a case's wall-clock time limit. A case with a long fault period gets more time, because
+/// more of the service's timers fire during it.
 fn prolong(deadline: Duration, case: &ServiceCase) -> Duration {
     let spans = case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs();
     deadline.saturating_mul(spans.clamp(1, MAX_DEADLINES.into()) as u32)
 }
 
-/// Returns the outcome of a case whose process has died. Only a fault is the program's doing.
+/// Returns the outcome of a case whose process has died. Only a crash signal, such as `SIGSEGV`,
+/// counts as a violation.
 fn died(status: ExitStatus) -> Outcome {
     let text = format!("the case's process died ({status})");
     match ["SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGABRT"].iter().any(|s| text.contains(s)) {
@@ -222,7 +225,7 @@ impl Processes {
     }
 
     fn run(&self, request: &Request) -> Result<(Outcome, Record), String> {
-        // The run that captures logs repeats another, whose output has been shown.
+        // A run that captures logs is a rerun, so its output has already been shown.
         let muted = request.logs && self.limits.loud;
         let idle = if muted { None } else { lock(&self.idle).pop() };
         let worker = idle.map_or_else(|| self.start(self.limits.loud && !muted), Ok);
@@ -254,7 +257,8 @@ impl Engine for Processes {
         true
     }
 
-    /// Faults are generated at times. `Scenario::vary_case` then moves some to system calls.
+    /// Returns false, so faults are generated at points in time. `Scenario::vary_case` then moves
+    /// some of them to system calls.
     fn sees_effects(&self) -> bool {
         false
     }
@@ -285,8 +289,8 @@ impl Engine for Processes {
         pairs.map(|(hash, path)| (path.to_owned(), hash.to_owned())).collect()
     }
 
-    /// Captures the logs in a second run. That takes events away from the service's own subscriber,
-    /// so its result counts only if it matches the first run.
+    /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,
+    /// so the logs are used only if both runs have the same digest.
     fn record_with_logs(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         let (outcome, mut record) = self.run_case(case, Detail::Sources, false);
         let Some(mut note) = record.events.first().cloned() else { return (outcome, record) };

@@ -36,7 +36,7 @@ mod stage;
 mod stage;
 pub mod trial;
 
-/// Operations whose type only the test knows.
+/// The type-erased form in which cases store a test's operations.
 pub mod data {
     pub use explorer::Data;
 }
@@ -51,7 +51,7 @@ use world::{FaultKind, Faults};
 /// The engine's name in repros.
 pub const NAME: &str = "service";
 
-/// The kinds of faults that a service can be tried with.
+/// The fault kinds that can be injected into a service.
 pub const KINDS: Faults = Faults::of(&[
     FaultKind::Delay,
     FaultKind::Loss,
@@ -75,7 +75,8 @@ pub const KINDS: Faults = Faults::of(&[
     FaultKind::Reboot,
 ]);
 
-/// The kinds that a trial gets only if it names them. A correct service need not be idempotent.
+/// The fault kinds that are injected only if a test lists them. For example, a correct service need
+/// not be idempotent, so retries are opt-in.
 const OPT_IN: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::Reboot]);
 

@@ -15,7 +15,8 @@ pub struct Options {
     pub call_timeout: Option<Duration>,
     /// How long the test's body may run after the faults and the calls have ended.
     pub finish_timeout: Option<Duration>,
-    /// Whether to accept a panic that ends neither a node's future, a client's nor the body.
+    /// Whether to tolerate a panic that does not end a node's future, a client's future or the
+    /// body.
     pub allow_caught_panics: bool,
     /// Whether nodes run on tokio's multi-thread runtime.
     pub multi_thread: bool,
@@ -23,13 +24,14 @@ pub struct Options {
     pub posix: bool,
     /// Whether any call on a disk may fail with `EIO` or `ENOSPC`, or be short.
     pub io_errors: bool,
-    /// The marks that some case must reach. Otherwise the verdict is unknown.
+    /// The marks that must each be reached by at least one case. Otherwise the verdict is unknown.
     pub marks: &'static [&'static str],
 }
 
 static CURRENT: OnceLock<Options> = OnceLock::new();
 
-/// Sets the options of this process's trial. In every role but the first, a process has only one.
+/// Sets the options of this process's trial. They can be global because only the process that cargo
+/// starts has more than one trial.
 pub fn configure(options: Options) {
     CURRENT.get_or_init(|| options);
 }

@@ -4,23 +4,23 @@ use crate::{NOT_EXERCISED, options, stage};
 use explorer::{Exhibit, Report};
 use world::{FaultKind, Happening};
 
-/// Starts the name under which a campaign counts the cases in which a `buggify` site fired.
+/// The prefix of the internal mark that records that a `buggify` site fired.
 pub(crate) const BUGGIFY: &str = "$buggify ";
 
-/// Starts the name under which it counts the cases in which a node changed a path outside its disk.
+/// The prefix of the internal mark that records that a node changed a path outside its disk.
 pub(crate) const STRAY_WRITE: &str = "$stray write ";
-/// The name under which it counts the cases in which a node wrote to a disk.
+/// The internal mark that records that a node wrote to its disk.
 pub(crate) const DISK_WRITE: &str = "$disk write";
 
-/// The names under which it counts the cases in which a program or a closure ran as a node.
+/// The internal marks that record that a program or a closure ran as a node.
 pub(crate) const PROGRAM: &str = "$program";
 pub(crate) const CLOSURE: &str = "$closure";
-/// Ends the text of a program's boot event.
+/// The suffix of the text of a program's boot event.
 pub(crate) const AS_PROGRAM: &str = " (program)";
 
-/// The name under which it counts the cases in which a call got an I/O error.
+/// The internal mark that records that a system call got an injected I/O error.
 pub(crate) const IO_ERROR: &str = "$I/O error";
-/// The number of cases from which it is no longer chance that no call got an I/O error.
+/// With `io_errors`, a campaign of at least this many cases is vacuous if no error hit a call.
 const IO_ERROR_CASES: u64 = 100;
 
 /// The maximum number of paths in a warning.
@@ -29,8 +29,8 @@ const MAX_PATHS: usize = 5;
 const DISK_FAULTS: [FaultKind; 4] =
     [FaultKind::PowerLoss, FaultKind::Reboot, FaultKind::FailedSync, FaultKind::FullDisk];
 
-/// The kinds of faults that must hit a call, each with the number of cases from which a miss in all
-/// of them is no longer chance.
+/// The fault kinds that must affect a client's call, each with a threshold. A campaign is vacuous
+/// if at least that many cases contain the kind and it never has an effect.
 const MUST_HIT: [(FaultKind, u64); 7] = [
     (FaultKind::Crash, 12),
     (FaultKind::Restart, 12),
@@ -103,7 +103,7 @@ pub fn coverage(report: &Report) -> Vec<String> {
     lists.map(|(title, list)| format!("  {title} (cases): {}", list.join(", "))).collect()
 }
 
-/// Describes the paths outside their disks that nodes have changed. Returns `None` without any.
+/// Returns a warning that lists the paths that nodes changed outside their disks, if there are any.
 pub(crate) fn stray_warning<'a>(paths: impl Iterator<Item = &'a str>) -> Option<String> {
     let mut paths = paths.map(|path| format!("{path:?}"));
     let shown: Vec<String> = paths.by_ref().take(MAX_PATHS).collect();
@@ -131,7 +131,7 @@ pub fn limits(report: &Report) -> Vec<String> {
     stray.into_iter().chain(always).chain(here).collect()
 }
 
-/// Returns a note on a violation that the harness's shared statics could have caused.
+/// Returns a note for a violation that may be due to closure nodes sharing their statics.
 pub fn note(exhibit: &Exhibit) -> Option<String> {
     let boots = exhibit.events.iter().filter(|event| event.what == Happening::Boot);
     let boots: Vec<_> = boots.filter(|event| !event.text.ends_with(AS_PROGRAM)).collect();

@@ -22,7 +22,7 @@ pub const DEBUG: &str = "debug";
 /// The environment variable that holds a role's arguments.
 pub const ARGUMENTS: &str = "TRIBUNAL_ARGUMENTS";
 
-/// The maximum number of libtest's lines before a test program's greeting.
+/// The maximum number of lines that libtest may print before a test program's handshake.
 pub const BEFORE: usize = 8;
 
 /// The time limit for a whole campaign, which is effectively none.

@@ -67,8 +67,8 @@ impl<E: Display> From<E> for Failure {
     }
 }
 
-/// The output of a node's future. A node that exits on its own is a failure, with this as the
-/// reason.
+/// The output of a node's future. A node that exits on its own fails the test, and this value gives
+/// the reason.
 pub trait Ending {
     /// Describes why the node exited.
     fn why(self) -> String;
@@ -125,7 +125,7 @@ impl Judgement for Verdict {
 
 pub(crate) type Task<T> = Pin<Box<dyn Future<Output = T>>>;
 
-/// Starts one incarnation of a node. The future returns the reason why it exited.
+/// A function that starts one incarnation of a node. Its future returns why the node exited.
 pub(crate) type Life = Arc<dyn Fn() -> Task<String> + Send + Sync>;
 
 /// The result of a call: the type-erased answer, and its `Debug` text.
@@ -134,10 +134,10 @@ pub(crate) type Answered = Result<(Box<dyn Any + Send>, String), Failure>;
 /// The events of a history, with their types erased.
 pub(crate) type Lines = Vec<Event<Data, Box<dyn Any + Send>>>;
 
-/// Formats an operation. Fails if the data is not an operation of this test.
+/// A function that formats an operation. It fails if the data is not an operation of this test.
 type Show = Arc<dyn Fn(&Data) -> Result<String, String> + Send + Sync>;
 
-/// Performs an operation.
+/// A function that performs one attempt at an operation.
 type Ask = Arc<dyn Fn(Request, &Data) -> Task<Answered> + Send + Sync>;
 
 /// The clients' workload, with its types erased.
@@ -270,8 +270,9 @@ impl Machine {
         self.stage.address(self.id)
     }
 
-    /// The machine's disk: a folder that starts empty. Synced data survives every crash; other data
-    /// may be lost in a power loss. The path differs between runs, so keep it out of answers.
+    /// Returns the machine's disk: a folder that starts empty. Synced data survives every crash;
+    /// other data may be lost in a power loss. The path differs between runs, so keep it out of
+    /// answers.
     #[must_use]
     pub fn folder(&self) -> PathBuf {
         self.stage.folder(self.id)
@@ -303,9 +304,9 @@ impl Machine {
         self.stage.run(self.id, command.borrow());
     }
 
-    /// Makes the faults that kill this machine's program send it `SIGTERM` first, as a deployment
+    /// Makes faults send `SIGTERM` to this machine's program before killing it, as a deployment
     /// would. It is killed if it has not exited after `grace`, and is not restarted before then.
-    /// Power losses give no warning. A panic or a fatal fault on the way out is still a failure.
+    /// Power losses give no warning. A panic or a crash during shutdown is still a failure.
     ///
     /// This has no effect on a closure.
     pub fn stop_with_sigterm(&self, grace: Duration) {

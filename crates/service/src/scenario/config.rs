@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use world::parts::{IoError, Syscall};
 
-/// Separates the choices in this module from other uses of the case's seed.
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"machines");
 
 /// The name of a group of machines.
@@ -15,7 +15,7 @@ const KEY: u64 = u64::from_be_bytes(*b"machines");
 #[serde(transparent)]
 pub struct Name(pub String);
 
-/// A machine's configuration. Without choices, it is saved as its name alone.
+/// A machine's configuration. If its choices are the defaults, only its name is saved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "Saved", into = "Saved")]
 pub struct Config {
@@ -23,15 +23,15 @@ pub struct Config {
     pub(crate) choices: Choices,
 }
 
-/// How a machine departs from the default thread order, where its `buggify` sites fire, and what
-/// its disk does.
+/// A machine's nondeterministic choices: its thread preemptions, the `buggify` calls that fire, and
+/// its disk's behavior.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Choices {
-    /// If set, threads are preempted at random, at one in this many system calls.
+    /// If set, threads are preempted at random, on average once per this many system calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) preempt_one_in: Option<u32>,
-    /// The first machine's list also has the preemptions of the clients.
+    /// Explicit preemptions. The first machine's list also holds those of the clients.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) preempt: Vec<Preemption>,
     /// If set, `buggify` sites fire at random, with this seed.
@@ -42,8 +42,8 @@ pub(crate) struct Choices {
     /// Whether the disk has only the guarantees of POSIX.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) posix: bool,
-    /// If set, this seed picks a typical state for each power loss. If neither this nor `lost` is
-    /// set, a random part of each file's changes survives.
+    /// If set, this seed picks a bug-prone disk state for each power loss. If neither this nor
+    /// `lost` is set, a random part of each file's changes survives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) loss_seed: Option<u32>,
     /// If set, power losses discard only these writes, and those that depend on them.
@@ -61,7 +61,7 @@ pub(crate) struct LostWrite {
     pub(crate) fault: u32,
     /// Its position among the disk's unsynced writes, from 0.
     pub(crate) write: u32,
-    /// The number of its first sectors that survive.
+    /// How many of its leading sectors survive.
     pub(crate) sectors: u32,
 }
 
@@ -69,7 +69,8 @@ pub(crate) struct LostWrite {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PlacedError {
-    /// The client's call from whose start system calls are counted. `None` is the first boot.
+    /// The id of the client's call at whose start the count of system calls begins. `None` counts
+    /// from the first boot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) since_call: Option<u32>,
     pub(crate) syscall: Syscall,
@@ -105,22 +106,22 @@ impl From<Name> for Config {
     }
 }
 
-/// Takes a thread off the processor at one of its system calls.
+/// A preemption of a thread at one of its system calls.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Preemption {
-    /// The client whose thread it is. `None` for the node's own.
+    /// The client that owns the thread, or `None` if the node does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client: Option<u16>,
-    /// The process, counted from 1.
+    /// The incarnation of the thread's process, counted from 1.
     pub(crate) incarnation: u32,
     /// The thread, counted from 0 in the order in which the process started them.
     pub(crate) thread: u32,
     /// The thread's system call, counted from 1. Call 0 is the start of the thread.
     pub(crate) call: u32,
-    /// Whether the call is made first.
+    /// Whether the thread is preempted after the system call, rather than before it.
     pub(crate) after: bool,
-    /// How long the thread waits. With zero, only the ready threads go first.
+    /// How long the thread is suspended. With zero, it only yields to the threads that are ready.
     pub(crate) delay_us: u64,
 }
 
@@ -158,7 +159,7 @@ pub(crate) struct Firing {
 }
 
 impl Firing {
-    /// Returns the text of a trace event.
+    /// Returns the trace text for the firing of a site's `nth` call.
     pub(crate) fn describe(site: &str, nth: u32) -> String {
         format!("buggify {site} #{nth}")
     }

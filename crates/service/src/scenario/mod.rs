@@ -154,7 +154,7 @@ impl Scenario for Service {
     }
 }
 
-/// Accepts the saved cases of any service, to read one without running its test's body first.
+/// A scenario that accepts any service's saved cases, to read one without running its test's body.
 pub(crate) struct AnyService;
 
 impl Scenario for AnyService {

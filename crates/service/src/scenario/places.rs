@@ -10,11 +10,11 @@ use std::time::Duration;
 use world::parts::Syscall;
 use world::{Edge, EffectPattern, Fault, Happening, Kind, Origin, Place, TraceEvent};
 
-/// Separates the choices in this module from other uses of the case's seed.
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"syscalls");
 
-/// Moves two thirds of a generated case's faults from times to system calls. Some crashes also get
-/// a second one, during the recovery.
+/// Moves two thirds of a generated case's faults from points in time to system calls. Some crashes
+/// are also followed by a second crash during recovery.
 pub(super) fn draw(case: &mut ServiceCase) {
     let dice = &mut Dice::new(mix(case.seed.0, KEY));
     let mut free_id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
@@ -46,7 +46,7 @@ pub(super) fn draw(case: &mut ServiceCase) {
     case.faults.extend(second_crashes);
 }
 
-/// Returns a random place for a fault, or `None` if its kind gains nothing from one.
+/// Picks a random system call for a fault. Returns `None` if its kind gains nothing from that.
 fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Place> {
     use Edge::{After, Before, During};
     let (effect, edges): (_, &[_]) = match kind {
@@ -72,8 +72,8 @@ fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Pl
     Some(Place::Effect { edge, node, effect, origin, nth })
 }
 
-/// Returns the places at the system calls just before and after an event of the same node. A trace
-/// lacks the calls that failed, so a count can be off; the shrinker checks each place.
+/// Returns fault places at a node's system calls just before and after `events[index]`. A trace
+/// omits failed calls, so a count can be off; the shrinker checks each place.
 pub(crate) fn near(events: &[TraceEvent], index: usize) -> Vec<Place> {
     let node = events[index].node;
     let call = |at: usize| syscall(&events[at]).filter(|_| events[at].node == node);

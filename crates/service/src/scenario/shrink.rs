@@ -10,8 +10,8 @@ type Placed<T> = (usize, T);
 
 /// Simplifies the choices of a failing case.
 ///
-/// A listed choice is addressed by a count, which changes when an earlier operation is removed. So
-/// random choices become lists only when the rest of the case is minimal.
+/// An explicit choice is identified by a count, which shifts when an earlier operation is removed.
+/// So random choices are made explicit only once the rest of the case is minimal.
 pub(super) fn shrink(nodes: &[Config], with: ConfigShrinker<'_, Config>) {
     let mut shrinker = Shrinker { best: nodes.to_vec(), with };
     shrinker.list::<Preemption>(&[]);
@@ -26,7 +26,7 @@ pub(super) fn shrink(nodes: &[Config], with: ConfigShrinker<'_, Config>) {
     }
 }
 
-/// A kind of choice that a case can make at random or list.
+/// A kind of choice, such as a preemption, that a case either draws at random or lists explicitly.
 trait Choice: Clone {
     /// Returns whether a machine has any such choice.
     fn is_used(choices: &Choices) -> bool;
@@ -69,7 +69,8 @@ impl Choice for Firing {
 }
 
 impl Choice for LostWrite {
-    /// Losses are minimized only once, because the trace also shows the writes that depend on them.
+    /// Returns false once the lost writes are listed. Minimizing them again would add the writes
+    /// that depend on them, which the trace also shows as lost.
     fn is_used(choices: &Choices) -> bool {
         choices.lost.is_none()
     }
@@ -121,8 +122,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Lists the fewest writes that power losses must discard. If they discard none, the case needs
-    /// no such data at all.
+    /// Finds the fewest writes that power losses must discard. If the run loses none, first tries
+    /// to remove the loss settings altogether.
     fn minimize_losses(&mut self) {
         if self.observe::<LostWrite>().is_empty() {
             let mut nodes = self.best.clone();
@@ -136,15 +137,15 @@ impl Shrinker<'_> {
         self.minimize::<LostWrite>();
     }
 
-    /// Returns the choices of one kind that the best case's run makes.
+    /// Runs the best case so far, and returns the choices of one kind that it makes.
     fn observe<T: Choice>(&self) -> Vec<Placed<T>> {
         let events = (self.with.trace)(self.best.clone());
         let shows = |it: &&TraceEvent| matches!(it.what, Happening::Fault | Happening::Mark);
         events.iter().filter(shows).filter_map(|event| T::of(event, self.best.len())).collect()
     }
 
-    /// Looks for one site that causes the failure if it always fires. That does not depend on how
-    /// many operations precede the failure.
+    /// Looks for one `buggify` site that causes the failure if it always fires. Unlike a list of
+    /// calls, that choice stays valid when earlier operations are removed.
     fn keep_one_site(&mut self) {
         let fired = self.observe::<Firing>().into_iter().map(|(_, firing)| firing.site);
         for site in fired.collect::<std::collections::BTreeSet<_>>() {
@@ -155,7 +156,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Lists the choices of one kind, and removes halves of the list, then ever smaller chunks.
+    /// Makes the choices of one kind explicit, then tries removing halves and ever smaller chunks.
     fn minimize<T: Choice>(&mut self) {
         if !self.best.iter().any(|node| T::is_used(&node.choices)) {
             return;

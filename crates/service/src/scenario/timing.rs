@@ -16,14 +16,14 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the body may run after the faults and the calls have ended.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// Separates the choices in this module from other uses of the case's seed.
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"timescal");
 
 /// Varies a case's times, except those that the options set. `setup` is how long the body runs
 /// before it starts its clients.
 pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
     let dice = &mut Dice::new(mix(case.seed.0, KEY));
-    // Calls after the heal usually come soon, which pays for the longer cases.
+    // Usually move the calls after the heal closer to it, to offset the cost of stretched cases.
     let (heal_at, sooner) = (case.heal_at, pick(dice, &[1, 2, 5, 5]));
     for call in case.calls.iter_mut().filter(|call| call.at > heal_at) {
         call.at = heal_at + Duration::from_micros((call.at - heal_at).as_micros() as u64 / sooner);
@@ -110,8 +110,8 @@ fn warp(case: &mut ServiceCase, to: impl Fn(Duration) -> Duration) {
     }
 }
 
-/// Inserts several seconds into one fault, and moves a quarter of the calls there. The other calls
-/// and faults stay as close together as they were. Returns `None` if no fault lasts.
+/// Lengthens one fault by several seconds, and moves a quarter of the calls into the added time.
+/// The other calls and faults keep their spacing. Returns `None` if no fault has a duration.
 fn prolong_one_fault(case: &mut ServiceCase, dice: &mut Dice) -> Option<()> {
     let span = |fault: &Fault| Some((start(fault)?, *length(&mut fault.kind.clone())?));
     let spans: Vec<_> = case.faults.iter().filter_map(span).collect();
@@ -130,7 +130,7 @@ fn prolong_one_fault(case: &mut ServiceCase, dice: &mut Dice) -> Option<()> {
     Some(())
 }
 
-/// Postpones the calls, the faults and the heal. A clock that is wrong from the start stays so.
+/// Postpones the calls, the faults and the heal. Faults at time zero, such as clock errors, stay.
 fn postpone(case: &mut ServiceCase, by: Duration) {
     case.heal_at += by;
     case.calls.iter_mut().for_each(|call| call.at += by);

@@ -13,7 +13,8 @@ use std::time::Duration;
 use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, act, nanos};
 use world::{Fault, FaultKind, Faults, Happening, Kind, Origin};
 
-/// How long a body that has exceeded the default limit is watched, in case it only sleeps.
+/// How long to keep running a body that has exceeded the default time limit, in case it is only
+/// sleeping.
 const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A scheduled action.
@@ -21,7 +22,7 @@ const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 pub(super) enum Due {
     /// A fault starts or ends.
     Act(Act),
-    /// A node whose sync has failed loses power.
+    /// Cuts the power of a node after its sync has failed. Holds the fault's index.
     Doubt(usize),
     /// The deadline of the run.
     End,
@@ -37,8 +38,8 @@ pub(super) enum Deed {
     LosePower { node: NodeId, machine: kernel::Id, cause: Origin, loss: Loss },
 }
 
-/// Performs the scheduled actions in order, until none is left. Meanwhile it injects the faults at
-/// whose system calls threads have stopped.
+/// Performs the scheduled actions in order, until none is left. In between, whenever a thread stops
+/// at a system call that has a fault placed on it, injects that fault.
 pub(super) fn drive(stage: &SharedRun) {
     loop {
         let next = stage.state().agenda.first_key_value().map(|((at, _), _)| *at);
@@ -94,8 +95,8 @@ impl State {
 
     /// Handles the deadline of the run, which counts from the end of the faults and the calls.
     ///
-    /// The default limit is the harness's, so exceeding it is a violation only if the body is
-    /// stuck. To find out, the machines are paused and the body runs on alone.
+    /// The default limit is set by the harness and not by the test, so exceeding it is a violation
+    /// only if the body is stuck. To find out, the machines are paused and the body runs on alone.
     fn reach_end(&mut self) {
         let Some(case) = &self.case else { return };
         let limit = options::current().finish_timeout;
@@ -243,7 +244,7 @@ impl Cluster for State {
         false
     }
 
-    /// Such a fault counts as effective only when it overlaps a call.
+    /// Returns false: for a service, a pause counts as effective only when it overlaps a call.
     fn was_held_up(&mut self, _: NodeId) -> bool {
         false
     }

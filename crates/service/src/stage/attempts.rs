@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use world::parts::nanos;
 use world::{Call, Happening, Kind, Origin};
 
-/// Separates the choice of a server from other uses of the case's seed.
+/// The salt that makes the choice of a server independent of other uses of the case's seed.
 const SERVER_KEY: u64 = u64::from_be_bytes(*b"attempts");
 
 /// An attempt that has not ended.
@@ -33,9 +33,9 @@ pub(super) struct Attempts<'a> {
     running: Vec<Attempt>,
     /// The time and index of each fault that has yet to repeat the request, latest first.
     repeats: Vec<(u64, usize)>,
-    /// The reason of the last attempt that ended with [`Failure::Fail`].
+    /// The reason given by the last attempt that ended with [`Failure::Fail`].
     refused: Option<String>,
-    /// The reason of the last attempt whose outcome is unknown.
+    /// The reason given by the last attempt whose outcome is unknown.
     unknown: Option<String>,
 }
 
@@ -88,8 +88,8 @@ impl<'a> Attempts<'a> {
         if self.repeats.is_empty() { Poll::Pending } else { self.stage.wait(cx) }
     }
 
-    /// Returns whether no attempt runs or will start. A refusal is an answer, so a client does not
-    /// try again after one.
+    /// Returns whether all attempts have ended and no more will start. A client does not retry
+    /// after a definite failure.
     fn is_over(&self) -> bool {
         self.running.is_empty() && (self.repeats.is_empty() || self.refused.is_some())
     }
@@ -141,8 +141,8 @@ impl<'a> Attempts<'a> {
     }
 }
 
-/// Attempts that still run after another one has answered their operation. They continue beside the
-/// client's later operations, and their results are ignored.
+/// Attempts that are still running after another attempt got the operation's answer. They run
+/// concurrently with the client's later operations, and their results are ignored.
 #[derive(Default)]
 pub(super) struct Stragglers(Vec<Task<()>>);
 
@@ -165,7 +165,7 @@ impl Stragglers {
         .await
     }
 
-    /// Waits until all have ended.
+    /// Waits until all stragglers have ended.
     pub(super) async fn join(mut self) {
         while let Some(task) = self.0.pop() {
             self.beside(task).await;
@@ -174,8 +174,8 @@ impl Stragglers {
 }
 
 impl SharedRun {
-    /// Injects the faults that repeat a call which starts now. Returns their times and indices,
-    /// latest first.
+    /// Schedules the `retry` and `duplicate_request` faults of a call that starts now. Returns
+    /// their times and indices, latest first.
     fn schedule_repeats(&self, call: u32) -> Vec<(u64, usize)> {
         let mut repeats = Vec::new();
         let mut state = self.state();
@@ -190,7 +190,7 @@ impl SharedRun {
         }
         drop(state);
         repeats.sort_unstable_by(|a, b| b.cmp(a));
-        // tokio's timers round up to a millisecond, which would step over shorter races.
+        // Sleep in the kernel, because tokio's timers round up to 1 ms and miss shorter races.
         for &(at, _) in &repeats {
             let stage = self.clone();
             kernel::start(kernel::Id(0), move || {

@@ -1,4 +1,4 @@
-//! Shortens a trace. One line of a service can make a database write a file many times.
+//! Shortens a trace, because one source line can make a database write to a file many times.
 
 use world::{Happening, TraceEvent};
 

@@ -24,7 +24,7 @@ impl State {
         self.arm(None, None);
     }
 
-    /// Arms the faults whose count starts at `origin`: on one node, or on all.
+    /// Arms the faults that count system calls from `origin`, on the node `only` or on all nodes.
     pub(super) fn arm(&self, origin: Option<Origin>, only: Option<NodeId>) {
         let Some(case) = self.case.as_ref().filter(|_| !self.healed) else { return };
         for (index, fault) in case.faults.iter().enumerate() {
@@ -76,12 +76,12 @@ impl State {
         }
     }
 
-    /// Completes the events of lost writes. Call this after the run.
+    /// Fills in the details of the trace events for lost writes. Call this after the run.
     pub(super) fn describe_losses(&self, events: &mut [TraceEvent], with_sources: bool) {
         let Some(case) = &self.case else { return };
         for LostEvent { index, write } in &self.lost {
             let event = &mut events[*index];
-            // A story shows every fault, so only the few that a shrunk case lists are faults.
+            // Stories show every fault, so use `Fault` only if the case lists its lost writes.
             if case.nodes[event.node.index()].choices.lost.is_some() {
                 event.what = Happening::Fault;
             }

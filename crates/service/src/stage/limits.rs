@@ -1,4 +1,4 @@
-//! Notices when a run has met a limit of the harness: shared statics, or files outside the disks.
+//! Detects runs that hit a limitation of the harness: shared statics, or writes outside the disks.
 
 use super::state::State;
 use crate::report::{CLOSURE, STRAY_WRITE, stray_warning};
@@ -9,7 +9,7 @@ use world::TraceEvent;
 /// The maximum number of stray paths to report for one case.
 const MAX_STRAY_PATHS: usize = 5;
 
-/// Parts of the errors with which libraries refuse to set a global a second time.
+/// Substrings of the errors that libraries report when a global is initialized twice.
 const SET_TWICE: [&str; 5] = [
     "global default trace dispatcher has already been set",
     "SetLoggerError",
@@ -19,8 +19,8 @@ const SET_TWICE: [&str; 5] = [
 ];
 
 impl State {
-    /// Turns a violation into an unknown verdict if a static that real processes would not share
-    /// has evidently caused it.
+    /// Turns a violation into an unknown verdict if it was evidently caused by nodes sharing a
+    /// static, which real processes would not do.
     pub(super) fn discount_statics(&self, verdict: Verdict) -> Verdict {
         let Verdict::Violated(anomaly) = &verdict else { return verdict };
         let processes = self.marks.get(CLOSURE).copied().unwrap_or(0);
@@ -38,7 +38,7 @@ impl State {
         ))
     }
 
-    /// Counts, like marks, the paths outside their folders that nodes have changed.
+    /// Records an internal mark for each path that a node has changed outside its folder.
     pub(super) fn mark_stray_writes(&mut self) {
         let is_node = |id: &kernel::Id| self.machines.iter().any(|machine| machine.id == *id);
         let stray = control::stray_writes().into_iter().filter(|(id, _)| is_node(id));
@@ -46,7 +46,7 @@ impl State {
         self.marks.extend(labels.take(MAX_STRAY_PATHS));
     }
 
-    /// Ends a story with a warning about those paths, if there are any.
+    /// Appends a warning to `events` if nodes have changed paths outside their folders.
     pub(super) fn warn_of_stray_writes(&self, events: &mut Vec<TraceEvent>) {
         let paths = self.marks.keys().filter_map(|label| label.strip_prefix(STRAY_WRITE));
         if let (Some(warning), Some(last)) = (stray_warning(paths), events.last()) {

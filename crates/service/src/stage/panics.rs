@@ -1,4 +1,4 @@
-//! Sees every panic of a run, and decides what it means.
+//! Intercepts every panic of a run, and decides how it affects the verdict.
 //!
 //! - A panic in the harness makes the verdict unknown.
 //! - A node's panic after an injected disk error ends its process, as an error return does.
@@ -22,15 +22,15 @@ use std::task::{Poll, Waker};
 
 type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
-/// The address of the harness's newest hook, or 0 if that may have been dropped.
+/// The address of the harness's newest hook, or 0 if that hook may have been dropped.
 static HOOK: AtomicUsize = AtomicUsize::new(0);
-/// Not part of the [`SharedRun`], because a thread can panic while it has locked that.
+/// The run's panics. Kept outside [`SharedRun`], because a thread can panic while holding its lock.
 static PANICS: Mutex<Panics> = Mutex::new(Panics { failure: None, seen: Vec::new(), body: None });
 
 struct Panics {
     /// The first panic that fails the run.
     failure: Option<Panic>,
-    /// The panics that the hook has seen. A caught payload has only the message.
+    /// The panics that the hook has seen, to look up the location of a caught panic by its message.
     seen: Vec<Panic>,
     /// Wakes the body's task, which ends the run.
     body: Option<Waker>,
@@ -41,7 +41,7 @@ struct Panic {
     file: String,
     line: u32,
     message: String,
-    /// Whether it has ended a node's future, a client's or the body.
+    /// Whether the panic has ended a node's future, a client's future or the body.
     uncaught: bool,
 }
 
@@ -49,8 +49,8 @@ fn panics() -> MutexGuard<'static, Panics> {
     PANICS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Reinstalls the harness's hook when the service drops it. `set_hook` drops the old hook after it
-/// has released its lock.
+/// A guard that reinstalls the harness's hook when the service replaces it. This works because
+/// `set_hook` releases its lock before it drops the old hook.
 struct Reinstall;
 
 impl Drop for Reinstall {
@@ -75,8 +75,8 @@ pub(super) fn install() {
         let (inner, guard) = (hook, Reinstall);
         hook = Box::new(move |info| {
             let _owned = &guard;
-            // A hook that exits would keep std's lock on the hook, so run it only if the node is
-            // meant to go on.
+            // If the inner hook exited the process, std's hook lock would stay held. So call it
+            // only if the node is meant to keep running.
             kernel::uninterrupted(|| {
                 if observe(info) {
                     inner(info);
@@ -93,7 +93,8 @@ fn observe(info: &PanicHookInfo<'_>) -> bool {
     let (file, line) = info.location().map_or(("", 0), |at| (at.file(), at.line()));
     let (file, message) = (file.to_owned(), message(info.payload()));
     let panic = Panic { file, line, message, uncaught: false };
-    // After the run, the hook only forwards: a crashed thread may hold std's lock, so it stays.
+    // Outside a run, only forward to the inner hook. This hook is never removed, because a crashed
+    // thread may still hold std's hook lock.
     let (Some(stage), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
     panics().seen.push(panic.clone());
     if panic.is_internal() {

@@ -45,7 +45,7 @@ impl State {
         if !choices.fires(case.seed.0, site, nth) {
             return false;
         }
-        // A story shows every fault, so only the few calls that a shrunk case lists are faults.
+        // Stories show every fault, so use `Fault` only if the case lists the calls that fire.
         let what = if choices.buggify_seed.is_some() { Happening::Mark } else { Happening::Fault };
         *self.marks.entry(format!("{BUGGIFY}{site}")).or_default() += 1;
         self.note(what, node, self.cause(), &(site, nth), || Firing::describe(site, nth));
@@ -58,7 +58,8 @@ impl State {
         nodes.chain(&self.clients).position(|id| *id == machine).map(|at| NodeId(at as u16))
     }
 
-    /// Returns the latest call, if any is in progress. Stories prefer events that a call caused.
+    /// Returns the latest call as an event's origin, if any call is in progress. Stories prefer to
+    /// show events that a call caused.
     fn cause(&self) -> Option<Origin> {
         self.lines.last().filter(|_| self.open > 0).map(|line| Origin::Call(line.call))
     }

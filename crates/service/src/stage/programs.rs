@@ -62,8 +62,8 @@ impl SharedRun {
         });
     }
 
-    /// Handles the exit of a program that was asked to stop. Returns `false` if it was not, or if
-    /// it has crashed on the way.
+    /// Handles the exit of a program that was asked to stop. Returns `false` if it was not asked,
+    /// or if it crashed while shutting down.
     pub(super) fn exits_on_request(&self, id: NodeId, status: Option<i32>) -> bool {
         /// The statuses of a Rust panic, `SIGILL`, `SIGABRT`, `SIGBUS`, `SIGFPE` and `SIGSEGV`.
         const CRASHES: [i32; 6] = [101, 132, 134, 135, 136, 139];

@@ -19,10 +19,10 @@ impl State {
         }
     }
 
-    /// Gives each preemption's event its full address, from which the shrinker can list it.
+    /// Fills in each preemption's trace event with the details that the shrinker needs to list it.
     pub(super) fn describe_preemptions(&self, events: &mut [TraceEvent]) {
         let Some(case) = &self.case else { return };
-        // A story shows every fault, so only the few that a shrunk case lists are faults.
+        // Stories show every fault, so use `Fault` only if the case lists its preemptions.
         let listed = case.nodes.iter().all(|node| node.choices.preempt_one_in.is_none());
         for (index, (_, it)) in self.preempted.iter().zip(&self.preemptions) {
             let kernel::Preemption { incarnation, thread, call, after, delay } = *it;

@@ -31,10 +31,11 @@ const PORT: u16 = 7000;
 /// The delay before an exited process is restarted, in nanoseconds.
 const AGAIN: u64 = 100_000_000;
 
-/// How long [`SharedRun::healed`] gives a disturbed process to recover and listen, in nanoseconds.
+/// How long [`SharedRun::healed`] waits for a process to recover from a fault and listen again, in
+/// nanoseconds.
 const STARTUP_TIME: u64 = 1_000_000_000;
 
-/// What a node runs.
+/// The code that a node runs: a closure or a program.
 #[derive(Clone)]
 pub(super) enum Code {
     Closure(Life),
@@ -54,7 +55,7 @@ pub(super) struct Machine {
     /// When its process should have recovered from its last restart, pause or disk fault.
     ready_at: u64,
     pub(super) host: Host,
-    /// If the process is about to end in a power loss: what its disk loses.
+    /// The data that its disk will lose, if the process is about to end in a power loss.
     pub(super) power: Option<Loss>,
     /// The number of calls of each `buggify` site, over all incarnations.
     pub(super) sites: BTreeMap<String, u32>,
@@ -261,8 +262,8 @@ impl SharedRun {
         }
     }
 
-    /// Ends a node's process once the calling thread waits. A panic hook cannot end it at once,
-    /// because the thread would keep std's lock on the hook.
+    /// Ends a node's process once the calling thread blocks. A panic hook cannot end it at once,
+    /// because the thread would never release std's hook lock.
     pub(super) fn exit_soon(&self, machine: kernel::Id, why: String) {
         let Some(id) = self.state().column(machine) else { return };
         let process = move |stage: &Self| {
@@ -347,12 +348,12 @@ impl SharedRun {
 }
 
 impl Machine {
-    /// Gives its process time to start or recover, before the trial counts as healed.
+    /// Gives the process time to start or recover before the trial counts as healed.
     pub(super) fn allow_startup(&mut self) {
         self.ready_at = kernel::now() + STARTUP_TIME;
     }
 
-    /// Returns whether its process is running, or it has none.
+    /// Returns whether the process is running, or the machine has no code to run.
     fn is_started(&self) -> bool {
         self.up || self.code.is_none()
     }

@@ -77,7 +77,8 @@ impl State {
         }
     }
 
-    /// Takes the events, each with the line of `package` that caused it. Call this after the run.
+    /// Takes the events, and adds to each the source line in `package` that caused it. Call this
+    /// after the run.
     pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<TraceEvent> {
         let mut events = self.trace.events.take().unwrap_or_default();
         self.describe_preemptions(&mut events);

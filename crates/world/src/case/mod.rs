@@ -272,7 +272,8 @@ pub mod nodes {
         (0..u16::deserialize(deserializer)?).map(|_| plain()).collect()
     }
 
-    /// `()` and `struct Config;` are a unit to serde, `struct Config {}` is a map.
+    /// Creates a value of an empty type. To serde, `()` and `struct Config;` are units, but
+    /// `struct Config {}` is a map.
     pub(super) fn plain<'de, C: Deserialize<'de>, E: Error>() -> Result<C, E> {
         let unit = || C::deserialize(UnitDeserializer::<E>::new());
         let no_fields = std::iter::empty::<(&str, &str)>;
@@ -291,7 +292,7 @@ pub fn plain<C: for<'de> Deserialize<'de>>() -> Option<C> {
     }
 }
 
-/// The case type of a node.
+/// The `Case` type for nodes of type `N`.
 pub type CaseOf<N> = Case<<N as Node>::Op, <N as Node>::Config>;
 
 impl<Op, Config> Case<Op, Config> {

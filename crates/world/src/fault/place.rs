@@ -67,8 +67,8 @@ impl From<Origin> for String {
     }
 }
 
-/// Identifies a message by its link and cause, not by its send time. Messages with other origins
-/// never change it.
+/// Identifies a message by its link and cause, not by its send time. Adding or removing messages
+/// with other origins never changes the address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Address {

@@ -1,4 +1,4 @@
-//! Faults at system calls and in unsynced data, as the cases of services and stores name them.
+//! Types that describe faults at system calls and lost writes, in cases of services and stores.
 
 use super::place::EffectPattern;
 use node::EffectKind;
@@ -32,7 +32,7 @@ impl Syscall {
     pub const EFFECTS: [Self; 6] =
         [Self::Write, Self::Sync, Self::Create, Self::Rename, Self::Unlink, Self::Send];
 
-    /// Returns the errors that this call can be given.
+    /// Returns the errors that can be injected into this call.
     pub fn errors(self) -> &'static [IoError] {
         use IoError::*;
         match self {
@@ -99,13 +99,13 @@ impl fmt::Display for IoError {
     }
 }
 
-/// An unsynced write that a power loss discards, along with those that cannot survive without it.
+/// An unsynced write that a power loss discards, along with the writes that depend on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lost {
     /// Its position among the disk's unsynced writes, from 0. An overwrite counts once per page.
     pub write: u32,
-    /// The number of its first sectors that survive.
+    /// How many of its leading sectors survive.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub sectors: u32,
 }

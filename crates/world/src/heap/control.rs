@@ -21,10 +21,10 @@ pub trait Control {
     /// Removes and returns the oldest handler run that has not been returned yet.
     fn activity(&mut self) -> Option<Activity>;
 
-    /// Returns the message that the next step delivers, unless it was held before.
+    /// Returns the message that the next step delivers, unless it has already been held back.
     fn arrival(&self) -> Option<Arrival>;
 
-    /// Loses the arriving message.
+    /// Drops the arriving message.
     fn lose(&mut self);
 
     /// Holds the arriving message back, and returns its handle. On a stream, later messages of its
@@ -40,8 +40,8 @@ pub trait Control {
     /// Injects a fault, and returns its handle.
     fn inject(&mut self, kind: Kind, at: u64) -> usize;
 
-    /// Arranges a fault in the middle of the next broadcast by one of these nodes, unless that
-    /// node has restarted. `choice` selects how many messages get out.
+    /// Arranges a fault in the middle of the next broadcast by one of these nodes, unless that node
+    /// has restarted. `choice` selects how many messages are sent before the fault.
     fn interrupt(&mut self, kinds: Vec<(NodeId, Kind)>, choice: u64);
 
     /// Ends a partition, crash or pause early.
@@ -82,7 +82,7 @@ pub struct Activity {
     pub answers: bool,
     /// The number of messages that it sent to other nodes.
     pub sends: u16,
-    /// Whether [`Control::interrupt`] has placed its fault on one of them.
+    /// Whether [`Control::interrupt`] has placed its fault on one of those sends.
     pub is_interrupted: bool,
 }
 

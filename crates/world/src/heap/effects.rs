@@ -127,7 +127,8 @@ impl<N: Node> World<N> {
         (self.end, self.misuse) = (End::Misuse(id), Some(what));
     }
 
-    /// Sets a timer for `after` nanoseconds of the node's own clock. It replaces an equal timer.
+    /// Sets a timer for `after` nanoseconds of the node's own clock. If a timer with the same value
+    /// is pending, it is replaced.
     fn set_timer(&mut self, id: NodeId, timer: N::Timer, after: u64, origin: OriginId) {
         self.timers += 1;
         let key = self.timers;

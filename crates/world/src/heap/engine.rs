@@ -148,8 +148,8 @@ impl<N: Node> World<N> {
         true
     }
 
-    /// Extends the run until the last operation has had `time`, because a busy client may have
-    /// begun it late. No new operations begin. Returns false if it already had that time.
+    /// Extends the run until `time` after the start of the last operation, which a busy client may
+    /// have begun late. No new operations begin. Returns false if the run was not extended.
     pub fn prolong(&mut self, time: std::time::Duration) -> bool {
         let until = last_asked(self.recorder.history()).saturating_add(nanos(time));
         if self.end != End::Time || until <= self.env.end_at {

@@ -108,7 +108,7 @@ impl<N: Node> World<N> {
         self.env.deliveries
     }
 
-    /// Returns the node whose handler was running, after a panic in it.
+    /// After a panic in a handler, returns the node that was running it.
     pub fn running(&self) -> Option<NodeId> {
         self.running
     }
@@ -118,7 +118,8 @@ impl<N: Node> World<N> {
         self.env.trace.digest.value()
     }
 
-    /// Returns the clock faults among [`World::effective`]: those whose clock a node read.
+    /// Returns the clock faults among [`World::effective`]. They count only if a node read the
+    /// clock.
     pub fn clock_effects(&self) -> Faults {
         self.env.plan.effects().only(WALL.and(MONOTONIC))
     }

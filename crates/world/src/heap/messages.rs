@@ -74,7 +74,7 @@ impl<N: Node> World<N> {
         self.enqueue((at, header), payload, held);
     }
 
-    /// Queues a message, or holds it back under the fault `held`.
+    /// Queues a message for delivery, or holds it back if `held` gives the index of a fault.
     #[inline(always)]
     fn enqueue(&mut self, (at, header): Delivery, payload: Payload<N>, held: Option<usize>) {
         if let Some(fault) = held {
@@ -127,7 +127,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Drops a message for this reason, or as corrupt if there is none.
+    /// Drops a message for the given reason, or as corrupt if no reason is given.
     #[cold]
     fn drop_message(&mut self, Envelope { header, payload }: Envelope<N>, reason: Option<&str>) {
         let text = || match &payload {

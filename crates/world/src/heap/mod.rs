@@ -3,8 +3,8 @@
 //!
 //! `engine` pops the next event. `messages` delivers it, `process` runs the node's handler, and
 //! `effects` applies what the handler asked for. `cluster` connects the engine to the adversary,
-//! and `scheduled` to the search. `stage`, `steer` and `lane` are a released interface for steering
-//! a run, which the search does not use.
+//! and `scheduled` connects it to the search. `stage`, `steer` and `lane` form a public interface
+//! for steering a run; the search does not use it.
 
 mod clients;
 mod cluster;

@@ -74,10 +74,11 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Remembers what the next handler gets, in case it panics. `None` is a start.
+    /// Saves the next handler's input for the trace, in case it panics. `None` means a node's
+    /// start.
     #[cold]
     fn trace_input(&mut self, input: Option<&Input<N>>, origin: OriginId) {
-        // Whatever was logged between two handlers came from a check, and not from a node.
+        // Discard lines logged between handlers: they came from a check, not from a node.
         take_logs();
         let (from, text) = match input {
             Some(Input::Message(from, msg)) => (Some(*from), debug(msg)),

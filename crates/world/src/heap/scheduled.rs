@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The state of a run that a scheduler controls.
 #[derive_where(Default)]
 pub(super) struct Scheduled<N: Node> {
-    /// The decisions so far. Its faults are those on messages; the plan has the others.
+    /// The decisions so far. They include only message faults; the plan holds the other faults.
     decisions: Decisions,
     held: Vec<Held<N>>,
     activities: VecDeque<Activity>,
@@ -95,7 +95,8 @@ impl<N: Node> World<N> {
         let effects = self.cx.buffer().iter().map(|(effect, _)| effect);
         let sends = effects.clone().filter(|effect| effect.kind() == EffectKind::Send).count();
         let mut activity = summarize(node, effects);
-        // A crash discards sends that were counted here, so later counts would be wrong.
+        // Interrupt only a first incarnation: a crash discards sends that were counted here, so
+        // later counts would be wrong.
         if activity.sends > 1 && self.machines[node.index()].incarnation == 1 {
             activity.is_interrupted = self.interrupt_broadcast(node, sends as u64).is_some();
         }

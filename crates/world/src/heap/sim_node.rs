@@ -50,7 +50,8 @@ pub(super) struct SimNode<N: Node> {
     pub(super) effects: Vec<Queued<N>>,
     pub(super) inputs: VecDeque<Waiting<N>>,
     pub(super) syncing: bool,
-    /// The number of syncs started, which invalidates the completion of earlier ones.
+    /// The number of syncs started. It identifies the current one, so stale completions are
+    /// ignored.
     pub(super) syncs: u32,
     /// Faults to inject when the sync completes.
     pub(super) after_sync: Vec<usize>,
@@ -62,11 +63,11 @@ pub(super) struct SimNode<N: Node> {
 /// Whether a node can apply its remaining effects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Flow {
-    /// It can.
+    /// The node is running, so effects are applied at once.
     Running,
-    /// It is syncing or paused, so effects and inputs are queued.
+    /// The node is syncing or paused, so effects and inputs are queued.
     Blocked,
-    /// Its process has ended, so they are discarded.
+    /// The node's process has ended, so effects are discarded.
     Dead,
 }
 

@@ -25,7 +25,7 @@ impl<N: Node> World<N> {
         outline
     }
 
-    /// Sets the phase that the outline records for later effects.
+    /// Sets the phase, a caller-defined label that the outline records with each later effect.
     pub fn sketch_phase(&mut self, phase: u64) {
         if let Some(outline) = &mut self.outline {
             outline.phase = phase;

@@ -95,7 +95,7 @@ pub enum Act {
     Heal,
 }
 
-/// How a disk is interrupted.
+/// The kind of failure that hits a disk's unsynced writes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
     /// A process crash, which keeps all written data.

@@ -195,7 +195,7 @@ impl Calls {
         true
     }
 
-    /// Makes a discarded call the next one of `client`.
+    /// Reuses a discarded call as the next call of `client`.
     pub(crate) fn assign(&mut self, call: u32, client: u16, to: NodeId, at: u64) {
         let state = &mut self.calls[call as usize];
         (state.client, state.to, state.at) = (client, to, at);
@@ -218,7 +218,7 @@ impl Calls {
 mod tests {
     use super::*;
 
-    /// Returns whether a `Fail` that arrives last in these steps is final.
+    /// Plays `steps`, and returns whether a `Fail` in the last reply to arrive would be final.
     fn fail_is_final(steps: &str) -> bool {
         let mut attempts = Attempts::default();
         for step in steps.split_whitespace() {

@@ -12,7 +12,8 @@ pub const QUEUE_LIMIT: usize = 1 << 20;
 /// The number of steps at one instant that prove a livelock.
 const STALL_LIMIT: u64 = 100_000;
 
-/// Tells a livelock from a long run, by counting the steps since virtual time last advanced.
+/// Distinguishes a livelock from a long run, by counting the steps since virtual time last
+/// advanced.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stall {
     now: u64,
@@ -27,8 +28,8 @@ impl Stall {
         self.now = now;
     }
 
-    /// Returns whether a run that was stopped after `steps` of at most `limit` steps could not have
-    /// ended: either it was stopped early by a message storm, or time stood still.
+    /// Returns whether a stopped run was livelocked: either a message storm stopped it before
+    /// `steps` reached `limit`, or virtual time stood still.
     pub fn is_livelock(&self, steps: u64, limit: u64) -> bool {
         steps < limit || self.steps >= (limit / 2).clamp(1_000, STALL_LIMIT)
     }

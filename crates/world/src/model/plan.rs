@@ -89,7 +89,7 @@ impl Plan {
             match &fault.place {
                 Place::At(_) => {}
                 Place::Effect { edge, node, effect, origin, nth } => {
-                    // Ids beyond the mask belong to clients, which have no effects.
+                    // Ids too large for the mask belong to clients, which perform no effects.
                     self.armed_nodes |= 1u64.checked_shl(node.0.into()).unwrap_or(0);
                     self.armed.push(Armed {
                         fault: index,
@@ -108,7 +108,8 @@ impl Plan {
         self.fates.sort_unstable();
     }
 
-    /// Counts the matching effects that happened before a fault was added.
+    /// Adds `count` to a fault's tally of matching effects, for those that happened before it was
+    /// added to the plan.
     pub(crate) fn skip_effects(&mut self, fault: usize, count: u32) {
         self.armed.iter_mut().filter(|it| it.fault == fault).for_each(|it| it.seen += count);
     }

@@ -68,7 +68,7 @@ impl Keys {
         self.near[place] = key;
     }
 
-    /// Moves this key to the heap, or the array's latest key if that is later.
+    /// Pushes `key` to the heap. If the array is full and has a later key, evicts that key instead.
     #[inline(never)]
     fn spill(&mut self, key: Key) {
         let mut latest = key;

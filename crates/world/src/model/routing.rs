@@ -35,12 +35,13 @@ pub struct Header {
 }
 
 impl Header {
-    /// Makes the message get lost on arrival.
+    /// Marks the message to be dropped on arrival.
     pub(crate) fn lose(&mut self) {
         self.lost = true;
     }
 
-    /// Returns the kinds to count on delivery. A duplicate that the receiver ignored had no effect.
+    /// Returns the fault kinds that this delivery makes effective. A duplicate that the receiver
+    /// ignored does not count.
     #[inline]
     pub fn effective(&self, handled: bool) -> Faults {
         if handled { self.counts } else { self.counts.without(Faults::of(&[FaultKind::Duplicate])) }

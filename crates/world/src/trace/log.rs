@@ -1,6 +1,7 @@
 //! Log lines of the code under test. They appear in a recorded trace, but never in its digest.
 //!
-//! [`Happening`] is exhaustive, so such an event is a [`Happening::Mark`] with a reserved `nth`.
+//! Adding a variant to [`Happening`] would be a breaking change, so a log line is stored as a
+//! [`Happening::Mark`] with a reserved `nth`.
 
 use super::event::{Happening, TraceEvent};
 use std::cell::RefCell;
@@ -49,7 +50,7 @@ impl TraceEvent {
         (self.what, self.nth, self.text) = (Happening::Mark, LOG, line);
     }
 
-    /// Turns this event into the note of a panic while handling `input`.
+    /// Turns this event into a record that the node panicked while handling `input`.
     pub(crate) fn set_panic(&mut self, input: String) {
         (self.what, self.nth, self.text) = (Happening::Mark, PANIC, input);
     }

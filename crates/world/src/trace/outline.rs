@@ -1,5 +1,5 @@
-//! A summary of a run up to the heal, with what a search needs to place the next fault. It costs a
-//! tenth of a full trace.
+//! A summary of a run up to the heal, which a search uses to place the next fault. It costs a tenth
+//! as much as a full trace.
 
 use super::digest::Digest;
 use crate::fault::{Address, FaultKind, Origin};
@@ -15,7 +15,7 @@ pub struct Outline {
     pub effects: Vec<Acted>,
     /// Every message between two machines.
     pub messages: Vec<Sent>,
-    /// Every input that a node handled. Only starts are also recorded after the heal.
+    /// Every input that a node handled. After the heal, only node starts are recorded.
     pub inputs: Vec<Handled>,
     /// The history of the whole run, without times.
     pub history: Vec<Observed>,
@@ -79,7 +79,7 @@ pub struct Handled {
     pub origin: Origin,
     /// A hash of the request, message or timer. For a start, a hash of the log.
     pub content: u64,
-    /// The number of effects before those of its handler.
+    /// The number of effects that were applied before this input's handler ran.
     pub effects: usize,
 }
 

@@ -167,8 +167,8 @@ pub fn ms(n: u64) -> Duration {
     Duration::from_millis(n)
 }
 
-/// Every message takes exactly 1 ms, and syncs take no time. All faults end at 1 s, the run at 2 s.
-/// Each call has its own client, so that no call waits for another.
+/// Builds a case in which every message takes exactly 1 ms and syncs take no time. All faults end
+/// at 1 s, the run at 2 s. Each call has its own client, so that no call waits for another.
 pub fn case(starts: Vec<Vec<Do>>, calls: Vec<(u64, u16, Vec<Do>)>) -> PuppetCase {
     let calls: Vec<_> = calls
         .into_iter()

@@ -30,7 +30,7 @@ fn time(dice: &mut Dice) -> Duration {
     Duration::from_nanos(number(dice))
 }
 
-/// TOML integers are signed.
+/// Draws a signed number, because TOML integers are signed.
 fn signed(dice: &mut Dice) -> i64 {
     number(dice) as i64
 }
@@ -180,7 +180,7 @@ fn a_case_reads_like_a_story() {
     }
 }
 
-/// Cases come from untrusted files.
+/// Cases come from untrusted files, so validation must reject any that would cause a panic.
 #[test]
 fn no_case_that_passes_its_check_makes_the_engine_panic() {
     let (mut ran, mut refused) = (0, 0);

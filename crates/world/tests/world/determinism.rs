@@ -129,7 +129,8 @@ fn removing_a_call_leaves_the_fates_of_what_it_did_not_cause() {
             let mut less = case.clone();
             let id = less.calls.remove(removed).id;
             let caused = |origin: Origin| matches!(origin, Origin::Call(call) if call == id);
-            // Background timers are shared: what they send depends on who sets them last.
+            // Background timers are shared between calls, so their messages depend on which call
+            // set them last.
             let other = |fate: &&(Origin, u16, u16, u32, u64, Happening)| {
                 !caused(fate.0) && !matches!(fate.0, Origin::Boot(_))
             };

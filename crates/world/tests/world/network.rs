@@ -14,7 +14,8 @@ fn an_old_message_reaches_a_restarted_node() {
     assert_eq!((puppet.incarnation, puppet.noted()), (2, vec![7]));
 }
 
-/// Node 0 sends ten numbered messages, one every 2 ms from 2 ms on; each takes 1 to 10 ms.
+/// Builds a case in which node 0 sends ten numbered messages, one every 2 ms from 2 ms on. Each
+/// takes 1 to 10 ms.
 fn numbers(profile: Profile) -> PuppetCase {
     let start = (1..=10)
         .map(|i| Do::Timer(2 * i, i as u8, vec![Do::Send(1, vec![Do::Persist(i as u32)])]))
