@@ -65,8 +65,9 @@ pub trait AnyScenario: Send + Sync {
         campaign::run(self.erased(), budget, progress)
     }
 
-    /// Runs one case, and neither shrinks nor saves it. Of `budget`, only `narrow` and `except`
-    /// matter. A random case runs exactly once; generating any other also runs the protocol.
+    /// Runs one case without shrinking or saving it. Only the `narrow` and `except` fields of
+    /// `budget` are used. A random case runs exactly once; other cases need extra runs to be
+    /// generated.
     ///
     /// # Errors
     /// If no campaign with this `narrow` has such a case.
@@ -83,8 +84,8 @@ pub trait AnyScenario: Send + Sync {
         Some(exhibit.with_origin(&SeedToken::from(seed).flags(narrow)))
     }
 
-    /// Like [`AnyScenario::exhibit`], but starts from the case that a campaign with this `narrow`
-    /// found.
+    /// Like [`AnyScenario::exhibit`], but starts from a finding's case. `narrow` is that of the
+    /// campaign that found it.
     fn exhibit_finding(
         &self,
         finding: &Finding,
@@ -170,7 +171,7 @@ pub trait AnyScenario: Send + Sync {
         let exhibit = exhibit_case(Runner::new(self.erased(), engine), saved.case, Some(effort));
         let invalid = |why: Broken| ReproError::Text { path: path.into(), reason: why.to_string() };
         Ok(exhibit.map_err(invalid)?.map(|exhibit| match repro::origin(text) {
-            // If the run has changed, the seed may not lead to it any more.
+            // Keep the seed only if the run is unchanged. Otherwise it may not find the failure.
             Some(flags) if repro::hex(exhibit.digest) == saved.digest => {
                 exhibit.with_origin(&flags)
             }

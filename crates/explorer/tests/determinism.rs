@@ -1,4 +1,4 @@
-//! Campaigns report cases that do not repeat.
+//! Tests that campaigns report nondeterministic cases.
 
 use checkers::Verdict;
 use explorer::{Broken, Budget, Narrow, Progress, Run, Scenario, Shape};

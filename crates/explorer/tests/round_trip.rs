@@ -32,7 +32,7 @@ fn plain() -> Payload {
     Payload::Plain(u64::MAX, None, Votes((0..8).map(|id| (NodeId(id), Some(()))).collect()))
 }
 
-/// The place in which a probe loses a field.
+/// The kind of value in which a `Probe` loses a field when it is serialized.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 enum Lossy {
     Nowhere,

@@ -1,4 +1,4 @@
-//! How a case is serialized: as its types would be, with markers only where TOML needs them.
+//! Tests that a case is serialized like its plain types, with markers only where TOML needs them.
 
 use checkers::{Anomaly, Verdict};
 use explorer::{AnyScenario, ConfigOf, Narrow, Repro, Run, Scenario, Shape, case_of_seed, repro};

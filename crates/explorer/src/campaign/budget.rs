@@ -19,7 +19,8 @@ use world::Seed;
 pub struct Budget {
     /// The maximum number of cases.
     pub seeds: u64,
-    /// The time limit. Each thread then stops where it is, so the cases may have gaps.
+    /// The time limit. When it expires, each thread stops where it is, so some cases may be
+    /// skipped.
     pub time: Option<Duration>,
     /// If set, only the case of this seed is run.
     pub only: Option<Seed>,
@@ -62,7 +63,8 @@ impl Budget {
         self.campaign.unwrap_or_else(|| campaign_of(&scenario.name()))
     }
 
-    /// Returns the strategy to use: random if the cases are too restricted for any other.
+    /// Returns the strategy to use. Falls back to random if the budget is too restrictive for the
+    /// others.
     pub(crate) fn effective_strategy(&self) -> Strategy {
         let needs_heap = self.strategy == Strategy::Sweep;
         let narrowed = self.narrow.limits_size() || needs_heap && self.narrow.engine.is_some();

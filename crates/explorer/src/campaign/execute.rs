@@ -32,7 +32,7 @@ pub(super) struct Executed {
     pub(super) interrupted: bool,
 }
 
-/// Runs the cases. `shard` maps the number of all cases to the range that this machine runs.
+/// Runs the cases. `shard` maps the total number of cases to the range that this machine runs.
 #[expect(clippy::disallowed_methods, reason = "the time limit and the elapsed time")]
 pub(super) fn execute(
     scenario: &dyn Erased,
@@ -108,7 +108,8 @@ const ROUND_TRIP_CASES: u64 = 100;
 struct Blocks {
     /// The size of the first blocks.
     size: u64,
-    /// The case from which on a block holds all cases that share a pool of operations.
+    /// The first case of the large blocks. Each of those holds all cases that share a pool of
+    /// operations.
     large_from: u64,
 }
 
@@ -151,8 +152,8 @@ struct Workers<'a> {
 impl Workers<'_> {
     fn work(&self) {
         let mut search = Search::new(self.runner.scenario(), &self.budget.narrow);
-        // Check before taking a block: one that is taken but never added would keep later ones from
-        // being merged.
+        // Check before taking a block. A block that is taken but never added would prevent later
+        // ones from being merged.
         while !self.is_over() {
             let block = self.next.fetch_add(1, Ordering::Relaxed);
             let (first, end) = self.blocks.span(block);
@@ -245,7 +246,8 @@ impl Workers<'_> {
         }
         let lossy = |reason| Broken::File { seed: case.seed, reason };
         let again = self.runner.monitor(case).map_err(lossy)?;
-        // Sampling pending work is a check of its own, so only a failure must keep its verdict.
+        // The second run also samples pending work, which can itself fail. So compare the verdicts
+        // only if the first run failed.
         let lost = outcome.verdict.is_violated() && !repeat::agree(outcome, &again);
         if lost || again.digest != outcome.digest {
             let event = repeat::explain(self.runner, case, outcome, &again);

@@ -27,7 +27,7 @@ pub struct Tally {
 pub struct Finding {
     /// The case's index in the campaign.
     pub index: u64,
-    /// The case's seed. [`Report::token`] returns what runs the case again.
+    /// The case's seed. To rerun the case, use [`Report::token`].
     pub seed: Seed,
     /// The digest of its run.
     pub digest: u64,
@@ -119,7 +119,7 @@ pub struct Report {
     pub metrics: BTreeMap<Cow<'static, str>, Metric>,
     /// The number of cases whose verdict is unknown.
     pub unknown: u64,
-    /// Why one of those cases is unknown.
+    /// The reason for one of the unknown verdicts.
     pub reason: Option<String>,
     /// One finding for each signature, in the order of their first cases.
     pub findings: Vec<Finding>,
@@ -131,7 +131,7 @@ pub struct Report {
     pub broken: Option<Broken>,
     /// Whether the campaign was interrupted.
     pub interrupted: bool,
-    /// The wall-clock time. No other field depends on it.
+    /// The elapsed wall-clock time. No other field depends on it.
     pub elapsed: Duration,
     /// The expected verdict. A planted bug must be found, unless it is a harmless control.
     pub expected: Expected,
@@ -164,8 +164,9 @@ impl Report {
         }
     }
 
-    /// Returns `n` such that fewer than 1 in `n` random cases fail, at 95 % confidence. Cases that
-    /// a strategy chose do not count. `None` if a case failed or was undecided, or below 30 cases.
+    /// Returns `n` such that fewer than 1 in `n` random cases fail, at 95 % confidence. Only random
+    /// cases count. Returns `None` if a case failed or was undecided, or if there were fewer than
+    /// 30.
     pub fn bound(&self) -> Option<u64> {
         let green = self.verdict().holds() && self.known.is_empty();
         // The rule of three: at a failure rate of 3 in `n`, all `n` cases pass only 5 % of the

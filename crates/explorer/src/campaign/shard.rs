@@ -89,8 +89,8 @@ pub struct Share {
     pub shard: Shard,
     /// Whether the shard was interrupted, in which case [`merge`] rejects it.
     pub interrupted: bool,
-    /// The digest of the campaign's first random cases, on the heap engine. Where it differs, two
-    /// shards ran different code.
+    /// The digest of the campaign's first random cases, on the heap engine. Two shards with
+    /// different fingerprints ran different code.
     pub fingerprint: Option<u64>,
     /// The digest of each block, in order.
     digests: Vec<u64>,

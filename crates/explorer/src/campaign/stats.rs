@@ -48,8 +48,8 @@ pub(super) struct Stats {
     pub(super) last: bool,
 }
 
-/// Returns the key under which failures count as one finding. Panics are grouped by their line: a
-/// signature could merge two lines, or split one whose message has free text.
+/// Returns the key that groups failures into one finding. Panics are grouped by source line,
+/// because panics on two lines can share a signature, and one line can produce several.
 fn group(anomaly: &Anomaly, known: bool) -> String {
     match panic_location(anomaly) {
         Some(line) => format!("panic / panic / {line}{}", if known { " (known)" } else { "" }),
@@ -240,7 +240,7 @@ impl Stats {
     fn vacuous(&self, shape: &Shape, budget: &Budget) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.cases > 0 && self.unknown == self.cases && self.operations.0 == 0 {
-            // No case got as far as an operation, and `reason` says why.
+            // No case started an operation. The report's `reason` already says why.
             return reasons;
         }
         if self.cases > 0 && self.operations.1 == 0 {
@@ -286,8 +286,8 @@ impl Stats {
         reasons
     }
 
-    /// Returns the fault kinds whose target no node uses, such as an unread wall clock. These need
-    /// not have an effect.
+    /// Returns the fault kinds that target a resource that no node uses, such as the wall clock.
+    /// These are not expected to have an effect.
     fn unused_kinds(&self) -> Faults {
         use world::FaultKind as K;
         let mut kinds = Faults::NONE;
@@ -311,7 +311,7 @@ pub(super) struct Merged {
     pub(super) total: Stats,
     /// The digest of each block, kept only for shards.
     pub(super) digests: Option<Vec<u64>>,
-    /// The first case that an interrupted campaign skipped, if it ran later ones.
+    /// The first case that an interrupted campaign skipped, if it ran any later case.
     pub(super) gap: Option<u64>,
     blocks: u64,
     waiting: Map<u64, Stats>,

@@ -1,4 +1,4 @@
-//! The printed seed, which runs one case of a campaign again.
+//! Seed tokens: the seeds that failures print, which rerun one case of a campaign.
 
 use super::budget::Budget;
 use super::report::{Finding, Report};
@@ -58,7 +58,7 @@ impl SeedToken {
         given.flatten().collect()
     }
 
-    /// Generates the case. A scheduled case has to run for that.
+    /// Generates the case. For a scheduled case, this runs the protocol.
     pub(crate) fn case(self, runner: Runner<'_>, narrow: &Narrow) -> Result<AnyCase, String> {
         let scenario = runner.scenario();
         let (index, campaign) = match self {
@@ -102,8 +102,8 @@ impl SeedToken {
 }
 
 impl Report {
-    /// Returns the seed that runs a finding of this campaign again. [`Finding::seed`] does that
-    /// too, except in a sweep.
+    /// Returns the token that reruns a finding of this campaign. Except in a sweep,
+    /// [`Finding::seed`] is enough.
     pub fn token(&self, finding: &Finding) -> SeedToken {
         SeedToken::of(finding, &self.scenario, self.campaign, self.strategy)
     }

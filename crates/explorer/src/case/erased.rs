@@ -73,12 +73,12 @@ impl AnyOp {
         self.0.any().downcast_ref().expect("an operation of this scenario")
     }
 
-    /// Converts it to a TOML value that is read back unchanged.
+    /// Converts the operation to a TOML value. Fails unless it would be read back unchanged.
     pub(crate) fn encode(&self) -> Result<Value, Lossy> {
         self.0.encode()
     }
 
-    /// Converts it to a TOML value, without any parts that its `Serialize` leaves out.
+    /// Converts the operation to a TOML value, which lacks any fields that its `Serialize` skips.
     pub(crate) fn to_value(&self) -> Result<Value, String> {
         self.encode().or_else(Lossy::into_partial)
     }
@@ -193,7 +193,7 @@ fn downcast_nodes<C: Clone + 'static>(nodes: &[AnyConfig]) -> Cow<'_, [C]> {
     }
 }
 
-/// Copies a case, with other configurations and operations.
+/// Copies a case, replacing its configurations and operations.
 pub(crate) fn with_values<Op, C, ToOp, ToC>(
     case: &Case<Op, C>,
     nodes: Vec<ToC>,

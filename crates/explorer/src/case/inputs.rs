@@ -1,15 +1,15 @@
-//! The fingerprints that a repro keeps of the programs that it ran, and the files that they read.
+//! Fingerprints of the programs that a case ran and the files that they read, saved in its repro.
 
 use super::text;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// Fingerprints by path: a repro's table `inputs`.
+/// File fingerprints by path, stored in a repro's `inputs` table.
 #[derive(Default, Deserialize)]
 pub(crate) struct Inputs(pub(crate) BTreeMap<String, String>);
 
 impl Inputs {
-    /// Reads them from the text of a repro, if it has any.
+    /// Reads the fingerprints from the text of a repro, if it has any.
     pub(crate) fn of(repro: &str) -> Option<Self> {
         #[derive(Deserialize)]
         struct Saved {
@@ -18,7 +18,7 @@ impl Inputs {
         text::read::<Saved>(repro).ok().map(|saved| Self(saved.inputs))
     }
 
-    /// Appends them to the text of a repro.
+    /// Appends the fingerprints to the text of a repro.
     pub(crate) fn append_to(&self, repro: String) -> String {
         const COMMENT: &str =
             "# Hashes of the files that programs read. A replay names any that change.";
@@ -28,7 +28,7 @@ impl Inputs {
         }
     }
 
-    /// Returns a story's line for each file that differs between the saved run and this one.
+    /// Returns a story line for each file that differs between the saved run and this one.
     pub(crate) fn changes_since(&self, saved: &Self) -> Vec<String> {
         let current = self.0.iter().filter_map(|(path, hash)| match saved.0.get(path) {
             Some(old) => (old != hash).then_some((path, "has changed since the case was saved")),

@@ -7,8 +7,8 @@ use toml::{Table, Value};
 /// How many clusters and operations to sample for the field's values.
 const SAMPLES: usize = 256;
 
-/// Adds `field` to the nodes and operations of a case, wherever generated ones have it. Returns the
-/// value, or `None` if nothing lacked the field.
+/// Adds `field` to a case's nodes and operations, wherever newly generated ones have it. Returns
+/// the value added, or `None` if nothing lacked the field.
 pub(super) fn fill(scenario: &dyn Erased, case: &mut Value, field: &str) -> Option<Value> {
     let (mut runner, shape, draw) = (test_runner(0), scenario.shape(), scenario.op());
     let clusters = (0..SAMPLES).flat_map(|_| scenario.cluster(&shape, &mut runner));

@@ -7,14 +7,14 @@ use checkers::{Anomaly, Verdict};
 use std::time::Duration;
 use world::TraceEvent;
 
-/// How often a short run on the heap engine is repeated. If a set of two is iterated in random
-/// order, all of these agree once in 256 times.
+/// How many times a short run on the heap engine is repeated. Random iteration order over a
+/// two-element set then goes undetected only once in 256 times.
 const REPEATS: u32 = 8;
-/// Longer runs are repeated once.
+/// The step count that separates short runs from long ones, which are repeated only once.
 const SHORT_STEPS: u64 = 100_000;
 
-/// Returns whether a run can be checked by repeating it. On other engines than the heap engine, a
-/// livelock is cut off in real time.
+/// Returns whether a run can be checked by repeating it. A livelock can be repeated only on the
+/// heap engine, because other engines end it with a wall-clock timeout.
 pub(crate) fn is_repeatable(runner: Runner<'_>, outcome: &Outcome) -> bool {
     let is_livelock = outcome.verdict.anomaly().is_some_and(|found| found.class == "livelock");
     runner.is_deterministic() && !(is_livelock && runner.engine().is_some())
@@ -42,8 +42,8 @@ pub(crate) fn check(runner: Runner<'_>, case: &AnyCase, first: &Outcome) -> Resu
     }
 }
 
-/// Describes why `one` and `other`, two outcomes of a case, differ. Records runs until two of them
-/// differ too.
+/// Describes why `one` and `other`, two outcomes of a case, differ. Reruns the case with recording
+/// until two traces differ.
 pub(crate) fn explain(
     runner: Runner<'_>,
     case: &AnyCase,

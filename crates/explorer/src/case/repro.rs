@@ -151,8 +151,8 @@ impl<C> Repro<C> {
             || anomaly.signature() == signature::current(&self.signature, &self.message)
     }
 
-    /// Returns whether the case was saved before its engine's simulation was last corrected. If it
-    /// now passes, that need not mean that its bug is fixed.
+    /// Returns whether the case was saved under an earlier revision of its engine's simulation.
+    /// Such a case may pass even though its bug is not fixed.
     pub(crate) fn predates_engine(&self) -> bool {
         !self.tribunal.ends_with(revision(self.engine.as_deref()))
     }
@@ -203,7 +203,7 @@ impl<C: Serialize> Repro<C> {
 }
 
 /// Returns the flags of `explore` that find a repro's failure again, starting with `--seed`. They
-/// are valid at the commit that saved the repro. A fuzzer's find has none, nor has an older file.
+/// are valid at the commit that saved the repro. Repros from a fuzzer and older files have none.
 pub fn origin(text: &str) -> Option<Vec<String>> {
     #[derive(Deserialize)]
     struct Saved {

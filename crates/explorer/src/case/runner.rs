@@ -16,8 +16,8 @@ use world::{Faults, Mutant, Outline};
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
 pub(crate) const RERUN_EVERY: u64 = 20;
 
-/// Returns whether a campaign runs its case `index` twice. The first cases all run twice, or a
-/// short campaign would check only one or two.
+/// Returns whether a campaign runs its case `index` twice. The first cases all run twice, because a
+/// short campaign would otherwise check only one or two.
 pub(crate) fn runs_twice(index: u64) -> bool {
     index < RERUN_EVERY || index.is_multiple_of(RERUN_EVERY)
 }
@@ -35,7 +35,7 @@ pub(crate) struct Runner<'a> {
     purpose: Purpose,
 }
 
-/// Who reads a recorded run.
+/// The purpose of a recorded run, which determines how much detail it needs.
 #[derive(Clone, Copy, PartialEq)]
 enum Purpose {
     Story,
@@ -56,12 +56,12 @@ impl<'a> Runner<'a> {
         Self { logs: logs::is_enabled(), ..self }
     }
 
-    /// Lets the engine leave out of recorded runs what only people read.
+    /// Lets the engine omit from recorded runs the details that are only for display.
     pub(crate) fn for_shrinking(self) -> Self {
         Self { purpose: Purpose::Shrinking, ..self }
     }
 
-    /// Lets the engine add to recorded runs whatever could differ between two of them.
+    /// Lets the engine record extra events that help to find where two runs differ.
     pub(crate) fn for_comparing(self) -> Self {
         Self { purpose: Purpose::Comparing, ..self }
     }
@@ -76,7 +76,7 @@ impl<'a> Runner<'a> {
         Self { steps: Some(steps), ..self }
     }
 
-    /// Makes each run diverge from its case. Heap engine only.
+    /// Makes each run diverge from its case at the step that `turn` gives. Heap engine only.
     pub(crate) fn branching(self, turn: &'a Turn) -> Self {
         Self { turn: Some(turn), ..self }
     }
@@ -124,7 +124,8 @@ impl<'a> Runner<'a> {
         loss.get().cloned().map_or(Ok(again), Err)
     }
 
-    /// Like [`Runner::judge`], but also returns the outline. Heap engine only.
+    /// Like [`Runner::judge`], but also returns the run's outline: its effects and messages, in
+    /// order. Heap engine only.
     pub(crate) fn sketch(&self, case: &AnyCase) -> (Outcome, Outline) {
         let sketch = Mutex::default();
         let watch = Watch { sketch: Some(&sketch), ..self.watch(false) };

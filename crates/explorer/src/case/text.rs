@@ -11,8 +11,9 @@ use toml::{Table, Value};
 use world::case::CASE_VERSION;
 use world::{Call, Case};
 
-/// The version of a case file whose operations or configurations contain [markers](value). Those of
-/// a file with [`CASE_VERSION`] are literal. Once parsed, every case has [`CASE_VERSION`].
+/// The version of a case file whose operations or configurations contain [markers](value). In a
+/// file with [`CASE_VERSION`], values are read literally. Once parsed, every case has
+/// [`CASE_VERSION`].
 const MARKED_VERSION: u32 = 2;
 
 /// A case in its serialized form. Nodes with an empty configuration are written as a count.

@@ -76,7 +76,8 @@ fn is_marker(value: &Value) -> bool {
     }
 }
 
-/// Deserializes a value without interpreting markers, as needed for the frame of a file.
+/// Deserializes a value without interpreting markers, as needed for the parts of a file other than
+/// operations and configurations.
 ///
 /// # Errors
 /// If the value does not match `T`.
@@ -92,12 +93,12 @@ pub(crate) fn decode<T: DeserializeOwned>(value: Value) -> Result<T, Error> {
     from_value(to_tree(value, true)?)
 }
 
-/// A value that no TOML is read back as.
+/// The error for a value that does not survive a round trip through TOML.
 #[derive(Debug)]
 pub(crate) struct Lossy {
-    /// Names the type, and says what changed.
+    /// A message that names the type and says what changed.
     pub(crate) reason: String,
-    /// The value as far as it can be written.
+    /// The part of the value that can be written.
     partial: Option<Value>,
 }
 

@@ -64,8 +64,8 @@ impl PlanBuilder<'_> {
 
     /// Adds a full plan: timed and effect faults, clock errors and client faults.
     pub(super) fn add_plan(&mut self, case: &AnyCase, c: &mut impl Choices) {
-        // Sometimes lose every node that may be lost, at the heal, so that the minimum must recover
-        // alone.
+        // Sometimes retire as many nodes as allowed at the heal, so that the smallest possible
+        // cluster has to recover.
         if self.kinds.has(FaultKind::Retire) && c.per_mille(250) {
             while let Some(node) = self.lose(c) {
                 self.add(Place::At(case.heal_at), Kind::Retire { node });
@@ -173,7 +173,8 @@ impl PlanBuilder<'_> {
         } else {
             let anywhere = ["any", "Send", "Send", "Reply", "Persist", "Force", "Force"];
             let pattern = if disk { "Force" } else { c.pick(&anywhere) };
-            // Half of the places count only the effects of one call, and half count all effects.
+            // Half of the time, `nth` counts only the effects of one call. Otherwise it counts all
+            // effects.
             let call = c.below(case.calls.len() as u64) as usize;
             let one = c.below(2) == 0;
             let all = if disk { [2, 4, 16] } else { [4, 16, 64] };

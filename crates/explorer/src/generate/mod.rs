@@ -50,7 +50,8 @@ impl Narrow {
         Runner::new(scenario, self.engine.as_ref()).ignoring(self.deaf_to.as_deref())
     }
 
-    /// Returns whether cases are limited to a few faults or calls. Only random ones can be.
+    /// Returns whether the number of faults or calls is limited. Only random cases support such
+    /// limits.
     pub(crate) fn limits_size(&self) -> bool {
         self.max_faults.is_some() || self.max_calls.is_some()
     }
@@ -142,7 +143,7 @@ fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Cho
     case
 }
 
-/// Generates other network settings and faults for a case, for a run that diverges from it.
+/// Generates new network settings and faults, for a run that branches off from this case.
 pub(crate) fn alternative_faults(
     scenario: &dyn Erased,
     case: &AnyCase,

@@ -162,7 +162,7 @@ fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
 const MIN_PASSING: usize = 50;
 const MAX_PASSING: usize = 600;
 
-/// Truncates the passing run at the time when the other one failed.
+/// Truncates the passing run at the time when the failing run ended.
 fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a [TraceEvent] {
     let end = failed.last().map_or(u64::MAX, |event| event.at);
     let by_then = passes.partition_point(|event| event.at <= end);

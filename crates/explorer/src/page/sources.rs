@@ -25,8 +25,8 @@ fn read(file: &str) -> Option<String> {
     found.filter(|path| path.is_file()).find_map(|path| std::fs::read_to_string(path).ok())
 }
 
-/// Returns the line at a location, if an identifier is at its column. This usually rejects a file
-/// that has changed since it was compiled.
+/// Returns the source line at a location, provided that an identifier is at its column. This check
+/// usually detects a file that has changed since it was compiled.
 fn line(text: &str, at: &Location<'_>) -> Option<String> {
     let line = text.lines().nth(at.line() as usize - 1)?;
     let word = line.chars().nth(at.column() as usize - 1)?;

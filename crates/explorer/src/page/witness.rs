@@ -110,7 +110,7 @@ mod tests {
     use history::{Actor, Event, History, What};
     use node::{Dice, NodeId};
 
-    /// Keys that contain the message's own separators.
+    /// Keys that contain the separators used in an anomaly's message.
     const KEYS: [&str; 2] = ["x = y; operation 9 by z", "\nThen:\n  - T1 < T2, because "];
 
     /// Generates three transactions whose reads return random prefixes of each list.

@@ -8,7 +8,7 @@ use shell::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};
 use std::io;
 use std::time::Duration;
 
-/// How long to wait for a refusal before the operation is sent anyway.
+/// How long to wait for the node to refuse the connection before sending the operation anyway.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A cluster's answer to an operation.

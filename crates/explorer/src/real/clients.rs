@@ -16,8 +16,7 @@ use world::{Call, CaseOf, Kind, Place};
 /// The engine's own events so far, with their times.
 pub(crate) type Moments<N> = RefCell<Vec<(u64, Moment<N>)>>;
 
-/// Calls after the heal wait only this fraction of their delay, since their timing no longer
-/// matters.
+/// The divisor for the delays of calls after the heal, whose timing no longer matters.
 const HEALED_SPEEDUP: u32 = 8;
 
 /// One client of a run.

@@ -28,7 +28,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 enum Act {
     Strike(usize),
     Lift(usize),
-    /// Starts a node, unless it has gone down again since this count.
+    /// Starts a node, unless it has been killed again. Holds the node's kill count at the time of
+    /// scheduling.
     Boot(NodeId, u32),
     /// Resumes a node, unless a longer pause is active.
     Resume(NodeId, Duration),
@@ -61,7 +62,7 @@ pub(crate) struct Cluster<'a, N: Node> {
     machines: Vec<NodeProcess>,
     acts: BTreeMap<(Duration, u32), Act>,
     planned: u32,
-    /// The processes that are starting. Faults continue meanwhile.
+    /// The processes that are still starting. Fault injection does not wait for them.
     starting: JoinSet<Started>,
     /// The indices of the injected faults.
     pub(crate) injected: BTreeSet<usize>,

@@ -17,7 +17,8 @@ use std::path::Path;
 use toml::Value;
 use world::Seed;
 
-/// A scenario that can run as processes. The public functions of `real` document its methods.
+/// A scenario that can run as processes. Its methods are documented on the public functions of
+/// `real` that call them.
 pub trait Deployable {
     /// Runs and checks a case. `paths` are the server program and a scratch directory.
     fn run(

@@ -26,7 +26,7 @@ use world::{Faults, Seed};
 pub(crate) struct Deployment<Config> {
     /// The scenario's name.
     pub(crate) scenario: String,
-    /// A random id that keeps two clusters of one scenario apart.
+    /// A random id that distinguishes two clusters of the same scenario.
     pub(crate) cluster: Seed,
     /// The seed of the protocol's RNG.
     pub(crate) seed: Seed,
@@ -83,7 +83,8 @@ impl<Config: Serialize + DeserializeOwned + PartialEq + Debug> Deployment<Config
     }
 
     fn parse(text: &str) -> Result<Self, String> {
-        // `toml` reads a count of nodes, and the integers beyond `i64` that earlier releases wrote.
+        // Fall back to plain `toml`, which accepts a node count and the integers beyond `i64` that
+        // earlier releases wrote.
         let direct = || toml::from_str::<Self>(text).map_err(|error| error.to_string());
         let Ok(mut table) = text.parse::<Table>() else { return direct() };
         let is_marked = table.remove(MARKERS) == Some(Value::Boolean(true));
@@ -245,7 +246,7 @@ const PORTS: Range<u16> = 10_000..30_000;
 
 /// Returns distinct loopback addresses on which nothing listens.
 fn free_addresses(count: usize) -> io::Result<Vec<SocketAddr>> {
-    // A random start keeps apart clusters that are not running yet.
+    // Start at a random port, so that clusters that are not running yet are unlikely to collide.
     let start = (shell::random_id()? % PORTS.len() as u64) as usize;
     let mut free = Vec::new();
     for port in PORTS.cycle().skip(start).take(PORTS.len()) {

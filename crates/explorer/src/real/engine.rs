@@ -15,7 +15,8 @@ use std::time::Duration;
 use tempfile::TempDir;
 use world::Faults;
 
-/// The number of cases to run in parallel. They mostly wait, so this can exceed the cores.
+/// The number of cases to run in parallel. They mostly wait, so this can exceed the number of
+/// cores.
 const PARALLEL_CASES: NonZero<usize> = NonZero::new(8).unwrap();
 
 /// An engine that runs each node as a process, through a program's `serve` command.
@@ -84,7 +85,8 @@ impl Engine for Real {
         false
     }
 
-    /// Timed faults often hit an idle node, so this adds faults, calls and time to restart.
+    /// Allows more faults and calls, because timed faults often hit an idle node, and more time for
+    /// processes to restart.
     fn shape(&self, shape: Shape) -> Shape {
         Shape {
             plan: shape.plan * 4,

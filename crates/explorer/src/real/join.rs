@@ -8,13 +8,15 @@ use shell::{Files, RosterFile};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a starting node waits for its peers' replies. Later ones are checked when they arrive.
+/// How long a starting node waits for its peers' replies. Late replies are checked when they
+/// arrive.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A cluster without its nodes' configurations, so that this code is compiled only once.
 type Layout = Deployment<()>;
 
-/// Opens a node's roster, and checks its log against all that this machine remembers.
+/// Opens a node's roster (its record of its own starts and its peers' logs), and checks the node's
+/// log against the rosters on this machine.
 pub(super) async fn open_roster(
     layout: &Layout,
     node: NodeId,
@@ -27,7 +29,8 @@ pub(super) async fn open_roster(
     Ok(RosterFile::open(&identity, &directories, found).map_err(FileError::from)?)
 }
 
-/// Listens, checks the log against what the running peers remember, and dials them.
+/// Starts listening, checks the node's log against the rosters of the running peers, and connects
+/// to them.
 pub(super) async fn join(
     layout: &Layout,
     node: NodeId,
@@ -67,7 +70,7 @@ pub(super) async fn join(
     Ok(tcp)
 }
 
-/// Keeps the roster saved while the node runs. Returns if the node must stop.
+/// Saves changes to the roster while the node runs. Returns only if the node must stop.
 pub(super) async fn watch(file: Option<&RosterFile>) -> FileError {
     let Some(file) = file else { return std::future::pending().await };
     tokio::select! {

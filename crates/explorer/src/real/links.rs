@@ -37,7 +37,7 @@ struct Slow {
 struct State {
     network: Network,
     dice: Dice,
-    /// The active partitions, with the same meaning as in the simulation.
+    /// The active partitions. They behave as in the simulation.
     cuts: parts::Links,
     slow: Vec<Slow>,
     /// The paused nodes, with the responsible faults.

@@ -14,15 +14,15 @@
 //!
 //! # Supported faults
 //!
-//! | kind | is |
+//! | kind | implementation |
 //! |---|---|
 //! | `crash`, `restart`, `crash_loop`, `retire` | SIGKILL |
 //! | `pause` | SIGSTOP and SIGCONT |
-//! | `cut` | frames vanish, and no connection comes about; one way or both |
-//! | `slow_link`, `delay` | frames, and all behind them, wait |
-//! | `loss` | a connection breaks, and a frame with all behind it is gone |
-//! | `duplicate`, `corrupt` | frames come twice; bits flip, which the codec must refuse |
-//! | `retry`, `duplicate_request`, `client_crash` | the client's |
+//! | `cut` | frames are dropped and new connections fail, in one or both directions |
+//! | `slow_link`, `delay` | a frame is delayed, along with all later ones |
+//! | `loss` | a connection breaks, losing a frame and all later ones |
+//! | `duplicate`, `corrupt` | a frame is repeated, or has a bit flipped for the codec to detect |
+//! | `retry`, `duplicate_request`, `client_crash` | injected by the client |
 //!
 //! Links are always TCP connections, so there is no `reorder`. There are no disk faults, because a
 //! power loss would need a custom file system; the madsim engine tests the same log code under

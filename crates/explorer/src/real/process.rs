@@ -1,4 +1,4 @@
-//! The engine's child processes. They always end when the engine does.
+//! The engine's child processes. They never outlive the engine.
 
 use node::NodeId;
 use rustix::process::{Pid, Signal, kill_process};
@@ -39,8 +39,9 @@ pub enum StartError {
 }
 
 impl Process {
-    /// Starts `program serve ARGUMENTS`, whose first line ends with its address. Its standard error
-    /// goes to a file. It gets its own process group, so that Ctrl-C reaches only the parent.
+    /// Starts `program serve ARGUMENTS`, whose first line of output ends with the node's address.
+    /// Its standard error goes to a file. It gets its own process group, so that Ctrl-C reaches
+    /// only the parent.
     ///
     /// # Errors
     /// If the program cannot be spawned.
@@ -99,7 +100,7 @@ impl Process {
         lines.into_iter().rev().collect::<Vec<_>>().join(" / ")
     }
 
-    /// Sends SIGKILL and waits for the end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

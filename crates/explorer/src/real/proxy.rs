@@ -58,7 +58,7 @@ impl Proxy {
         }
     }
 
-    /// Forwards one connection until it closes. It closes at once if the target is down.
+    /// Forwards one connection until it closes. Closes it immediately if the target is down.
     async fn connect(self, near: TcpStream) {
         let Some(address) = self.links.address(self.to) else { return };
         let Ok(far) = TcpStream::connect(address).await else { return };

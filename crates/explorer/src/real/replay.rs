@@ -92,7 +92,7 @@ pub(crate) struct Replayer<'a, N: Node> {
     pub(crate) deliveries: u64,
     /// How often each request was handled.
     pub(crate) handled: BTreeMap<RequestId, u32>,
-    /// For each killed process that had handled an event, the index of the fault.
+    /// The indices of the faults that killed a process after it had handled an event.
     pub(crate) deaths: Vec<usize>,
     /// Every event, if they are recorded.
     pub(crate) events: Option<Vec<TraceEvent>>,

@@ -123,7 +123,7 @@ async fn execute<N: Node>(
     Ok(RawRun { moments: timeline, links: links.clone(), injected, logs, zero })
 }
 
-/// Runs the faults and all clients to completion. An error in the faults aborts at once.
+/// Runs the faults and all clients to completion. Aborts immediately if fault injection fails.
 async fn all<T>(
     faults: impl Future<Output = Result<T, RunError>>,
     callers: Vec<impl Future<Output = ()>>,
@@ -194,7 +194,7 @@ async fn wait_until_idle<N: Node>(
 ) -> Result<(), RunError> {
     let servers = case.nodes.len() as u16;
     let mut before = None;
-    // A busy client may have started its last call late. That call gets its full time too.
+    // A busy client may have started its last call late. Extend the deadline for that call.
     let asked = moments.borrow().iter().rev().find_map(|(at, moment)| {
         matches!(moment, Moment::Client { what: What::Invoke(_), .. }).then_some(*at)
     });
@@ -236,7 +236,7 @@ fn timeline<N: Node>(
     let mut timeline = moments.borrow().clone();
     for node in (0..servers).map(NodeId) {
         for path in cluster.journals(node) {
-            // A process that was killed at once has no journal.
+            // A process that was killed right after it was spawned has no journal.
             let Ok(bytes) = fs::read(&path) else { continue };
             let entries = journal::read(&bytes)
                 .map_err(|error| RunError::Broken(format!("{}: {error}", path.display())))?;

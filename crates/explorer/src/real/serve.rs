@@ -43,7 +43,8 @@ pub(crate) fn serve<N: Node>(
         let own = deployment.addresses[node.index()];
         let seed = deployment.seed.0;
         let layout = deployment.with_nodes(Vec::new());
-        // The engine compares the logs itself, and counts every frame as the protocol's.
+        // Under the engine, use no roster: the engine checks the logs itself, and would count the
+        // roster's frames as protocol messages.
         let roster = match terms.journal {
             None => Some(open_roster(&layout, node, &mut disk).await?),
             Some(_) => None,

@@ -18,14 +18,14 @@ pub struct Drafts {
     root: PathBuf,
     folder: PathBuf,
     narrow: Narrow,
-    /// The scenario, number and strategy of the campaign, from which a finding's seed follows.
+    /// The campaign's scenario, number and strategy, which are needed to compute a finding's seed.
     campaign: Option<(String, u64, Strategy)>,
     /// The path of each draft, by signature.
     saved: Mutex<Map<String, PathBuf>>,
 }
 
 impl Drafts {
-    /// Creates the drafts of one campaign, whose repros are saved below `root`.
+    /// Creates an empty set of drafts for one campaign. Its repros are saved below `root`.
     pub fn new(root: &Path, scenario: &str, narrow: &Narrow) -> Self {
         let mutant = narrow.mutant.as_ref().map(ToString::to_string);
         Self {
@@ -96,7 +96,7 @@ impl Drafts {
         std::mem::take(&mut *self.saved()).values().for_each(|draft| self.remove(draft));
     }
 
-    /// Removes a file, and the directories below the root that this leaves empty.
+    /// Removes a file, and any parent directories below the root that become empty.
     fn remove(&self, draft: &Path) {
         let _gone = fs::remove_file(draft);
         let folders = draft.ancestors().skip(1).take_while(|folder| *folder != self.root);

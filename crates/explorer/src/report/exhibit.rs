@@ -22,7 +22,7 @@ pub struct Exhibit {
     pub scenario: String,
     /// The planted bug, if any.
     pub mutant: Option<String>,
-    /// The seed in the original case. [`Exhibit::token`] returns what runs that case again.
+    /// The seed in the original case. To rerun that case, use [`Exhibit::token`].
     pub seed: Seed,
     /// The digest of the original case's run.
     pub digest: u64,
@@ -98,10 +98,10 @@ pub struct Rerun {
     pub story: Vec<String>,
 }
 
-/// How often to rerun a case on a nondeterministic engine, waiting for it to fail.
+/// The maximum number of attempts to make a case fail on a nondeterministic engine.
 const TRIES: u32 = 10;
 
-/// Runs the case of a token exactly once, apart from the runs that finding it takes.
+/// Runs the case that a token identifies exactly once, not counting the runs needed to generate it.
 pub(crate) fn rerun(
     scenario: &dyn Erased,
     token: SeedToken,

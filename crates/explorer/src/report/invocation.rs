@@ -86,7 +86,8 @@ impl Settings {
     }
 }
 
-/// Returns the file with a hash in its name that a program is a link to, or a copy of.
+/// Returns cargo's original build output, with a hash in its name, of which `program` is a link or
+/// a copy.
 fn original(program: &Path) -> Option<PathBuf> {
     if split_hash(program).is_some() {
         return Some(program.to_owned());

@@ -9,10 +9,11 @@ use std::path::Path;
 use std::time::Duration;
 use world::{Edge, Place, Seed};
 
-/// The number of similar cases in which a bug from an earlier simulation is looked for.
+/// How many similar cases to search for a bug that was saved under an earlier revision of the
+/// simulation.
 const SIMILAR_CASES: u64 = 2000;
 
-/// Returns the text of a repro with its missed faults moved.
+/// Moves a repro's missed faults (those that are no longer injected), and returns its new text.
 pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<String, ReproError> {
     let mut repro = repro::parse_any(runner.scenario(), path, text)?;
     place_again(runner, &mut repro);

@@ -53,7 +53,7 @@ impl Sources {
         let formatted = splits.flat_map(|at| {
             [format!("\"{}{{", &scenario[..=at]), format!("}}{}\"", &scenario[at..])]
         });
-        // The log kit derives its scenarios from one name.
+        // The log test kit derives its scenarios' names by adding suffixes to one base name.
         let base = ["_datagrams", "_progress"].iter().find_map(|end| scenario.strip_suffix(end));
         // A checker often has its scenario's name, and keeps it when the scenario is renamed.
         let is_checker = |at: usize| {

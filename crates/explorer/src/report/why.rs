@@ -1,4 +1,5 @@
-//! Explains a failure: the parts that it needs, the nearest passing run, and the decisive step.
+//! Explains a failure: which calls and faults it needs, the nearest passing run, and the decisive
+//! step.
 
 use super::replay::place;
 use super::story::{terse, time};
@@ -26,12 +27,13 @@ pub struct Why {
     pub anomaly: Anomaly,
     /// Each operation and fault of the case, with the result of removing it.
     pub parts: Vec<Part>,
-    /// The passing run with the same operations that matches this one longest. If there is none, a
-    /// passing run with one operation removed.
+    /// The passing run with the same operations that shares the longest prefix with this one. If
+    /// there is none, a passing run with one operation removed.
     pub nearest: Option<Nearest>,
     /// For some steps, in order: how many random continuations fail the same way.
     pub futures: Vec<Futures>,
-    /// The step at which that share rises most, if it rises by at least a fifth.
+    /// The step at which the share of failing continuations rises most, if it rises by at least a
+    /// fifth.
     pub turning: Option<Turning>,
     /// Every event of the failing run.
     pub events: Vec<TraceEvent>,

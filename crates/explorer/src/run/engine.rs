@@ -87,7 +87,7 @@ pub trait Engine: Debug + Send + Sync {
     }
 
     /// Returns the named places next to the event at `index`, where the shrinker may move a fault.
-    /// `None` means that the engine's effects are those of a `Node`.
+    /// If it returns `None`, the shrinker uses the ordinary effects of a `Node`.
     #[doc(hidden)]
     fn places_near(&self, _events: &[TraceEvent], _index: usize) -> Option<Vec<Place>> {
         None
@@ -123,8 +123,8 @@ pub trait Engine: Debug + Send + Sync {
         self.judge(&scenario.name(), case, recording)
     }
 
-    /// Runs and records a case for the shrinker. The record may lack details that only people
-    /// read, such as source lines.
+    /// Runs and records a case for the shrinker. The record may lack details that are only for
+    /// display, such as source lines.
     #[doc(hidden)]
     fn record_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         self.judge_scenario(scenario, case, true)
@@ -142,8 +142,8 @@ pub trait Engine: Debug + Send + Sync {
         BTreeMap::new()
     }
 
-    /// Runs and records a case for a person who has set `RUST_LOG`. The record may include log
-    /// lines, but the outcome must be the same as without them.
+    /// Runs and records a case when `RUST_LOG` is set. The record may include log lines, but the
+    /// outcome must be the same as without them.
     fn record_with_logs(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         self.judge_scenario(scenario, case, true)
     }

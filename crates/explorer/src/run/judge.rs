@@ -85,7 +85,7 @@ fn run<S: Scenario>(
     case: &CaseFor<S>,
     watch: Watch<'_>,
 ) -> (Outcome, Record) {
-    // Checks may inspect the case's faults, so they must see those of the branch too.
+    // Checks may inspect the case's faults, so include those added when the run branches.
     let other = watch.turn.map(|turn| {
         let faults = case.faults.iter().chain(&turn.faults).cloned().collect();
         CaseFor::<S> { network: turn.links.clone(), faults, ..case.clone() }
@@ -195,7 +195,7 @@ fn run<S: Scenario>(
     (outcome, record)
 }
 
-/// Returns the case that a scheduler has made of `case` so far.
+/// Returns `case` with the scheduler's decisions so far applied to it.
 fn scheduled_case<N: Node>(world: &World<N>, case: &CaseOf<N>) -> CaseOf<N> {
     let mut case = case.clone();
     world.decisions().apply(&mut case);
@@ -233,8 +233,8 @@ pub fn conclude<S: Scenario>(
     (verdict, samples)
 }
 
-/// Returns the verdict of a run that ran out of steps while time advanced. Its final checks must
-/// not run, because they expect the operations to have ended.
+/// Returns the verdict of a run that hit the step limit while virtual time was still advancing. Its
+/// final checks must not run, because they expect the operations to have ended.
 pub(crate) fn too_long(steps: u64, now: u64) -> Verdict {
     let time = Duration::from_nanos(now);
     Verdict::Unknown(format!(

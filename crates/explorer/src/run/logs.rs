@@ -1,4 +1,4 @@
-//! Captures the `tracing` events of the code under test, for the runs that people look at.
+//! Captures the `tracing` events of the code under test, in runs that are shown to the user.
 //!
 //! A search installs no subscriber, so events cost nothing there.
 
@@ -31,8 +31,9 @@ pub fn is_enabled() -> bool {
 #[derive(Clone, Debug)]
 pub struct Capture {
     dispatch: Dispatch,
-    /// While only one subscriber exists, `tracing` asks the default of whichever thread first
-    /// reaches a call site. A search on another thread would disable the site for good.
+    /// A second subscriber. With only one, `tracing` enables a call site by asking the default
+    /// subscriber of the first thread to reach it, so a search on another thread would disable the
+    /// site permanently.
     _second: Dispatch,
 }
 

@@ -1,4 +1,4 @@
-//! Measures how long work stays pending that should end soon.
+//! Measures how long short-lived work, such as a transaction in doubt, stays pending.
 
 use super::measure::Sample;
 use node::Map;

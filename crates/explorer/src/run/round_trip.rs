@@ -71,7 +71,8 @@ fn report(what: &str, name: &str, loss: &FirstLoss, check: &dyn Fn() -> Result<(
     }
 }
 
-/// The codec's bytes hold exactly the tree, so they need not be written.
+/// Round-trips a value through the codec's value tree. Encoding the tree as bytes is lossless, so
+/// that step is skipped.
 fn check<T: Data>(value: &T) -> Result<(), String> {
     match to_value(value, Sort::Nothing).and_then(from_value::<T>) {
         Ok(back) if back == *value || is_reordered(value, &back) => Ok(()),
@@ -80,7 +81,7 @@ fn check<T: Data>(value: &T) -> Result<(), String> {
 }
 
 /// Returns whether two values differ only in the order of their parts. A wrapper that compares
-/// encodings, such as `Foreign`, sees that order in a hash map.
+/// encodings, such as `Foreign`, is sensitive to a hash map's iteration order.
 fn is_reordered(a: &dyn Debug, b: &dyn Debug) -> bool {
     let (a, b) = (format!("{a:?}"), format!("{b:?}"));
     a != b && is_permutation(&a, &b)

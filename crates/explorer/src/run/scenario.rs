@@ -199,7 +199,7 @@ pub trait Scenario: Send + Sync + 'static {
     fn check(&self, run: &Run<Self::Node>) -> Verdict;
 }
 
-/// Runs the shrinker's best case with other configurations.
+/// Lets a scenario try other configurations on the shrinker's smallest case so far.
 #[doc(hidden)]
 pub struct ConfigShrinker<'a, C> {
     /// Whether nothing else can be removed from the case. Until then, the configurations should

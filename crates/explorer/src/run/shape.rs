@@ -57,8 +57,8 @@ pub struct Shape {
     pub synchronous: bool,
     /// Marks that a campaign of 1,000 cases or more must reach. Otherwise its verdict is unknown.
     pub marks: &'static [&'static str],
-    /// The first words of unimportant messages, such as heartbeats. Long stories leave them out
-    /// first.
+    /// The names (first words) of unimportant messages, such as heartbeats. A long story omits
+    /// these before anything else.
     pub noise: &'static [&'static str],
     /// The verdict that a campaign should reach.
     pub expected: Expected,

@@ -33,13 +33,13 @@ pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
     Some(split(&anomaly.message).filter(|_| anomaly.checker == "panic")?.0)
 }
 
-/// Returns whether an anomaly has this signature, in today's form or the earlier one.
+/// Returns whether an anomaly has this signature, in the current or the legacy form.
 pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
     anomaly.signature() == signature
         || panic_location(anomaly).is_some_and(|at| signature.strip_prefix(PREFIX) == Some(at))
 }
 
-/// Converts a repro's signature to today's form, with the help of its message.
+/// Converts a repro's signature to the current form, using its message.
 pub(crate) fn current(signature: &str, description: &str) -> String {
     match split(description) {
         Some((location, message)) if signature.strip_prefix(PREFIX) == Some(location) => {
@@ -53,7 +53,7 @@ pub(crate) fn current(signature: &str, description: &str) -> String {
 /// a digit, quoted text and the contents of brackets.
 pub fn mask(message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
-    // `assert!` quotes its source, which has no values.
+    // An `assert!` message quotes source code, which has no runtime values to mask.
     let masked =
         if line.starts_with("assertion failed: ") { line.to_owned() } else { values(line) };
     masked.chars().take(MAX_CHARS).collect::<String>().trim_end().to_owned()

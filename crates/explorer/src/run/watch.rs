@@ -57,7 +57,7 @@ pub(crate) trait Schedule: Send {
 #[doc(hidden)]
 pub struct Live {
     pub(crate) scheduler: Box<dyn Schedule>,
-    /// The longest time for which it holds a message.
+    /// The longest time for which the scheduler may hold a message.
     pub(crate) longest_hold: Duration,
     pub(crate) decisions: Decisions,
     /// The time at which the run ended, if that was before its deadline.

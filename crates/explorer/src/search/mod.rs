@@ -34,7 +34,7 @@ use world::Seed;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Strategy {
     /// Mixes random cases with scheduled ones, whose faults and calls respond to the run. The first
-    /// 128 cases are random, then half of the first 2,048, and a third after that.
+    /// 128 cases are all random. Up to case 2,048, half are random, and after that a third.
     #[default]
     Portfolio,
     /// Generates each case independently from its seed.
@@ -95,7 +95,7 @@ const RANDOM_PREFIX: u64 = POOL_CASES;
 /// The number of cases after which a portfolio's share of random ones falls from half to a third.
 const EVEN_SHARE: u64 = 2048;
 
-/// The number of operations that scheduled cases select from, per call of a case.
+/// The size of a scheduled case's pool of operations, as a multiple of the number of calls.
 const POOL_PER_CALL: usize = 12;
 
 impl Strategy {
@@ -139,7 +139,7 @@ pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> Any
 pub(crate) struct Search<'a> {
     runner: Runner<'a>,
     space: Space<'a>,
-    /// The operations of the last scheduled case, with their key.
+    /// The pool of operations of the last scheduled case, with the pool's key.
     pool: Option<(u64, Pool)>,
     cursor: sweep::Cursor,
 }
@@ -150,13 +150,13 @@ impl<'a> Search<'a> {
         Self { runner, space, pool: None, cursor: sweep::Cursor::default() }
     }
 
-    /// Generates and runs the case of a seed. With `replays`, a scheduled case is also run on its
-    /// own, as a failing one always is.
+    /// Generates and runs the case of a seed. A scheduled case is run again without the scheduler
+    /// if it does not pass, or if `replays` is set.
     pub(crate) fn run(&mut self, seed: Seed, replays: bool) -> (AnyCase, Outcome) {
         let (case, scheduled) = self.generate(seed);
         let passed = scheduled.filter(|outcome| outcome.verdict.holds() && !replays);
         let mut outcome = passed.unwrap_or_else(|| self.runner.judge(&case));
-        // Metrics describe ordinary runs, and not those that an adversary has drawn out.
+        // Metrics should describe ordinary runs, not those that the scheduler has prolonged.
         if pool_of(seed).is_some() {
             outcome.samples.clear();
         }

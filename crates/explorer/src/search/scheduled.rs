@@ -44,7 +44,7 @@ fn unscheduled(space: &Space<'_>, pool: &Pool, seed: Seed, c: &mut SeededChoices
     let Space { scenario, shape, .. } = space;
     let mut case = space.calm(seed, 1);
     space.unorder(&mut case);
-    // In a small cluster, a few faults are more likely to fit together.
+    // Sometimes use a smaller cluster, in which a few faults are more likely to interact.
     if case.nodes.len() > 3
         && c.below(3) == 0
         && let Ok(nodes) = scenario.cluster(shape, c.runner())
@@ -60,7 +60,7 @@ fn unscheduled(space: &Space<'_>, pool: &Pool, seed: Seed, c: &mut SeededChoices
         network.slowest = network.fastest + Duration::from_millis(1);
         case.sync = Duration::from_micros(c.pick(&[0, 200]));
     }
-    // With one latency, only a held message can hold up its stream.
+    // Use a fixed latency, so that a stream stalls only when the scheduler holds a message.
     if network.profile == Profile::Stream {
         network.slowest = network.fastest;
     }

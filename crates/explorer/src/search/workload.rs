@@ -7,7 +7,7 @@ use crate::case::erased::{AnyCase, AnyConfig, AnyOp};
 use crate::generate::seeds::campaign_of;
 use crate::generate::{Choices, SeededChoices, unfitted_ops};
 
-/// What the `Debug` text of an operation reveals.
+/// The features of an operation that can be inferred from its `Debug` text.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Traits {
     /// A hash of the text without its numbers and strings.
@@ -72,7 +72,8 @@ impl Pool {
         count: usize,
         c: &mut SeededChoices,
     ) -> Vec<AnyOp> {
-        // Random cases cover the common variants, so a short list favors the rare ones.
+        // Random cases already cover the common variants, so favor rare ones when picking only a
+        // few.
         let (few, draws) = c.pick(&[(0, 0), (1, 3), (2, 3), (2, 3), (16, 1), (16, 1)]);
         let mut rarest = || (0..draws).map(|_| c.pick(&self.variants)).min_by_key(|(_, n)| *n);
         let favored: Vec<u64> = (0..few).filter_map(|_| Some(rarest()?.0)).collect();
@@ -122,7 +123,7 @@ impl Pool {
     }
 }
 
-/// Directs a case's calls at one key.
+/// Makes a case's calls contend for one key.
 pub(super) fn hot_key(space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
     let count = case.calls.len();
     let pool = Pool::new(space, 1 + 8 * count, c);

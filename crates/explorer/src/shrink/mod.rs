@@ -64,8 +64,8 @@ const MAX_RUNS: u64 = 40_000;
 /// The maximum total of engine steps. Runs can differ in length by a factor of a thousand.
 const MAX_STEPS: u64 = 100_000_000;
 
-/// A candidate is abandoned after this multiple of the original run's steps. If the original never
-/// ends, candidates are judged by this fraction of the step limit.
+/// A candidate's step limit, as a multiple of the original run's steps. If the original run hit the
+/// engine's step limit, candidates get that limit divided by this factor.
 const STEP_FACTOR: u64 = 16;
 
 /// Shrinks a case while its signature stays the same. A case that does not fail with `signature` is
@@ -118,7 +118,8 @@ pub(crate) fn shrink_case(
 struct Shrinker<'a> {
     runner: Runner<'a>,
     signature: &'a str,
-    /// The line of a panic. Two `unwrap`s in one file share a signature, but are different bugs.
+    /// The source line, if the failure is a panic. Two `unwrap`s in one file share a signature, but
+    /// are different bugs.
     location: Option<&'a str>,
     deadline: Deadline<'a>,
     best: AnyCase,
@@ -226,7 +227,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Tries to remove every pair of calls and faults, since some can only go together.
+    /// Tries to remove every pair of calls and faults, since some can only be removed together.
     fn drop_pairs(&mut self) {
         let mut first = 0;
         while first < self.best.calls.len() + self.best.faults.len() {

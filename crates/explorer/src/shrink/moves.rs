@@ -1,5 +1,5 @@
-//! Random changes to a case, for the walk. Each stays within what the scenario's random cases can
-//! contain.
+//! Random changes to a case, for the shrinker's random walk. Each stays within what the scenario's
+//! random cases can contain.
 
 use super::edit::{drop_call, without_node};
 use super::needs::RESTARTS;

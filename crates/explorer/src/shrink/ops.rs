@@ -1,5 +1,6 @@
-//! Simplifies the operations of a case without leaving the scenario's strategy. If amounts start at
-//! 1, a failure with an amount of 0 is not a bug in the protocol.
+//! Simplifies the operations of a case, using only values that the scenario's proptest strategy can
+//! generate. For example, if amounts start at 1, a failure with an amount of 0 is not a bug in the
+//! protocol.
 //!
 //! Every candidate comes from a proptest value tree, and then passes through `Scenario::fit`:
 //!
@@ -16,11 +17,11 @@ use proptest::test_runner::TestRunner;
 
 /// The number of operations that are drawn for the pool.
 const DRAWS: usize = 512;
-/// How many of those are simplified too, and the maximum steps for each.
+/// How many of the pool's operations are also simplified, and the maximum number of steps for each.
 const SIMPLIFIED: (usize, usize) = (128, 48);
-/// The maximum number of steps in an operation's own tree.
+/// The maximum number of shrinking steps in an operation's own value tree.
 const OWN_STEPS: usize = 256;
-/// How many of the most similar, and of the simplest, operations are tried in place of one.
+/// How many replacements to try for an operation: the most similar ones, and the simplest ones.
 const TRIES: (usize, usize) = (24, 4);
 
 /// An operation's `Debug` text, split into words and numbers.
@@ -45,7 +46,8 @@ impl Words {
         (self.0.len(), &self.0)
     }
 
-    /// Counts the words of `self` that `other` does not have at either end or at the same place.
+    /// Counts the words of `self` that differ from `other`: position by position if the lengths
+    /// match, and otherwise outside the common prefix and suffix.
     fn distance(&self, other: &Self) -> usize {
         let (a, b) = (&self.0, &other.0);
         if a.len() == b.len() {
@@ -84,8 +86,8 @@ impl Pool {
         Self(ops)
     }
 
-    /// Returns operations that are simpler than `op`: the simplest, the most similar, and then some
-    /// ever closer to it, for a failure that needs a large value.
+    /// Returns operations that are simpler than `op`: the simplest, the most similar, and then a
+    /// series that approaches `op`, in case the failure needs a large value.
     fn candidates(&self, op: &Words, similar: usize) -> Vec<AnyOp> {
         let count = self.0.partition_point(|(other, _)| other.complexity() < op.complexity());
         let (simplest, rest) = self.0[..count].split_at(count.min(TRIES.1));
@@ -94,7 +96,8 @@ impl Pool {
         nearest.truncate(similar);
         if rest.len() > similar {
             let lengths = rest.chunk_by(|(a, _), (b, _)| a.0.len() == b.0.len());
-            // The largest of each shorter length. That of its own length would be a tiny step.
+            // Take the largest operation of each shorter length. One of the same length as `op`
+            // would be barely simpler.
             let shorter =
                 lengths.filter_map(<[_]>::last).filter(|(last, _)| last.0.len() < op.0.len());
             nearest.extend(shorter.take(similar / 6));
@@ -105,7 +108,8 @@ impl Pool {
     }
 }
 
-/// Returns, for each call whose operation the case's seed drew, the generator's state before that.
+/// Returns the generator's state before it drew each call's operation, for the operations that came
+/// from the case's seed.
 pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> Map<u32, TestRunner> {
     let (scenario, mut draws) = (runner.scenario(), Map::new());
     let shape = runner.engine().map_or(scenario.shape(), |engine| engine.shape(scenario.shape()));
@@ -145,7 +149,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Shrinks the tree that `state` draws, and keeps each failing value that is simpler.
+    /// Shrinks the value tree generated from `state`, and keeps each simpler value that still
+    /// fails.
     fn shrink_tree(&mut self, index: usize, mut state: TestRunner) {
         let scenario = self.runner.scenario();
         let Ok(mut tree) = scenario.op_tree()(&mut state) else { return };

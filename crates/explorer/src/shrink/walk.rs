@@ -1,6 +1,6 @@
-//! A random walk that escapes local minima. In a case from which nothing can be removed, many
-//! faults often only fix the timing. They become removable once a call starts a little earlier, or
-//! one partition replaces ten lost messages.
+//! A random walk that escapes local minima. When nothing more can be removed from a case, many of
+//! its faults often serve only to set the timing. They become removable once a call starts a little
+//! earlier, or one partition replaces ten lost messages.
 //!
 //! The walk makes small changes, and continues from each case that still fails. It moves calls and
 //! faults and replaces faults by simpler ones, but never adds any.
@@ -13,11 +13,11 @@ use node::Dice;
 use world::parts::STEP_LIMIT;
 use world::{Faults, Kind, Seed};
 
-/// The number of consecutive tries without progress to allow, for each fault or call that might be
+/// The maximum number of consecutive tries without progress, per fault or call that might be
 /// removable.
 const MAX_IDLE_TRIES: usize = 1_500;
 
-/// Beyond this many faults, most are incidental and say nothing about the bug.
+/// The fault count above which most faults are assumed to be incidental to the bug.
 pub(super) const FEW_FAULTS: usize = 3;
 
 /// Returns the size to minimize, most important component first.
@@ -86,8 +86,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Returns the fault classes that the best case needs. First replaces by a partition each fault
-    /// that only keeps a node unreachable.
+    /// Returns the fault classes that the best case needs. Before that, tries a partition in place
+    /// of each such fault, since it may only serve to make a node unreachable.
     fn needs(&mut self, moves: &mut Moves<'_>) -> Vec<Faults> {
         if self.best.faults.len() > FEW_FAULTS {
             return Vec::new();

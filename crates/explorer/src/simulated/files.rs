@@ -13,9 +13,9 @@ pub(super) struct Inode {
     pub(super) bytes: Vec<u8>,
     /// The length of the synced prefix.
     synced: usize,
-    /// The length when the file became the log. The log's header vouches for these bytes.
+    /// The length when the file became the log. The log's header records these bytes as synced.
     base: usize,
-    /// The synced length recorded in the last record.
+    /// The synced length that the log's last record states.
     proven: usize,
     /// The offset from which data stays volatile, even after a successful sync.
     vanishing: Option<usize>,
@@ -26,7 +26,7 @@ impl Inode {
         self.vanishing.map_or(self.synced, |from| from.min(self.synced))
     }
 
-    /// Forgets `proven`, because the record that stated it may be lost.
+    /// Resets `proven`, because the record that stated it may be lost.
     fn forget_proof(&mut self) {
         self.proven = self.base;
     }
@@ -166,7 +166,7 @@ impl Files {
         harmed
     }
 
-    /// Flips one bit that the log can prove was synced, and returns its position.
+    /// Flips one bit within the prefix that the log records as synced, and returns its position.
     pub(super) fn rot(&mut self, name: &str, dice: &mut Dice) -> Option<usize> {
         let inode = self.inode(name).ok()?;
         let bit = dice.below(inode.proven as u64 * 8) as usize;
@@ -266,7 +266,8 @@ mod tests {
             files.rot(LOG, &mut Dice::new(key)).expect("the log's first records");
             let found = bytes(&mut files);
             assert!(found[..8].iter().any(|byte| *byte != 0) && found[8..] == [0; 8]);
-            // A later record says that these had been synced; without it nothing does.
+            // Only a later record proves that these bytes were synced, so losing it loses the
+            // proof.
             let mut files = log(&[0; 8], &[0; 8]);
             files.sync(LOG).expect("a sync");
             files.append(LOG, &[0; 8]).expect("a file");

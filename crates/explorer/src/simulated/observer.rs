@@ -91,7 +91,7 @@ impl<N: Node> Observer<N> for NodeObserver<N> {
         }
     }
 
-    /// The transport's `distrust` reports the same frame, and is handled there.
+    /// Does nothing: the same frame is reported to the transport's `distrust`, which handles it.
     fn refused(&mut self, _: NodeId, _: &Refused) {}
 }
 

@@ -30,7 +30,7 @@ use world::{CaseOf, End, Scene};
 /// The most that madsim's clock advances while one task runs.
 const TURN: Duration = Duration::from_nanos(100);
 
-/// No tasks besides the nodes and clients.
+/// An empty list of extra tasks, for a run with only nodes and clients.
 const NO_TASKS: Vec<Ready<()>> = Vec::new();
 
 /// Runs a case and checks it. A panic in a node or in the scenario is reported as a violation.
@@ -136,7 +136,7 @@ pub fn carry<N: Node, F: Future<Output = ()> + 'static>(
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
     let sim = Sim::<N>::new(case, false, runtime.handle().clone());
     let machines = (0..case.nodes.len() as u16).map(NodeId);
-    // Mark the machines as up, so that no node starts on them.
+    // Mark the machines as up, so that the engine does not start nodes on them.
     sim.borrow_mut().machines.iter_mut().for_each(|machine| machine.up = true);
     let tasks = machines.map(|me| task(me, Wire { sim: sim.clone(), me, tcp: None })).collect();
     play(&runtime, &sim, tasks, |_| Verdict::Holds);

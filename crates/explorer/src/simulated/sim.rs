@@ -90,12 +90,12 @@ impl<N: Node> ShellNode<N> {
     }
 }
 
-/// What a client is doing.
+/// The state of a client's current call.
 #[derive(Clone, Default)]
 pub(super) struct ActiveCall {
-    /// The index of its current call.
+    /// The index of the call.
     pub(super) index: u32,
-    /// When faults make it repeat the request, and their kinds.
+    /// The time and kind of each fault that makes the client resend the request.
     pub(super) repeats: Vec<(u64, FaultKind)>,
 }
 
@@ -125,17 +125,17 @@ pub(super) struct Sim<N: Node> {
     pub(super) configs: Vec<N::Config>,
     pub(super) queue: Queue<Event>,
     pub(super) machines: Vec<ShellNode<N>>,
-    /// One for each node, then one for each client.
+    /// The port of each node, followed by that of each client.
     pub(super) ports: Vec<Port>,
     pub(super) calls: Calls,
     /// The operation of each call.
     pub(super) ops: Vec<N::Op>,
-    /// One for each client.
+    /// The current call of each client.
     pub(super) active: Vec<ActiveCall>,
     pub(super) recorder: Recorder<N::Op, N::Ret>,
     /// Nodes whose durable log may have changed since the invariant last ran.
     pub(super) changed: Vec<NodeId>,
-    /// Tasks woken since all were last idle.
+    /// The number of tasks woken since all tasks were last idle.
     pub(super) woken: u32,
     /// Set if madsim's own TCP carries the frames.
     pub(super) streams: Option<Streams>,

@@ -19,7 +19,7 @@ use std::time::Duration;
 use world::case::Network;
 use world::parts::nanos;
 
-/// Where every node listens.
+/// The port on which every node listens.
 const PORT: u16 = 700;
 
 /// Returns madsim's network settings for the case's latencies, which must be at least 1 ms.
@@ -30,7 +30,7 @@ pub(super) fn config(network: &Network) -> madsim::Config {
     config
 }
 
-/// The address of a machine.
+/// Returns a machine's IP address.
 pub(super) fn ip(id: NodeId) -> IpAddr {
     let [high, low] = id.0.to_be_bytes();
     IpAddr::V4(Ipv4Addr::new(10, 1, high, low))

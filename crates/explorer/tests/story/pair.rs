@@ -1,5 +1,6 @@
-//! The protocol under these stories: a primary forces each amount, sends it to a backup and answers
-//! when the backup has it. The backup does not force, so a power loss can discard its writes.
+//! The protocol used in the story tests: a primary forces each amount, sends it to a backup and
+//! answers when the backup has it. The backup does not force, so a power loss can discard its
+//! writes.
 
 use node::{Cx, Node, NodeId, RequestId};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,5 @@
-//! Tests what every search strategy must keep to: its limits, its bound and its determinism.
+//! Tests that every search strategy respects its limits, reports a valid bound and is
+//! deterministic.
 
 use super::pair::{Op, Pair};
 use checkers::Verdict;
@@ -13,7 +14,7 @@ use world::{Faults, Kind};
 
 struct Forgets;
 
-/// With more operations, later writes would hide the loss.
+/// A small number of operations. With more, later writes would hide the loss.
 const FEW: usize = 4;
 
 impl Scenario for Forgets {

@@ -11,8 +11,8 @@ use std::sync::atomic::Ordering;
 const CAMPAIGN: u64 = 1;
 const BLOCK: u64 = 128;
 
-/// One thread is in the first case of its block when the thread of the next block finds a failure.
-/// Then the campaign is stopped.
+/// A scenario that stops the campaign when one thread is still in the first case of its block, and
+/// the thread with the next block has found a failure.
 #[derive(Default)]
 struct Overtaken(Progress);
 

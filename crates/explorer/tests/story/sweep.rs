@@ -1,4 +1,4 @@
-//! A sweep deepens by the number of deviations, and claims no more than it has run.
+//! Tests that a sweep tries fewer deviations first, and reports only the coverage that it reached.
 
 use checkers::Verdict;
 use explorer::{
@@ -80,7 +80,8 @@ impl Scenario for Interrupted {
     }
 }
 
-/// A sender of three numbered updates, far apart, or a receiver that logs them without comparing.
+/// A node that either sends three numbered updates, far apart, or logs them without checking their
+/// order.
 struct Updates;
 
 impl Node for Updates {
@@ -159,7 +160,8 @@ fn deviations(report: &Report) -> Option<usize> {
     Some(case["faults"].as_array().expect("faults").len())
 }
 
-/// 18 workloads, and for each, a crash before or after three effects and two lost messages.
+/// The number of cases with fewer than two deviations: 18 workloads, each with four crash points
+/// (around three effects) and two lost messages.
 const BEFORE_PAIRS: u64 = 18 + 18 * (4 + 2);
 
 #[test]

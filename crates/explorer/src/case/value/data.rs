@@ -1,4 +1,4 @@
-//! Operations whose type only a service's test knows.
+//! An untyped representation of a service's operations. Only the user's test has the real type.
 
 use super::{INT, decode, first_lossless, looks_same, marked, read};
 use crate::run::round_trip::describe_change;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 use toml::Value;
 
-/// An operation in the form that its case file has, markers included.
+/// An untyped operation, as it appears in a case file, including markers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Data {
@@ -90,7 +90,7 @@ impl Data {
     }
 }
 
-/// Replaces [`OLD_INT`] with today's marker.
+/// Replaces [`OLD_INT`] with the current marker.
 fn upgrade(value: Value) -> Value {
     match value {
         Value::Array(items) => Value::Array(items.into_iter().map(upgrade).collect()),

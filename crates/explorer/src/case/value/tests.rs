@@ -1,4 +1,5 @@
-//! Checks that values survive a file, and that values and errors match those of `toml` itself.
+//! Checks that values survive a round trip through a file, and that values and errors match those
+//! of the `toml` crate.
 
 #![expect(clippy::disallowed_types, reason = "users' types hold hash maps")]
 
@@ -202,7 +203,7 @@ fn any_value() -> BoxedStrategy<Any> {
     nested.boxed()
 }
 
-/// Writes a value to a file's text, and parses that.
+/// Serializes a value as TOML text, and parses it back.
 fn through_file(value: Value) -> Value {
     let text = Table::from_iter([("op".to_owned(), value)]).to_string();
     text.parse::<Table>().unwrap_or_else(|error| panic!("{error}: {text}"))["op"].clone()

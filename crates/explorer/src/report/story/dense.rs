@@ -20,7 +20,8 @@ pub(super) fn dense(
     if join && lines.len() >= most {
         lines = join_nodes(join_writes(lines), names);
     }
-    // Any write may decide the verdict, so a story grows to show them all, unless it is hopeless.
+    // Any write may decide the verdict, so the story grows to show them all, unless there are too
+    // many.
     let essential = lines.iter().filter(|line| line.is_essential()).count();
     let vital = lines.iter().filter(|line| line.rank == Rank::Vital).count();
     let most = if vital < most && essential < 3 * most { most.max(essential + 1) } else { most };

@@ -66,14 +66,14 @@ struct Narrator<'a> {
     fates: Fates<'a>,
     first_targets: FxHashMap<Origin, NodeId>,
     lines: Vec<Line>,
-    /// How often each node has had each line.
+    /// How many times each line has appeared for each node.
     counts: FxHashMap<(usize, String), u32>,
     /// For each injected fault: its time, and whether a delay that it caused has been shown.
     injected: Map<u32, (u64, bool)>,
     /// How often each message with a fault has arrived.
     arrived: FxHashMap<Address, u32>,
     requests: FxHashSet<(Origin, NodeId)>,
-    /// Calls whose request a fault has repeated, until the repeat arrives.
+    /// The calls whose request a fault has resent, while the copy has not arrived.
     again: FxHashSet<Origin>,
     /// The upcoming client faults of open calls, in time order.
     client_faults: Vec<(u64, &'a TraceEvent, &'a Kind)>,
@@ -188,7 +188,8 @@ impl<'a> Narrator<'a> {
         let rank = match event.origin {
             _ if turns && !self.noise.is_empty() => Rank::Milestone,
             Some(Origin::Call(_) | Origin::Fault(_)) => Rank::Caused,
-            // If the scenario lists its noise, other background events matter, such as an election.
+            // If the scenario declares which messages are noise, then other background events, such
+            // as an election, matter.
             _ if !self.noise.is_empty() => Rank::Caused,
             Some(Origin::Boot(_) | Origin::Heal) | None => Rank::Minor,
         };

@@ -19,8 +19,8 @@ use world::TraceEvent;
 #[doc(hidden)]
 pub use terse::terse;
 
-/// The usual maximum of lines in a story. With its header and footer, a failure then has 40. A
-/// story grows beyond it to show all disk writes, and log lines do not count.
+/// The usual maximum number of lines in a story. With header and footer, a failure report then has
+/// 40. A story may exceed it to show all disk writes. Log lines do not count.
 pub const MOST_LINES: usize = 32;
 
 /// The maximum number of log lines in a story.
@@ -87,7 +87,7 @@ pub(crate) fn tell_with_noise(
     };
     let folded = (noise.is_empty() || lines.len() <= most).then(|| fold::fold(lines.clone(), most));
     let folded = folded.filter(|rows| vital >= most || hides_no_write(rows));
-    // A shared line hides when each write happened, so it is a last resort.
+    // Merging writes into one line hides when each happened, so it is a last resort.
     let join = !noise.is_empty() || essential >= 2 * most;
     let rows = folded.unwrap_or_else(|| dense::dense(lines, names, most, join));
     let shown: Vec<usize> = {

@@ -7,18 +7,18 @@ use node::NodeId;
 use world::parts::Control;
 use world::{FaultKind, Kind};
 
-/// The number of calls that are kept until after the heal, to observe the result.
+/// The number of calls reserved for after the heal, to observe the final state.
 const PROBES: usize = 2;
 
-/// The calls of a run.
+/// The scheduler's state for the calls of a run.
 pub(super) struct Calls {
     /// For each client, the nodes that it may contact first.
     entries: Vec<Vec<NodeId>>,
-    /// The clients, from the one that has gone longest without starting a call.
+    /// The clients, ordered by when they last started a call, oldest first.
     clients: Vec<u16>,
     /// The number of calls that may start now.
     left: usize,
-    /// The number of calls that may start only after the heal, or `None` once it has happened.
+    /// The number of calls reserved for after the heal, or `None` after the heal.
     probes: Option<usize>,
 }
 
@@ -55,7 +55,8 @@ impl Calls {
         self.clients.len() - self.open(run).count()
     }
 
-    /// Returns at least `least` clients and at least half of all, idle ones first.
+    /// Picks the clients to isolate together with a node, idle ones first: half of them, or `least`
+    /// if that is more.
     pub(super) fn companions(&self, least: usize, run: &dyn Control) -> Vec<u16> {
         let mut clients = self.clients.clone();
         clients.sort_by_key(|client| run.is_calling(*client));
@@ -111,7 +112,7 @@ impl Scheduler {
         true
     }
 
-    /// Lets a client resend its open call.
+    /// Makes a random client resend its open call.
     pub(super) fn retry(&mut self, at: u64, run: &mut dyn Control) {
         let open: Vec<u16> = self.calls.open(run).collect();
         if self.allowed.has(FaultKind::Retry) && !open.is_empty() {

@@ -1,4 +1,5 @@
-//! The scheduler's decisions about nodes: restarts, and outages that last until the next one.
+//! The scheduler's decisions about nodes: restarts and outages. An outage makes a node unavailable,
+//! usually until the next outage starts.
 
 use super::Scheduler;
 use super::style::{Method, Outages, Term};
@@ -16,26 +17,28 @@ struct Outage {
     method: Method,
     direction: Direction,
     since: u64,
-    /// The handle of its fault. Holding messages needs none.
+    /// The handle of the injected fault. `None` if the outage only holds messages.
     fault: Option<usize>,
 }
 
-/// The node faults of a run.
+/// The scheduler's state for the node faults of a run.
 pub(super) struct Faults {
     /// The number of faults that may still be injected.
     left: u16,
-    /// The nodes that may be lost permanently, and how many of them.
+    /// The nodes that may be lost permanently, and how many more of them may be lost.
     losable: (Vec<NodeId>, u16),
     outage: Option<Outage>,
     /// The types of broadcasts so far, in order of first appearance.
     broadcasts: Vec<u64>,
-    /// The node that took over last.
+    /// The node that most recently became leader.
     leader: Option<NodeId>,
     /// When the next outage starts, once that is decided.
     term: Option<Term>,
-    /// A bit set of nodes, of which the first that acts by the given time restarts.
+    /// A bit set of nodes and a deadline. The first of these nodes to act by the deadline is
+    /// restarted.
     doomed: Option<(u64, u64)>,
-    /// Whether the next broadcast is to be interrupted. That fault is already counted.
+    /// Whether the sender of the next broadcast will crash partway through it. `left` already
+    /// accounts for that fault.
     is_interrupting: bool,
     /// The node that has restarted since the last move.
     restarted: Option<NodeId>,
@@ -68,7 +71,7 @@ impl Faults {
         self.outage.is_some()
     }
 
-    /// Forgets the outage, which the heal ends.
+    /// Forgets the current outage. Called at the heal, which ends it.
     pub(super) fn forget_outage(&mut self) {
         self.outage = None;
     }
@@ -84,8 +87,8 @@ impl Faults {
         is_total && self.isolates(client) != self.isolates(node)
     }
 
-    /// Returns whether the outage holds a message between two nodes. It stops incoming messages at
-    /// once, so that a node that is taken out late has sent its requests, but gets no replies.
+    /// Returns whether the outage holds a message between two nodes. Incoming messages are held
+    /// even before the outage's start time, so the node can send its requests but gets no replies.
     pub(super) fn holds(&self, Arrival { from, to, .. }: Arrival, at: u64) -> bool {
         let Some(Outage { method: Method::Hold, direction, since, .. }) = self.outage else {
             return false;
@@ -104,7 +107,7 @@ impl Faults {
 }
 
 impl Scheduler {
-    /// Returns whether a broadcast shows that its sender has taken over. If so, decides when its
+    /// Returns whether a broadcast shows that its sender has become leader. If so, decides when its
     /// term ends.
     pub(super) fn begins_term(&mut self, activity: Activity) -> bool {
         let Outages::Leaders { nth, writes, usual, steady } = self.style.outages else {
@@ -117,7 +120,7 @@ impl Scheduler {
         if !broadcasts.contains(&activity.signature) {
             broadcasts.push(activity.signature);
         }
-        // Once a call has succeeded, no further types need appear.
+        // Once a call has been answered, new broadcast types may never appear, so wrap around.
         let nth = if self.answered_at.is_some() { nth % broadcasts.len() } else { nth };
         let is_new = *leader != Some(activity.node) || term.is_none();
         let is_takeover = is_new && broadcasts.get(nth) == Some(&activity.signature);
@@ -134,8 +137,8 @@ impl Scheduler {
         true
     }
 
-    /// After a broadcast, sometimes arranges a crash in the middle of the next. If no message can
-    /// be lost, only that keeps a broadcast from some of its receivers.
+    /// After a broadcast, sometimes arranges a crash in the middle of the next one. Without message
+    /// loss, this is the only way for a broadcast to miss some of its receivers.
     pub(super) fn plan_interruption(&mut self, activity: Activity, run: &mut dyn Control) {
         let Activity { node, is_interrupted, .. } = activity;
         let is_permanent = !self.allowed.has(FaultKind::Crash);
@@ -188,8 +191,8 @@ impl Scheduler {
             // Other calls should overtake the stalled one before it resumes.
             self.faults.restarted = None;
         }
-        // A restart matters most if an old message awaits the node, or if it has told others of a
-        // write that it can still lose.
+        // A restart matters most if a message to the node is being held, or if the node has told
+        // others about a write that it can still lose.
         let is_exposed = (sends > 0 || answers) && sync == 0 && run.is_dirty(node);
         let boost = (1 + u64::from(self.messages.awaits(node))) * if is_exposed { 8 } else { 1 };
         if writes && self.chance(self.style.restart_writer * boost) {
@@ -219,8 +222,8 @@ impl Scheduler {
         counts && self.faults.term.take_if(is_over).is_some()
     }
 
-    /// In an idle cluster, starts an outage that waited for that, or ends one that has led to no
-    /// failover. Returns whether it did either.
+    /// Handles outages when the cluster is idle: starts one that was waiting for idleness, or ends
+    /// one that has not caused a failover. Returns whether it did either.
     pub(super) fn continue_outages(&mut self, at: u64, run: &mut dyn Control) -> bool {
         if let (Some(Term::Idle), Some(leader)) = (self.faults.term, self.faults.leader) {
             self.faults.term = None;
@@ -238,7 +241,7 @@ impl Scheduler {
         is_over
     }
 
-    /// Often sends old messages or a call to a node that has just restarted. Returns whether it
+    /// Randomly follows a node's restart by sending it held messages or a call. Returns whether it
     /// did.
     pub(super) fn follow_restart(&mut self, at: u64, run: &mut dyn Control) -> bool {
         let Some(node) = self.faults.restarted.take().filter(|_| self.chance(40)) else {
@@ -372,8 +375,8 @@ impl Scheduler {
         }
     }
 
-    /// Returns a node and some companions, at most half of the cluster. The previous victim is not
-    /// among them, since it is to rejoin.
+    /// Picks the nodes to isolate: `node` and some others, at most half of the cluster. The
+    /// previous victim is never added, because it should rejoin.
     fn side_of(&mut self, node: NodeId) -> Vec<NodeId> {
         let mut side = vec![node];
         for _ in 0..self.dice.below(u64::from(self.nodes / 2)) {

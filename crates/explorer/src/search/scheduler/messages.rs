@@ -9,10 +9,10 @@ use node::{NodeId, mix};
 use world::parts::{Arrival, Control, nanos};
 use world::{FaultKind, Origin, Profile};
 
-/// No more duplicates are made while this many messages are held.
+/// The number of held messages at which the scheduler stops making duplicates.
 const MOST_HELD: usize = 48;
 
-/// The nanoseconds by which an echo precedes the message that triggers it.
+/// The time by which `echo` delivers old messages ahead of a new one, in nanoseconds.
 const ECHO_LEAD: u64 = 200;
 
 /// Why a message is held.
@@ -38,18 +38,19 @@ impl Held {
     }
 }
 
-/// The messages of a run.
+/// The scheduler's state for the messages of a run.
 pub(super) struct Messages {
     /// The seed of the choices that last for the whole run.
     key: u64,
     is_stream: bool,
     /// The held messages, oldest first.
     held: Vec<Held>,
-    /// The longest time for which one may be held.
+    /// The longest time for which a message may be held.
     longest: u64,
     /// The time of the latest release.
     released_at: u64,
-    /// For each node: a bit set of the nodes that miss its last broadcast, and when that is over.
+    /// For each node: a bit set of the nodes that miss its last broadcast, and when that set
+    /// expires.
     missing: Vec<(u64, u64)>,
 }
 
@@ -57,7 +58,8 @@ impl Messages {
     pub(super) fn new(case: &AnyCase, key: u64) -> Self {
         let is_stream = case.network.profile == Profile::Stream;
         let missing = vec![(0, 0); case.nodes.len()];
-        // A duplicate's delay includes its latency, and a release may have to avoid a tie.
+        // Stay below `MAX_DELAY`: a duplicate's delay includes its latency, and a release may be
+        // postponed to avoid a tie.
         let longest = nanos(MAX_DELAY.saturating_sub(case.network.slowest)).saturating_sub(100_000);
         Self { key, is_stream, held: Vec::new(), longest, released_at: 0, missing }
     }
@@ -71,8 +73,8 @@ impl Messages {
         self.held.iter().any(|held| held.message.to == node)
     }
 
-    /// Returns whether an answer at this time has overtaken a held message, and no release has
-    /// followed yet.
+    /// Returns whether an answer at `answered_at` has overtaken a held message, and no message has
+    /// been released since.
     pub(super) fn is_overtaken(&self, answered_at: u64) -> bool {
         self.released_at < answered_at && self.originals().any(|held| held.since < answered_at)
     }
@@ -81,7 +83,7 @@ impl Messages {
         self.held.iter().filter(|held| held.cause != Cause::Duplicate)
     }
 
-    /// Delivers a held message. On a stream, the earlier ones of its link go first.
+    /// Delivers a held message. On a stream, earlier messages on the same link are delivered first.
     fn release(&mut self, index: usize, at: u64, run: &mut dyn Control) {
         let last = self.held[index];
         self.held.retain(|held| {
@@ -146,8 +148,8 @@ impl Scheduler {
         self.messages.missing[sender.index()] = (missing, now + self.times.hop + self.times.sync);
     }
 
-    /// Decides the fate of the message that arrives at `at`, if the next event is one. Returns
-    /// whether another event has become the next.
+    /// Decides the fate of the next event, at time `at`, if it is a message's arrival. Returns
+    /// whether that changed which event is next.
     pub(super) fn intercept(&mut self, at: u64, run: &mut dyn Control) -> bool {
         let Some(message) = run.arrival() else { return false };
         if self.messages.is_stream && self.messages.keep_order(message, at, run) {
@@ -205,8 +207,8 @@ impl Scheduler {
             && self.allowed.has(FaultKind::Duplicate)
     }
 
-    /// Delivers old messages just before a new one of their type, for which they may be mistaken.
-    /// Returns whether it did.
+    /// Delivers old messages just before a new one of the same type, so that the receiver may
+    /// confuse them. Returns whether it did.
     fn echo(&mut self, new: Arrival, at: u64, run: &mut dyn Control) -> bool {
         let recent = at.saturating_sub(2 * self.times.hop);
         let is_alike = |held: &Held| {
@@ -228,7 +230,8 @@ impl Scheduler {
         true
     }
 
-    /// Releases a random batch. It prefers originals to duplicates, and messages to the focus.
+    /// Releases a random batch of held messages. Prefers originals to duplicates, and favors
+    /// messages to the `focus` node.
     pub(super) fn release_some(&mut self, at: u64, run: &mut dyn Control) {
         let (wants_original, wants_focus) = (self.chance(40), self.chance(24));
         let held = &self.messages.held;

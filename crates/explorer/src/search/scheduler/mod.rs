@@ -1,9 +1,10 @@
 //! The scheduler: an adversary that chooses calls and faults while the case runs.
 //!
 //! A random case fixes its times in advance, so most of its faults hit an idle cluster, and few
-//! fit together. The scheduler counts in events instead. It reacts to *notable* steps, which write,
-//! answer a call or are new since its last move. When those stop, the cluster is *idle*, and it
-//! makes its next [`Move`]. It needs no hints: it sees only the types of messages and records.
+//! interact. The scheduler is driven by events instead. It reacts to *notable* steps: those that
+//! write, answer a call, or are of a kind not seen since its last move. When those stop, the
+//! cluster is *idle*, and the scheduler makes its next [`Move`]. It needs no hints: it sees only
+//! the types of messages and records.
 //!
 //! It stays within what random cases can do, because scenarios promise no more: the allowed kinds
 //! of faults, `Shape::plan` of them, none after `Shape::trouble`, and no delay above [`MAX_DELAY`].
@@ -41,11 +42,11 @@ struct Times {
     latency: u64,
     /// The duration of a sync.
     sync: u64,
-    /// A little more than a message and a sync.
+    /// A little more than one message latency plus one sync.
     hop: u64,
-    /// The longest period of faults.
+    /// The maximum length of the period in which faults are injected.
     trouble: u64,
-    /// The time at which the heal is due, whatever else is left to do.
+    /// The latest time for the heal, even if calls or faults remain.
     last_move: u64,
     /// How long the cluster has to recover.
     deadline: Duration,
@@ -190,7 +191,7 @@ impl Scheduler {
         if (sends > 1 || answers) && !self.faults.isolates(node) {
             self.hub = node;
         }
-        // A cluster that is never idle must not keep the scheduler from moving.
+        // Cap the burst, so that the scheduler still moves in a cluster that is never idle.
         let limit = *self.burst.get_or_insert(now) + 32 * hop;
         self.set_due((now + 2 * hop).min(limit));
         if now < self.times.last_move {
@@ -235,7 +236,7 @@ impl Scheduler {
     }
 
     fn should_wait(&mut self, at: u64) -> bool {
-        // Calls that precede the first leader would occupy the clients that are kept for it.
+        // Calls made before the first leader exists would use up the clients reserved for it.
         let is_early = self.style.reserve > 1 && !self.faults.has_leader();
         is_early && self.answered_at.is_none() && at < self.times.trouble / 4
             || self.is_pending && self.chance(self.style.patience)
@@ -263,7 +264,7 @@ impl Scheduler {
         if !has_open {
             retry = 0;
         }
-        // Waiting is of little use twice in a row, or if nothing is unfinished.
+        // Waiting is of little use twice in a row, or when nothing is in progress.
         let is_calm = !has_open && !self.faults.has_outage() && self.messages.is_empty();
         if self.is_quiet {
             wait = wait.min(2);
@@ -303,8 +304,8 @@ impl Scheduler {
         (self.healed_at, self.due) = (Some(healed_at), healed_at + 8 * self.times.hop);
     }
 
-    /// Starts the calls that observe the healed cluster. Returns whether they have ended, and it
-    /// has had some time to settle. That time doubles with each check.
+    /// Starts the calls reserved for after the heal. Returns whether they have ended and the
+    /// cluster has had time to settle. That time doubles with each check.
     fn has_settled(&mut self, healed_at: u64, at: u64, run: &mut dyn Control) -> bool {
         let deadline = nanos(self.times.deadline);
         if at >= healed_at + deadline / 2 {

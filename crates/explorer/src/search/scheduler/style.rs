@@ -11,7 +11,7 @@ pub(super) type Odds = u64;
 /// The rule that selects the messages to hold back or lose.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Omit {
-    /// None.
+    /// No messages are omitted.
     Nothing,
     /// Some receivers miss a broadcast, so that successive quorums barely overlap.
     Rounds {
@@ -29,7 +29,7 @@ pub(super) enum Omit {
     },
 }
 
-/// The moment at which a new leader is taken out.
+/// The moment at which a new leader's outage starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Term {
     /// As it takes over.
@@ -42,14 +42,16 @@ pub(super) enum Term {
     Steps(u64),
 }
 
-/// The rule that starts outages. An outage takes one node out, and brings the previous one back.
+/// The rule that starts outages. An outage makes one node unavailable, and ends the previous
+/// outage.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outages {
-    /// None.
+    /// No outages.
     Never,
-    /// Each new leader is taken out. A node leads once it has made one type of broadcast.
+    /// Each new leader gets an outage. A node counts as leader once it sends a particular type of
+    /// broadcast.
     Leaders {
-        /// Which type that is, in order of first appearance.
+        /// The index of that broadcast type, in order of first appearance.
         nth: usize,
         /// Whether only broadcasts that follow a write are counted.
         writes: bool,
@@ -58,11 +60,11 @@ pub(super) enum Outages {
         /// The odds that a term has the usual end, and not a random one.
         steady: Odds,
     },
-    /// Whichever node is running is taken out, after a random number of steps below this.
+    /// Whichever node is active gets an outage, after a random number of steps below this limit.
     Anyone(u64),
 }
 
-/// How an outage takes a node out.
+/// How an outage makes a node unavailable.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Method {
     /// Its messages to and from other nodes are held back.
@@ -99,7 +101,7 @@ pub(super) struct Style {
     pub(super) omit: Omit,
     /// The odds that an omitted message is lost instead of held.
     pub(super) loss: Odds,
-    /// Whether a broadcast is spared while an omitted message is still held.
+    /// Whether broadcasts are delivered in full while an omitted message is still held.
     pub(super) one_at_a_time: bool,
     /// Whether clients' messages can be omitted.
     pub(super) clients: bool,
@@ -112,7 +114,7 @@ pub(super) struct Style {
     pub(super) overtake: bool,
     pub(super) outages: Outages,
     pub(super) methods: &'static [Method],
-    /// The number of calls that a node gets as it is isolated.
+    /// The number of calls sent to a node when it is isolated.
     pub(super) visitors: usize,
     /// The odds that a fault waits until the step's own messages have arrived.
     pub(super) late: Odds,
@@ -183,7 +185,8 @@ impl Style {
         self
     }
 
-    /// Most broadcasts reach a bare quorum, and calls follow each other without a timeout.
+    /// A theme in which most broadcasts reach a bare quorum, and calls follow each other without a
+    /// timeout.
     fn thin_quorums(self, c: &mut SeededChoices) -> Self {
         let style = Self {
             omit: unreliable(c.pick(&[48, 64]), c.pick(&[8, 16, 24]), c),
@@ -203,7 +206,8 @@ impl Style {
         style.weigh(&weights, c)
     }
 
-    /// Broadcasts stall until timeouts start recovery, during which nodes lose unsynced writes.
+    /// A theme in which broadcasts stall until timeouts start recovery, during which nodes lose
+    /// unsynced writes.
     fn timeouts(self, c: &mut SeededChoices) -> Self {
         let style = Self {
             omit: unreliable(c.pick(&[48, 64]), c.pick(&[16, 32, 48, 48]), c),
@@ -214,7 +218,8 @@ impl Style {
         style.weigh(&[(Move::Wait, &[2, 4, 4]), (Move::Restart, &[0, 0, 1])], c)
     }
 
-    /// One operation stalls while others overtake it, and restarted nodes get old duplicates.
+    /// A theme in which one operation stalls while others overtake it, and restarted nodes get old
+    /// duplicates.
     fn stale_messages(self, c: &mut SeededChoices) -> Self {
         let style = Self {
             omit: unreliable(c.pick(&[0, 16, 32, 64]), c.pick(&[32, 48]), c),
@@ -239,7 +244,8 @@ impl Style {
         style.weigh(&weights, c)
     }
 
-    /// Each new leader is isolated before it gets far, with clients whose calls only it has seen.
+    /// A theme in which each new leader is soon isolated, together with clients whose calls only it
+    /// has seen.
     fn short_terms(self, c: &mut SeededChoices) -> Self {
         let outages = Outages::Leaders {
             nth: c.pick(&[0, 1, 1, 1, 1, 1, 2]),
@@ -259,7 +265,8 @@ impl Style {
         style.weigh(&[(Move::Release, &[0, 1])], c)
     }
 
-    /// A working leader is replaced without noticing, and later gets the replies that it missed.
+    /// A theme in which a working leader is replaced without noticing, and later gets the replies
+    /// that it missed.
     fn deposed_leaders(self, c: &mut SeededChoices) -> Self {
         let outages = Outages::Leaders {
             nth: c.pick(&[0, 1, 1, 1, 2]),
@@ -287,7 +294,8 @@ impl Style {
         style.weigh(&[(Move::Release, &[1, 2, 4])], c)
     }
 
-    /// Outages hit any node at any step, which suits protocols without leaders or broadcasts.
+    /// A theme in which outages hit any node at any step. It suits protocols without leaders or
+    /// broadcasts.
     fn any_outages(self, c: &mut SeededChoices) -> Self {
         let style = Self {
             omit: Omit::Types { affected: c.pick(&[0, 8, 16]), each: c.pick(&[32, 64]) },
@@ -305,7 +313,8 @@ impl Style {
     }
 }
 
-/// Omits by broadcast, or sometimes by type, because replies and chains have no broadcasts.
+/// Picks a rule that omits messages by broadcast, or sometimes by type, because replies and
+/// messages along a chain are not broadcasts.
 fn unreliable(affected: Odds, severity: Odds, c: &mut SeededChoices) -> Omit {
     match c.below(10) {
         0..3 => Omit::Types { affected, each: severity },

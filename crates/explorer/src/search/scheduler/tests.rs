@@ -1,4 +1,5 @@
-//! Tests the scheduler on a small quorum protocol. `tests/tests/search.rs` tests its power.
+//! Tests the scheduler on a small quorum protocol. `tests/tests/search.rs` tests how well it finds
+//! bugs.
 
 use crate::case::runner::Runner;
 use crate::generate::seeds::scheduled_seed;

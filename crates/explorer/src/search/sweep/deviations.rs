@@ -30,7 +30,7 @@ pub(super) const KINDS: [FaultKind; 15] = [
 /// The number of leading [`KINDS`] that are basic. The others are variations of them.
 pub(super) const BASIC_KINDS: usize = 9;
 
-/// The maximum number of its receiver's later inputs that a message is moved behind.
+/// The maximum number of later inputs that may overtake a delayed message at its receiver.
 pub(super) const MOST_OVERTAKERS: usize = 32;
 
 /// A fault, and its position in the run.
@@ -83,13 +83,15 @@ impl List<'_> {
         }
     }
 
-    /// Returns whether a deviation can be left out because one of this kind is equivalent.
+    /// Returns whether deviations that are equivalent to one of `kind` can be skipped, because the
+    /// sweep tries that kind.
     fn is_covered_by(&self, kind: FaultKind) -> bool {
         self.tree.prunes && self.tree.space.allowed.has(kind)
     }
 
-    /// Runs the parent with a fault that holds messages back. Until they arrive, this is also the
-    /// run of each shorter delay, so it shows the timeouts and retries that their absence causes.
+    /// Runs the parent schedule with a fault that holds messages back, and returns the outline. A
+    /// run with any shorter delay is identical until the messages arrive, so this one run shows the
+    /// timeouts and retries that they can be delayed past.
     fn probe(&self, position: Position, place: Place, kind: Kind) -> Outline {
         let mut case = self.parent.with(&Deviation { position, place, kind }).case;
         if !self.tree.space.admits(&case) {
@@ -185,7 +187,8 @@ impl List<'_> {
             (FaultKind::SlowSync, true) => vec![Kind::SlowSync { node, by: long, lasts: long }],
             _ => return,
         };
-        // A node that stops never reaches the end of the effect, so nothing can follow there.
+        // A node that stops never reaches the end of the effect, so no later deviation can go
+        // there.
         let goes_on = matches!(kind, FaultKind::Cut | FaultKind::Pause | FaultKind::SlowSync);
         for fault in faults {
             self.add(if goes_on { position } else { end }, site.place(edge), fault);
@@ -201,7 +204,7 @@ impl List<'_> {
         };
         match kind {
             _ if !self.tree.prunes => false,
-            // Before an effect is after the handler's previous one.
+            // A fault before an effect is the same as one after the handler's previous effect.
             _ if edge == Edge::Before && !site.is_first => true,
             // A partition acts when messages arrive, so one place in each handler is enough.
             FaultKind::Cut => edge == Edge::After,
@@ -213,10 +216,11 @@ impl List<'_> {
         }
     }
 
-    /// Returns the times from `start` until just after each input that a message's receiver handles
-    /// from its arrival on. A sender's background inputs count only [`REPEATS`] times in a row.
+    /// Returns the delays, measured from `start`, that deliver a message just after each input that
+    /// its receiver handles at or after the original arrival. A sender's background inputs count
+    /// only [`REPEATS`] times in a row.
     fn delays_past_inputs(&self, outline: &Outline, sent: &Sent, start: u64) -> Vec<Duration> {
-        // The margin halves with each deviation, so a later one can still come in between.
+        // The margin halves with each deviation, so that a later deviation still fits in between.
         let margin = 1 << (MOST_DEVIATIONS - 1 - self.parent.case.faults.len());
         let (mut delays, mut repeats) = (Vec::new(), Map::new());
         let inputs = outline.inputs.iter();

@@ -1,4 +1,4 @@
-//! Recognizes runs that need no children, because an equivalent run has them.
+//! Detects runs whose children can be skipped, because an equivalent run was already expanded.
 //!
 //! Two runs of a workload are equivalent if they agree in all of these:
 //!
@@ -21,7 +21,7 @@ use world::{Digest, Fault, Kind, Outline};
 #[derive(Default)]
 pub(super) struct Expanded(FxHashMap<u64, Representative>);
 
-/// The run that stands for the equivalent ones.
+/// The run that is expanded on behalf of all equivalent runs.
 struct Representative {
     index: u64,
     /// For each machine, the number of its positions up to the last deviation.
@@ -78,7 +78,7 @@ fn fingerprint(Schedule { workload, case, .. }: &Schedule, outline: &Outline) ->
     machines.iter().map(Digest::finish).fold(whole.finish(), mix)
 }
 
-/// Hashes the condition that a fault leaves behind, which a later deviation could run into.
+/// Hashes the lasting state that a fault leaves behind, which could affect a later deviation.
 fn hash_lasting(fault: &Fault, digest: &mut Digest) {
     match &fault.kind {
         Kind::Loss | Kind::Delay { .. } | Kind::Duplicate { .. } | Kind::Restart { .. } => {}
@@ -87,7 +87,8 @@ fn hash_lasting(fault: &Fault, digest: &mut Digest) {
         | Kind::TornWrite { node, .. }
         | Kind::FailedSync { node, .. } => ("down", node).hash(digest),
         Kind::PowerLoss { nodes, .. } => nodes.iter().for_each(|node| ("down", node).hash(digest)),
-        // The log of a lost node is never read again, so only the place says what it holds.
+        // A retired node's log is never read again, so only the fault's place identifies its
+        // contents.
         Kind::Retire { .. } => fault.place.hash(digest),
         kind => kind.hash(digest),
     }

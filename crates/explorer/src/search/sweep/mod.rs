@@ -60,7 +60,8 @@ struct Schedule {
     last: Position,
 }
 
-/// The siblings that a thread listed last at each depth. Consecutive cases mostly share them.
+/// A per-thread cache of the last siblings listed at each depth. Consecutive cases usually share
+/// them.
 #[derive(Default)]
 pub(super) struct Cursor([Option<(Siblings, Schedule, Vec<Deviation>)>; MOST_DEVIATIONS]);
 
@@ -84,8 +85,8 @@ impl Sweep {
         self.plan.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Numbers the cases below `end`. Returns `end`, or the size of the sweep if that is smaller,
-    /// or `None` if `is_over` stopped it first.
+    /// Extends the numbering to the cases below `end`. Returns `end`, or the size of the sweep if
+    /// that is smaller, or `None` if `is_over` stopped it first.
     pub(crate) fn reach(
         &self,
         runner: Runner<'_>,
@@ -128,7 +129,7 @@ impl Sweep {
         gap: Option<u64>,
         is_over: &dyn Fn() -> bool,
     ) -> Swept {
-        // Only the search for one more case shows that a depth has none left.
+        // Look for one more case, which is the only way to tell that a depth is exhausted.
         let is_complete = self.reach(runner, narrow, end + 1, is_over).is_some_and(|n| n <= end);
         let swept = self.plan().swept(end);
         let is_amid_triples = !is_complete && swept.pairs.is_some() && end > swept.cases();

@@ -7,16 +7,18 @@ use world::{Acted, Edge, Origin, Outline, Place, Sent};
 /// The maximum number of effects in a run that get deviations.
 pub(super) const MOST_EFFECTS: usize = 256;
 
-/// How many repetitions of a background event count. Heartbeats never end.
+/// How many repetitions of a background event get deviations. Heartbeats would otherwise yield
+/// endless ones.
 pub(super) const REPEATS: u32 = 2;
 
 /// A point in a run. A deviation changes nothing before its position, so that position means the
 /// same in the runs of all its descendants. The default is before the run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct Position {
-    /// Four for each effect: the requests before it, its start, its message, and its end.
+    /// The slot number. Each effect has four slots: the requests before it, its start, its message,
+    /// and its end.
     slot: usize,
-    /// For a message, its number from 1.
+    /// The message's number, counted from 1, or 0 if this position is not a message.
     message: usize,
 }
 
@@ -36,7 +38,7 @@ impl Position {
     }
 }
 
-/// A write, a send or a reply.
+/// An effect at which a run can deviate: a write, a send or a reply.
 pub(super) struct Site {
     /// The index of the effect in the outline.
     pub(super) index: usize,
@@ -62,7 +64,7 @@ impl Site {
 pub(super) fn sites(outline: &Outline, nodes: usize) -> Vec<Site> {
     use EffectKind::{Force, Persist, Reply, Send, Snapshot};
     let (mut counts, mut is_first) = (vec![0; nodes], vec![true; nodes]);
-    // The incarnation of each node that has unsynced records. A start syncs the log.
+    // For each node, the incarnation that has unsynced records, if any. A start syncs the log.
     let mut dirty = vec![None; nodes];
     let (mut calls, mut repeats) = (Set::new(), Map::new());
     let (mut inputs, mut sites) = (outline.inputs.iter().peekable(), Vec::new());
@@ -117,7 +119,7 @@ pub(super) fn messages<'a>(
     let messages = outline.messages.iter().take_while(move |sent| sent.effects <= end);
     messages.enumerate().filter_map(move |(index, sent)| {
         let position = Position::of_message(index, sent, nodes);
-        // No effect comes right before a request, or before a send that a pause has held up.
+        // A client's request has no site, and neither has a send that a pause has delayed.
         let last = outline.effects[..sent.effects].last();
         if last.is_none_or(|last| last.node != sent.address.from) {
             return Some((position, sent, None));

@@ -1,9 +1,9 @@
 //! Numbers the schedules breadth first, one parent at a time.
 //!
 //! Each depth is divided into passes. A pass adds one kind of deviation to the schedules of one
-//! pass of the depth before, so it covers one sequence of kinds, such as a loss and then a crash.
-//! Nothing says which pass has a bug, so the smallest come first. Kinds that mostly resemble a
-//! crash or a partition count as larger than they are.
+//! pass of the previous depth, so it covers one sequence of kinds, such as a loss and then a crash.
+//! Any pass may contain a bug, so the smallest come first. Kinds that mostly resemble a crash or a
+//! partition are penalized, so their passes come later.
 
 use super::deviations::{self, BASIC_KINDS, Deviation, KINDS};
 use super::equivalence::Expanded;
@@ -12,10 +12,10 @@ use node::{Map, Set};
 use std::ops::Range;
 use world::{FaultKind, Place};
 
-/// The factor by which a kind that is not basic counts as larger.
+/// The factor by which the estimated size of a pass is inflated for a kind that is not basic.
 const HANDICAP: u64 = 8;
 
-/// The children that one kind of deviation gives one schedule.
+/// The children of one schedule that add the same kind of deviation.
 #[derive(Clone)]
 pub(super) struct Siblings {
     pub(super) cases: Range<u64>,
@@ -39,9 +39,9 @@ pub(super) struct Plan {
     cases: u64,
     /// All cases but the workloads, in order.
     siblings: Vec<Siblings>,
-    /// The end of each depth that is complete, starting with the workloads.
+    /// The end index of each completed depth, starting with the workloads.
     depth_ends: Vec<u64>,
-    /// The end and the kinds of each finished pass of the current depth.
+    /// The end index and the deviation kinds of each finished pass of the current depth.
     finished: Vec<(u64, Vec<FaultKind>)>,
     /// The remaining passes of the current depth, in reverse order.
     passes: Vec<Pass>,
@@ -80,7 +80,8 @@ impl Plan {
         self.depth_ends.len() > MOST_DEVIATIONS
     }
 
-    /// Returns the siblings among which a numbered case is. It must not be a workload.
+    /// Returns the siblings that include the case at `index`. The case must be numbered already,
+    /// and must not be a workload.
     pub(super) fn siblings(&self, index: u64) -> Siblings {
         self.siblings[self.siblings.partition_point(|siblings| siblings.cases.end <= index)].clone()
     }
@@ -144,7 +145,7 @@ impl Plan {
         self.singles.get(&kind).map_or(u64::MAX, |singles| singles * handicap)
     }
 
-    /// Returns the sizes that a campaign knows when it has run the cases below `end`.
+    /// Returns the sweep's sizes, as far as they are known after running the cases below `end`.
     pub(super) fn swept(&self, end: u64) -> Swept {
         let (calm, singles_end) = (self.depth_ends[0], self.depth_ends[1]);
         let pairs_end = self.depth_ends.get(2).filter(|pairs_end| **pairs_end <= end);

@@ -1,4 +1,4 @@
-//! The bound that a sweep exhausted, as reports and stored shard results carry it.
+//! A summary of what a sweep covered, for reports and stored shard results.
 
 use super::MOST_DEVIATIONS;
 use super::deviations::MOST_OVERTAKERS;
@@ -7,8 +7,8 @@ use super::workloads::WORKLOADS;
 use serde::{Deserialize, Serialize};
 use world::Faults;
 
-/// The number of workloads in releases whose sweep did not reorder deliveries. It identifies their
-/// stored results.
+/// The number of workloads in earlier releases, whose sweep did not reorder deliveries. Used to
+/// recognize their stored results.
 const EARLIER_WORKLOADS: u64 = 3;
 const _: () = assert!(WORKLOADS as u64 != EARLIER_WORKLOADS);
 
@@ -27,11 +27,11 @@ pub struct Swept {
     pub kinds: Faults,
     /// The number of cases with one deviation.
     pub singles: u64,
-    /// The number of cases with two deviations, or `None` if the campaign ended before their end.
+    /// The number of cases with two deviations, or `None` if the campaign did not finish them.
     pub pairs: Option<u64>,
-    /// The first case that was left out, if the sweep was stopped while it ran later ones, or among
-    /// those with three deviations. So a campaign without a gap that ran more than [`Swept::cases`]
-    /// cases has finished the sweep.
+    /// The first skipped case, if the sweep was stopped after running later cases, or partway
+    /// through the cases with three deviations. So if there is no gap and more than
+    /// [`Swept::cases`] cases ran, the sweep is complete.
     pub gap: Option<u64>,
 }
 
@@ -86,8 +86,8 @@ impl Swept {
         self.calm + self.singles + self.pairs.unwrap_or(0)
     }
 
-    /// Combines the result of the cases below `end` with that of a later shard, which knows more.
-    /// `is_adjacent` says that the later shard starts at `end` and left out no case.
+    /// Combines the result of the cases below `end` with that of a later shard, which has seen more
+    /// of the sweep. `is_adjacent` says that the later shard starts at `end` and skipped no case.
     pub(crate) fn followed_by(self, later: Self, end: u64, is_adjacent: bool) -> Self {
         // Shards of different releases can number their cases differently.
         let is_same = (self.calm, self.singles) == (later.calm, later.singles);

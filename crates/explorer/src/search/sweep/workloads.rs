@@ -57,15 +57,16 @@ pub(super) fn choose(runner: Runner<'_>, space: &Space<'_>, campaign: u64) -> Ve
     let best = |nth: usize| {
         let seeds = (nth * CANDIDATES..).take(CANDIDATES).map(|n| seed_of(campaign, n as u64));
         let all = seeds.map(|seed| Workload { seed, pattern: PATTERNS[nth % PATTERNS.len()] });
-        // Writes conflict the most, but reads can have a path of their own.
+        // Writes conflict the most, but reads may take a separate code path, so some workloads
+        // favor them too.
         let counts_reads = nth / PATTERNS.len() == 1;
         all.max_by_key(|workload| score(runner, space, &workload.case(space), counts_reads))
     };
     (0..WORKLOADS).filter_map(best).collect()
 }
 
-/// Rates a workload by its number of writes, and then by the variety of its effects. A call counts
-/// as a write if leaving it out changes the result of another one, which then counts as a read.
+/// Rates a workload by its number of writes, and then by the variety of its effects. If removing
+/// one call changes another's result, the first counts as a write and the second as a read.
 fn score(runner: Runner<'_>, space: &Space<'_>, case: &AnyCase, counts_reads: bool) -> [usize; 3] {
     let ends = |outline: Outline| outline.history.into_iter().filter(|event| event.ends.is_some());
     let outline = runner.sketch(case).1;
