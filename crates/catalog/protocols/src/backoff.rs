@@ -10,7 +10,7 @@ pub fn doubled(base: Duration, times: u32) -> Duration {
     base * (1 << times.min(MAX_DOUBLINGS))
 }
 
-/// Returns a random pause of at most [`doubled`]`(base, times)`: backoff with full jitter.
+/// Returns a random delay of at most [`doubled`]`(base, times)`: backoff with full jitter.
 pub fn jittered(base: Duration, times: u32, dice: &mut Dice) -> Duration {
     Duration::from_nanos(dice.below(doubled(base, times).as_nanos() as u64 + 1))
 }

@@ -1,9 +1,9 @@
 //! Atomic commitment: the types shared by its protocols, clients and checks.
 //!
 //! An operation touches keys at several participants and takes effect at all of them or at none.
-//! [`Op`] serves two workloads. With free votes, each item has its own key, and a
-//! [`Veto`](Action::Veto) makes its participant vote No. In the bank, a transfer is two Adds on
-//! accounts at different participants, and `read_all` is a Read of every account.
+//! [`Op`] serves two workloads. In the voting workload, each item has its own key, and a
+//! [`Veto`](Action::Veto) makes its participant vote No. In the bank workload, a transfer is two
+//! `Add`s on accounts at different participants, and `read_all` is a `Read` of every account.
 //!
 //! The five properties are checked on every node's [`Durable`] state and the coordinator's
 //! [`View`]:
@@ -87,7 +87,7 @@ impl Op {
         Self { items: vec![item(from, -amount), item(to, amount)] }
     }
 
-    /// Reads all these accounts at one moment.
+    /// Reads all the given accounts atomically.
     pub fn read_all(accounts: impl IntoIterator<Item = (u16, Key)>) -> Self {
         let read = |(at, key)| Item { at, key, action: Action::Read };
         Self { items: accounts.into_iter().map(read).collect() }
@@ -183,8 +183,8 @@ pub struct Config {
     /// Participant: how long it keeps executed work while waiting for Prepare.
     #[serde(with = "humantime_serde")]
     pub work_timeout: Duration,
-    /// Participant: how long after its Yes it first asks for the outcome; later pauses double, up
-    /// to 8 times this.
+    /// Participant: the delay between voting Yes and first asking for the outcome. Later delays
+    /// double, up to 8 times this value.
     #[serde(with = "humantime_serde")]
     pub inquiry_interval: Duration,
     /// Coordinator: how often it repeats a commit until it is acknowledged.
@@ -224,10 +224,10 @@ impl Default for Config {
 /// The policy for lock conflicts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Locking {
-    /// Refuse the work: its transaction aborts.
+    /// Refuse the conflicting work, which aborts its transaction.
     #[default]
     NoWait,
-    /// An older transaction aborts a younger holder; a younger one waits.
+    /// An older transaction aborts a younger lock holder; a younger one waits for an older holder.
     WoundWait,
 }
 
@@ -245,7 +245,7 @@ pub enum Presume {
 /// A node's role.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, serde::Deserialize)]
 pub enum Role {
-    /// Takes requests and decides.
+    /// Accepts client requests and decides each transaction's outcome.
     Coordinator {
         /// All participants. Items refer to them by index.
         participants: Vec<NodeId>,
@@ -253,7 +253,7 @@ pub enum Role {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         acceptors: Vec<NodeId>,
     },
-    /// Keeps data and votes.
+    /// Stores data and votes on transactions.
     Participant {
         /// The initial balances, sorted by key. All other keys start at 0.
         balances: Vec<(Key, i64)>,
@@ -267,15 +267,16 @@ pub enum Role {
 pub struct Durable {
     /// Coordinator: the logged COMMIT decisions, including finished ones until compaction.
     pub decided: Vec<Decided>,
-    /// Participant: PREPARE without an outcome: in doubt.
+    /// Participant: the in-doubt transactions, logged as PREPARE with no outcome yet.
     pub prepared: Vec<Prepared>,
-    /// Participant: COMMIT logged. Below [`low_water`](Self::low_water) outcomes may be missing.
+    /// Participant: the transactions logged as COMMIT. Those below [`low_water`](Self::low_water)
+    /// may be missing.
     pub committed: Vec<TxId>,
-    /// ABORT logged. A transaction in both lists has changed its outcome.
+    /// The transactions logged as ABORT. One that is also in `committed` has changed its outcome.
     pub aborted: Vec<TxId>,
     /// Participant: committed balances.
     pub balances: Vec<(Key, i64)>,
-    /// Participant: operations whose changes are in the balances, and how many times.
+    /// Participant: the requests applied to the balances, and how many times each was applied.
     pub applied: Vec<(RequestId, u32)>,
     /// Participant: for each coordinator, the id below which all transactions are forgotten.
     pub low_water: Vec<TxId>,
@@ -289,7 +290,7 @@ pub struct Decided {
     pub request: RequestId,
     /// The participants that must commit, in the order of the coordinator's list.
     pub writers: Vec<NodeId>,
-    /// Whether all of them are known to have committed (END).
+    /// Whether all `writers` are known to have committed (END is logged).
     pub ended: bool,
 }
 
@@ -318,16 +319,16 @@ impl Durable {
 /// The volatile state of a running node. All lists are sorted.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Coordinator: begun, and not decided.
+    /// Coordinator: the transactions that have begun but are not yet decided.
     pub undecided: Vec<TxId>,
     /// The outcomes still in memory: decided by a coordinator, or applied by a participant, whether
     /// logged or not.
     pub decisions: Vec<(TxId, Outcome)>,
-    /// Coordinator: outcomes that somebody has still to acknowledge.
+    /// Coordinator: the transactions whose outcome has not been acknowledged by everyone.
     pub unacked: Vec<TxId>,
-    /// Participant: work done and locks taken, no vote yet.
+    /// Participant: the transactions that have executed and hold locks, before the vote.
     pub working: Vec<TxId>,
-    /// Participant: voted Yes, and not told how it ended.
+    /// Participant: the transactions that it voted Yes on and whose outcome it does not know.
     pub in_doubt: Vec<TxId>,
     /// Participant: locked keys and who holds them.
     pub locks: Vec<(Key, TxId)>,

@@ -81,7 +81,7 @@ pub enum Step {
 }
 
 impl Step {
-    /// All of them, in order.
+    /// All steps, in order.
     pub const ALL: [Self; 4] = [Self::Reserve, Self::Charge, Self::Sell, Self::Ship];
 
     /// Returns the next step.
@@ -103,8 +103,8 @@ impl Step {
         }
     }
 
-    /// Returns the account that this step draws from and the amount: an item's stock or a
-    /// customer's coins.
+    /// Returns the account that this step debits (an item's stock or a customer's coins), and the
+    /// amount.
     pub fn takes(self, order: &Order) -> Option<(u16, i64)> {
         let quantity = order.quantity.into();
         match self {
@@ -119,19 +119,19 @@ impl Step {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, serde::Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// The node with the items.
+    /// The stock service.
     pub stock: NodeId,
-    /// The node with the customers' coins.
+    /// The payment service.
     pub payment: NodeId,
     /// The shipping service.
     pub shipping: NodeId,
     /// The initial stock of each item or balance of each customer, depending on the role.
     pub opening: u32,
-    /// How long the orchestrator waits for an answer before it asks again.
+    /// How long the orchestrator waits for a response before it resends.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// The time to reach payment before an order is aborted. With locks, the idle time before it is
-    /// handed to a worker.
+    /// How long an order may stay unpaid before it is aborted. With locks, how long it may stay
+    /// idle before it is handed to a worker.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
     /// Set if workers process orders under locks.
@@ -144,12 +144,12 @@ pub struct Config {
 pub struct Locks {
     /// The node that grants leases.
     pub server: NodeId,
-    /// The nodes that clients ask.
+    /// The workers, which receive client requests.
     pub workers: Vec<NodeId>,
     /// How long a lease lasts, on the lock server's monotonic clock.
     #[serde(with = "humantime_serde")]
     pub ttl: Duration,
-    /// Every monotonic clock runs at a rate within 1 ± this, in parts per million.
+    /// The drift bound ρ, in parts per million: every monotonic clock runs at a rate within 1 ± ρ.
     pub drift_ppm: u32,
 }
 
@@ -158,11 +158,11 @@ pub struct Locks {
 pub enum Role {
     /// Takes orders and drives them to completion.
     Orchestrator,
-    /// Keeps the items.
+    /// Tracks the stock of each item.
     Stock,
-    /// Keeps customers' coins.
+    /// Tracks each customer's balance.
     Payment,
-    /// Ships; under a lock it keeps the state of orders too.
+    /// Ships orders. When locks are used, it also stores each order's state.
     Shipping,
     /// Grants leases on orders.
     LockServer,
@@ -191,18 +191,17 @@ pub enum End {
 /// The state recorded in a node's log, in log order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// At a service: what has been done and undone.
+    /// Service: the steps done and undone.
     pub moves: Vec<Move>,
-    /// At the orchestrator, or where the state of orders is kept: what was decided.
+    /// Orchestrator, or shipping when locks are used: the outcome of each order.
     pub ends: Vec<(u32, End)>,
 }
 
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// At the orchestrator, at workers, and where the state of orders is kept: orders that have
-    /// begun and not ended.
+    /// Orchestrator, workers, and shipping when locks are used: the unfinished orders.
     pub open: Vec<u32>,
-    /// At stock and payment: what has been taken from each account.
+    /// Stock and payment: the amount taken from each account.
     pub taken: Map<u16, i64>,
 }

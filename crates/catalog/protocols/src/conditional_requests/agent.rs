@@ -21,7 +21,7 @@ enum Phase {
     Reading,
     /// Computing the update.
     Thinking(Copy),
-    /// Waiting for the response to a write that leaves this many entries.
+    /// Waiting for the response to a write. Holds the number of entries in the written record.
     Writing(u32),
     /// Backing off after a conflict.
     Pausing,
@@ -63,7 +63,7 @@ impl Agent {
         self.begin(request, cx);
     }
 
-    /// Starts or restarts an operation, also after a write whose outcome is unknown.
+    /// Starts an operation, or restarts it after a conflict or a timeout.
     fn begin(&mut self, request: RequestId, cx: &mut Context) {
         let Some(task) = self.tasks.get(&request) else { return };
         match task.op {

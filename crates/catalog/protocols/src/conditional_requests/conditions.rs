@@ -1,5 +1,5 @@
 //! RFC 9110, section 13: whether a request's conditions hold. Parsing and comparing entity tags is
-//! the `headers` crate's.
+//! left to the `headers` crate.
 
 use super::{Method, Request};
 use headers::{ETag, Header, HeaderValue, IfMatch, IfNoneMatch};

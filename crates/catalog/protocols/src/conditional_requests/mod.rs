@@ -24,9 +24,10 @@
 //! - To add an entry: finish if the record already has this request's entry. Otherwise `PUT` the
 //!   extended record with `If-Match`, or with `If-None-Match: *` if it is new.
 //! - On 412 or a timeout: read again, with exponential backoff. **A rejected write may still have
-//!   been applied** by an earlier copy that changed the tag. Only the record can tell.
-//! - After too many conflicts and a read without the entry, fail. The earlier writes can no longer
-//!   match.
+//!   been applied** by an earlier copy that changed the tag. Only reading the record shows whether
+//!   it was.
+//! - After too many conflicts, fail if a final read does not show the entry. Earlier writes cannot
+//!   be applied later, since their tags are out of date.
 //!
 //! # Costs
 //!
@@ -37,7 +38,7 @@
 //! - There are no date conditions, since a record can change twice within a second. An
 //!   unconditional PUT is rejected even for a new record.
 //! - Each entry carries its request id. That, not the tag, makes appends idempotent.
-//! - Exchanges are numbered per incarnation, in place of connections.
+//! - There are no connections, so requests are numbered per incarnation to match responses to them.
 //!
 //! # Guarantees
 //!
@@ -45,8 +46,8 @@
 //! linearizable. Entries are appended at most once and never lost, and a failed one is never
 //! appended.
 //!
-//! It cannot make an anonymous effect idempotent (see `idempotency`), keep an invariant across
-//! records, bound latency under contention, or serve while the origin is down.
+//! It cannot deduplicate an effect that carries no request id (see `idempotency`), keep an
+//! invariant across records, bound latency under contention, or serve while the origin is down.
 
 mod agent;
 mod conditions;
@@ -123,7 +124,7 @@ pub enum Msg {
 /// A record in the origin's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// The record was put in this version.
+    /// A new version of a patient's record was written.
     Put { patient: Patient, entries: Vec<Entry>, version: u32 },
 }
 

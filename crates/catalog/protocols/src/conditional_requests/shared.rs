@@ -63,7 +63,7 @@ pub enum Ret {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// The node with the records.
+    /// The origin server, which stores the records.
     pub origin: NodeId,
     /// The time between an agent's read and its write.
     #[serde(with = "humantime_serde")]
@@ -97,7 +97,7 @@ pub struct Written {
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Origin: what was written, in order.
+    /// Origin: the logged writes, in order.
     pub written: Vec<Written>,
 }
 

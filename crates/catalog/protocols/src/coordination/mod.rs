@@ -1,13 +1,13 @@
 //! A coordination service modelled on ZooKeeper (Hunt, Konar, Junqueira and Reed, 2010), with
 //! workers that use it to lock items and decide transactions.
 //!
-//! *Servers* replicate a tree of znodes with [`Raft`]. *Workers* are their clients, and serve
-//! client requests in turn. The *store* holds the items being locked.
+//! *Servers* replicate a tree of znodes with [`Raft`]. *Workers* use the servers to handle client
+//! requests, one at a time. The *store* holds the items being locked.
 //!
 //! # Server
 //!
 //! - Each change has a number, its zxid. Changes go to the leader; other servers redirect.
-//! - Any server answers reads from its own tree, which may be stale. It waits until that is at
+//! - Any server answers reads from its own tree, which may be stale. It waits until its tree is at
 //!   least as new as what the client has seen.
 //! - A watch is set atomically with the read, and fires once, when the znode is deleted.
 //! - The leader expires a silent session **through the log**, deleting its ephemeral znodes in the
@@ -20,11 +20,12 @@
 //!   predecessor and lists again when that is deleted, so a release wakes one worker.
 //! - **5.13** If its own znode is missing, the session has expired: start over.
 //! - **5.15** Delete the znode after use, retrying until confirmed.
-//! - **5.16** The znode's zxid is the fencing token. The store rejects older tokens, and reads
-//!   register theirs too.
-//! - To decide a transaction, create its znode. The first wins, and later ones read it.
+//! - **5.16** The znode's zxid is the fencing token. The store records the token of every read and
+//!   write, and rejects older ones.
+//! - To decide a transaction, create its znode. The first proposal wins, and later proposers read
+//!   its outcome.
 //! - To read a decision, `sync` to get the leader's latest zxid, then read from any server. Without
-//!   it, the read may miss a decision that others have acted on.
+//!   `sync`, the read may miss a decision that others have acted on.
 //! - A server restart loses its watches. The worker notices at its next ping, and reads again.
 //!
 //! # Costs
@@ -79,11 +80,11 @@ type RaftTimer = <Raft<Tree> as Node>::Timer;
 /// A read of the tree.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Look {
-    /// Which lock nodes does the item have?
+    /// Lists an item's lock znodes.
     Children { item: u8 },
     /// Checks that a lock znode exists, and if so watches for its deletion.
     Watch { item: u8, node: Zxid },
-    /// What has been decided?
+    /// Reads a transaction's decision.
     Decision { transaction: u8 },
 }
 
@@ -106,21 +107,23 @@ pub enum Msg {
     Answered { nth: u32, answer: Answer },
     /// Server to worker: another server is the leader.
     Elsewhere { nth: u32, leader: Option<NodeId> },
-    /// Worker to server: a read, of a state no older than `seen`.
+    /// Worker to server: read the tree as of zxid `seen` or later.
     Look { nth: u32, seen: Zxid, look: Look },
     /// Server to worker: the result of the read, as of `zxid`.
     Seen { nth: u32, zxid: Zxid, seen: Seen },
     /// Server to worker: the watched znode was deleted.
     Gone { nth: u32 },
-    /// Worker to servers: my session is alive.
+    /// Worker to servers: a session heartbeat.
     Ping { session: Zxid },
-    /// Server to worker: the reply to a ping, with the last request that the server knows of.
+    /// Server to worker: the reply to a ping. `nth` is the worker's last read that this server
+    /// received.
     Pong { nth: u32 },
     /// Worker to store: read or write an item.
     Access { request: RequestId, access: Access },
-    /// Store to worker: the item holds this.
+    /// Store to worker: the item's current value.
     Holds { fence: Zxid, value: u32 },
-    /// Store to worker: the request is done, and this is its answer, if anybody waits for it.
+    /// Store to worker: the request is done. `before` is the item's previous value, or `None` if a
+    /// later request from the same client has been applied.
     Written { fence: Zxid, before: Option<u32> },
     /// Store to worker: rejected, because a higher fence has been seen.
     Stale { fence: Zxid },
@@ -142,15 +145,15 @@ pub enum Timer {
     Ensemble(RaftTimer),
     /// Server: checks for expired sessions.
     Audit,
-    /// Worker: a request is unanswered.
+    /// Worker: the current request has timed out.
     Answer,
-    /// Worker: the work with this number is done.
+    /// Worker: the work between the read and the write is done. Holds the worker's request number.
     Done(u32),
     /// Worker: the next session heartbeat.
     Ping,
 }
 
-/// A node of the service, or one that uses it.
+/// A node of the cluster: a server, a worker or the store.
 pub enum ZooKeeper {
     Server(Box<Server>),
     Store(Store),

@@ -6,16 +6,16 @@ use crate::{Raft, replicated};
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
 use std::time::Duration;
 
-/// A member of the ensemble.
+/// One of the servers that replicate the tree.
 pub struct Server {
     me: NodeId,
-    /// How long a session may be silent.
+    /// The session timeout.
     patience: Duration,
     raft: Raft<Tree>,
-    /// When each session was last heard from, by the local clock. Clients ping all servers, so that
-    /// a new leader knows too.
+    /// When each session was last heard from, by the local clock. Clients ping all servers, so a
+    /// new leader already has these times.
     heard: Map<Zxid, Duration>,
-    /// Volatile: after a restart, clients must repeat their requests.
+    /// Each client's latest read or watch. This is lost on restart, so clients must resend.
     connections: Map<NodeId, Connection>,
     /// The number of session expiries proposed in this incarnation.
     ends: u32,
@@ -79,8 +79,8 @@ impl Server {
         self.step(cx, |raft, cx| raft.on_request(request, replicated::Op::Command(command), cx));
     }
 
-    /// Handles a read as of `seen` or later. Each client has one open read, so older ones are
-    /// ignored.
+    /// Handles a read, which is answered once the tree has reached zxid `seen`. Each client has one
+    /// open read, so older ones are ignored.
     pub(super) fn on_look(
         &mut self,
         client: NodeId,

@@ -7,11 +7,11 @@ use node::{Map, NodeId, RequestId, Set};
 use serde::Serialize;
 use std::time::Duration;
 
-/// What an item holds before anyone writes. Workloads write unique values above it.
+/// An item's initial value. Workloads write unique values greater than this.
 pub const INITIAL: u32 = 0;
 
-/// The increasing number of a change. Sessions and lock znodes are identified by the zxid that
-/// created them, which is also a lock's fencing token.
+/// The sequence number of a change to the tree. Sessions and lock znodes are identified by the zxid
+/// that created them, which is also a lock's fencing token.
 pub type Zxid = u64;
 
 /// A client request.
@@ -48,7 +48,7 @@ pub enum Ret {
 pub enum Role {
     /// A server of the coordination service.
     Server,
-    /// Keeps the items, and refuses old fences.
+    /// Stores the items, and rejects stale fencing tokens.
     Store,
     /// Executes clients' requests, using the service.
     Worker,
@@ -63,15 +63,15 @@ pub struct Config {
     /// The session timeout.
     #[serde(with = "humantime_serde")]
     pub session: Duration,
-    /// How long a worker waits for an answer before it asks again.
+    /// How long a worker waits for a response before it resends.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
     /// How long a worker holds an item before it writes it.
     #[serde(with = "humantime_serde")]
     pub work: Duration,
-    /// Whether lock nodes are ephemeral: they go with the session that made them.
+    /// Whether lock znodes are ephemeral, that is, deleted when their session ends.
     pub ephemeral: bool,
-    /// Whether a worker has its server catch up with the leader before it reads a decision.
+    /// Whether a worker waits for its server to catch up with the leader before reading a decision.
     pub sync: bool,
     /// The Raft configuration of the servers.
     pub ensemble: replicated::Config,
@@ -81,7 +81,7 @@ pub struct Config {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Access {
     pub item: u8,
-    /// The fence of the read or write.
+    /// The fencing token of the read or write.
     pub fence: Zxid,
     /// The write, or `None` for a read.
     pub write: Option<Write>,
@@ -94,7 +94,7 @@ pub struct Write {
     pub request: RequestId,
     /// The value that the worker read.
     pub before: u32,
-    /// What the item holds now.
+    /// The new value.
     pub value: u32,
 }
 
@@ -103,22 +103,22 @@ pub struct Write {
 pub enum View {
     /// A server.
     Server {
-        /// The latest change that it knows.
+        /// The zxid of the latest change that it has applied.
         zxid: Zxid,
         /// The sessions that have not ended.
         sessions: Set<Zxid>,
-        /// The lock nodes.
+        /// The lock znodes.
         locks: Map<Zxid, LockNode>,
     },
-    /// The store: what it knows is in its log.
+    /// The store, whose state is all in its log.
     Store,
     /// A worker.
     Worker {
         /// The number of unfinished requests.
         open: usize,
-        /// The latest change that it knows of.
+        /// The highest zxid that it has seen.
         seen: Zxid,
-        /// Its lock node, if it has one.
+        /// Its lock znode, if it has one.
         node: Option<Zxid>,
         /// The state of its lock.
         lock: Lock,

@@ -3,7 +3,7 @@
 use super::{Access, Context, INITIAL, Msg, Record, Write, Zxid};
 use node::{Map, NodeId, RequestId};
 
-/// Keeps items, and the highest fence of each.
+/// Stores the items, and the highest fencing token seen for each.
 #[derive(Debug, Default)]
 pub struct Store {
     items: Map<u8, Item>,
@@ -37,7 +37,7 @@ impl Store {
         }
     }
 
-    /// Handles a read or write. Both register their fence, and an older fence is rejected.
+    /// Handles a read or write. Rejects a stale fencing token, and otherwise records the token.
     pub(super) fn on_access(
         &mut self,
         worker: NodeId,

@@ -6,7 +6,7 @@ use macros::Deserialize;
 use node::{Map, Set};
 use serde::Serialize;
 
-/// A node's name.
+/// A znode's path.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Path {
     /// `/locks/<item>/<number>`
@@ -15,7 +15,7 @@ pub enum Path {
     Decision(u8),
 }
 
-/// A node.
+/// A node in the tree.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Znode {
     /// The session that made it.
@@ -26,10 +26,10 @@ pub struct Znode {
     pub(super) data: Option<Outcome>,
 }
 
-/// Everything that the service knows.
+/// The replicated state: the sessions and the znodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Tree {
-    /// The latest change.
+    /// The zxid of the latest change.
     pub(super) zxid: Zxid,
     pub(super) sessions: Set<Zxid>,
     pub(super) nodes: Map<Path, Znode>,
@@ -128,7 +128,7 @@ impl Tree {
         Result::Done
     }
 
-    /// The numbers of an item's lock nodes, in order.
+    /// Returns the numbers of an item's lock znodes, in order.
     pub(super) fn children(&self, item: u8) -> Vec<Zxid> {
         let number = |path: &Path| match *path {
             Path::Lock(of, number) if of == item => Some(number),

@@ -17,15 +17,15 @@ pub struct Worker {
     /// The number of its current request. Responses to other numbers are stale.
     nth: u32,
     session: Option<Zxid>,
-    /// Its lock node, which is its fence.
+    /// The zxid of its lock znode, which is also its fencing token.
     node: Zxid,
-    /// The latest change that it knows of: no server shows it an older state.
+    /// The highest zxid that it has seen. Reads never return an older state.
     seen: Zxid,
     /// The server that it believes to be the leader.
     leader: usize,
     /// The server that it reads from.
     server: usize,
-    /// The number of pings that this server has not answered.
+    /// The number of consecutive pings that `server` has not answered.
     silent: u32,
 }
 
@@ -69,7 +69,7 @@ impl Worker {
         }
     }
 
-    /// Starts the worker. Each initially picks a different server.
+    /// Starts the worker. Workers initially read from different servers.
     pub(super) fn on_start(&mut self, cx: &mut Context) {
         self.nth = number(cx.incarnation(), 0);
         self.server = cx.me().index() % self.config.ensemble.members.len().max(1);
@@ -181,13 +181,13 @@ impl Worker {
         }
     }
 
-    /// Returns whether it is accessing the store under `fence`.
+    /// Returns whether this worker holds the lock with token `fence`.
     fn holds(&self, fence: Zxid) -> bool {
         fence == self.node && self.lock() == Some(Lock::Held)
     }
 
-    /// Follows a redirect to the leader. It does not resend to the current target, since duplicates
-    /// would multiply.
+    /// Follows a redirect to the leader. Ignores a redirect to the current target, since resending
+    /// there would multiply duplicates.
     fn on_elsewhere(&mut self, leader: Option<NodeId>, cx: &mut Context) {
         let members = &self.config.ensemble.members;
         let leader = leader.and_then(|leader| members.iter().position(|member| *member == leader));
@@ -243,7 +243,7 @@ impl Worker {
                     None => self.go(Phase::Reading, cx),
                 }
             }
-            // The watch is known by the number of the question.
+            // Keep the request number, because the watch's notification will carry it.
             (Phase::Checking(before), Seen::Watched) => {
                 self.phase = Phase::Waiting(before);
                 cx.cancel_timer(Timer::Answer);
@@ -309,7 +309,7 @@ impl Worker {
         self.begin(cx);
     }
 
-    /// Pings all servers, and switches servers if its own is silent.
+    /// Pings all servers, and switches to another if the one that it reads from stops answering.
     pub(super) fn on_ping_time(&mut self, cx: &mut Context) {
         let Some(session) = self.session else { return };
         for member in &self.config.ensemble.members {

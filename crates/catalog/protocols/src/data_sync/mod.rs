@@ -13,7 +13,7 @@
 //!   version vector of the writes that it replaces. Concurrent versions are all kept, as
 //!   *siblings*.
 //! - The writes that a replica has *seen* are a version vector, closed under contexts. For each
-//!   record it keeps the versions that no other replaces.
+//!   record it keeps the versions that have not been replaced.
 //!
 //! # Rules
 //!
@@ -41,16 +41,16 @@
 //!
 //! # Deviations
 //!
-//! - In Dynamo the client carries the context. Here the replica keeps it, because a case fixes its
-//!   requests in advance.
+//! - In Dynamo the client carries the context. Here the replica keeps it, because a test case fixes
+//!   its requests in advance.
 //! - Dynamo acknowledges a write after several replicas have it; here one is enough.
 //! - Vectors and request ids are kept forever, and the log is never compacted.
 //!
 //! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash, power loss and wall-clock fault: an
-//! acknowledged write stays until a write that saw it replaces it. Replicas forget nothing, reads
-//! return written values, and stamps satisfy the clock condition. Once faults heal, replicas
+//! acknowledged write is kept until it is replaced by a write that saw it. Replicas forget nothing,
+//! reads return written values, and stamps satisfy the clock condition. Once faults heal, replicas
 //! converge, unless one's stamps are over 500 units ahead of another's wall clock. That can follow
 //! from clock skew or from rapid restarts, since each incarnation starts above the last one's
 //! reservation.
@@ -96,11 +96,11 @@ pub enum Msg {
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Stamps stay below this time.
+    /// A new upper bound on this replica's timestamps.
     Reserved(u64),
     /// A client's write, and the siblings that it had read.
     Written { operation: RequestId, read: Vec<Dot>, version: Version },
-    /// Versions merged from another replica, at this local time.
+    /// Versions merged from another replica at local time `at`.
     Merged { at: Duration, seen: Seen, versions: Vec<Version> },
 }
 
@@ -136,7 +136,7 @@ pub struct AntiEntropy {
     found: Seen,
     /// The timestamps issued by the current handler.
     stamped: Vec<Stamped>,
-    /// The state exposed to the checks. It lags one handler behind, so all of it is durable.
+    /// The state exposed to the checks. It lags by one handler call, so all of it is durable.
     view: View,
 }
 

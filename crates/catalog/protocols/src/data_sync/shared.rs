@@ -7,7 +7,7 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// When something happened, by a hybrid logical clock: time, a counter, a node's number.
+/// A hybrid logical clock timestamp: a time, a counter and a node number.
 pub type Stamp = <Hybrid as Clock>::Stamp;
 
 id! {
@@ -58,7 +58,7 @@ impl Seen {
         }
     }
 
-    /// Adds a write, and those before it.
+    /// Adds a write, and all earlier writes of the same replica.
     pub fn add(&mut self, dot: Dot) {
         let nth = self.0.entry(dot.node).or_insert(0);
         *nth = dot.nth.max(*nth);
@@ -114,8 +114,8 @@ pub enum Ret {
 pub struct Config {
     /// The number of replicas.
     pub replicas: u16,
-    /// The unit of stamps. 500 of them is how far another clock may be ahead, and 100 are reserved
-    /// at once.
+    /// The timestamp resolution. Another replica's clock may be up to 500 units ahead, and
+    /// timestamps are reserved 100 units at a time.
     #[serde(with = "humantime_serde")]
     pub unit: Duration,
     /// The interval between anti-entropy rounds.
@@ -148,7 +148,7 @@ pub struct Written {
 /// The state recorded in a replica's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// What clients wrote here, in order.
+    /// The client writes that this replica accepted, in order.
     pub writes: Vec<Written>,
     /// The siblings of each record.
     pub siblings: Map<Key, Vec<Sibling>>,
@@ -164,7 +164,8 @@ pub struct Stamped {
     pub cause: Option<Stamp>,
 }
 
-/// A replica's state before its latest handler. All of it is durable, and may be known to others.
+/// A replica's state before its latest handler call. All of it is durable, and other replicas may
+/// have seen it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
     pub life: Incarnation,

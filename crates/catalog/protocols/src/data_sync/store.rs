@@ -9,7 +9,7 @@ use node::{Map, NodeId, RequestId};
 pub(super) struct Store {
     versions: Map<Key, Vec<Version>>,
     pub(super) seen: Seen,
-    /// How many writes this replica has taken itself.
+    /// The number of client writes that this replica has accepted.
     taken: u64,
     pub(super) done: Map<RequestId, Dot>,
 }

@@ -16,14 +16,15 @@
 //!   and `Done` after. When a row's lease expires, another worker takes over with a higher *fence*
 //!   and twice the lease. `Finish` with an older fence is ignored.
 //! - **8.7** A finished row is deleted after its TTL, along with its tenant's finished rows with
-//!   lower numbers. A watermark remains: keys up to it are answered `Expired`, though running ones
-//!   finish.
+//!   lower numbers. A watermark remains: requests for keys up to it get `Expired`, though payments
+//!   already running still finish.
 //!
 //! # Worker
 //!
 //! - On a request: send `Begin` to the store, and relay its answer.
-//! - On `Started`: charge the card under a key derived only from the intent, so that the provider
-//!   deduplicates charges across workers. Then send `Finish`.
+//! - On `Started`: charge the card under a key derived only from the *intent* (the payment that the
+//!   client means to make), so that the provider deduplicates charges across workers. Then send
+//!   `Finish`.
 //! - **8.6** Only a final outcome is reported to the store. An unavailable provider is retried.
 //!
 //! Messages to the store and provider are resent until answered. **8.8** Clients use one key per
@@ -91,7 +92,7 @@ pub enum Msg {
     Started { op: Op, fence: u32 },
     /// Worker to store: the outcome of the charge.
     Finish { key: Key, fence: u32, outcome: Outcome },
-    /// Store to worker: it is done, and this is the stored reply.
+    /// Store to worker: the payment has finished, with this stored reply.
     Finished { op: Op, ret: Ret },
     /// Store to worker: another worker has taken over.
     Superseded { key: Key, fence: u32 },
@@ -106,11 +107,11 @@ pub enum Msg {
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Store: a row has started, or been taken over.
+    /// Store: a payment was started, or taken over by another worker.
     Started { op: Op, fence: u32 },
     /// Store: the effect, the key and the reply, in one record.
     Done { op: Op, ret: Ret },
-    /// Store: keys of a tenant up to this one are deleted.
+    /// Store: the tenant's keys up to and including `through` have expired.
     Expired { through: Key },
     /// Store, in a snapshot: a line of an account's statement.
     Credited { key: Key, amount: u32 },
@@ -121,9 +122,9 @@ pub enum Record {
 /// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Store: the lease of a row's worker has expired.
+    /// Store: a worker's lease on this key's row has expired.
     Lease(Key),
-    /// Store: look for rows whose TTL is over.
+    /// Store: delete the finished rows whose TTL has expired.
     Sweep,
     /// Worker: no answer to `Begin` yet.
     Begin(RequestId),

@@ -24,7 +24,7 @@ impl Provider {
         }));
     }
 
-    /// Charges once for each key. It remembers its keys forever.
+    /// Charges the card at most once per key. Keys are remembered forever.
     pub(super) fn on_charge(&mut self, from: NodeId, derived: Key, amount: u32, cx: &mut Context) {
         if cx.dice().below(100) < self.trouble.into() {
             cx.mark("the provider was out of order");

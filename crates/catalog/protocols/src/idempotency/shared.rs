@@ -69,7 +69,7 @@ pub struct Config {
     pub store: NodeId,
     /// The node that charges cards.
     pub provider: NodeId,
-    /// The nodes that clients ask.
+    /// The workers, which receive client requests.
     pub workers: Vec<NodeId>,
     /// How long a payment's first worker has before another takes over. It doubles with each
     /// takeover.
@@ -78,10 +78,10 @@ pub struct Config {
     /// How long a finished key is remembered.
     #[serde(with = "humantime_serde")]
     pub ttl: Duration,
-    /// How long a worker waits for an answer before it asks again.
+    /// How long a worker waits for a response before it resends.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// The provider declines greater amounts.
+    /// The largest amount that the provider accepts.
     pub limit: u32,
     /// The percentage of charges that find the provider unavailable.
     pub trouble: u8,

@@ -26,9 +26,9 @@ struct Row {
 pub struct Store {
     config: Config,
     rows: Map<Key, Row>,
-    /// Each account's statement, in the order of its lines; a receipt is a line's number.
+    /// Each account's credits, in order. A receipt is a position in this list, from 1.
     statements: Map<u16, Vec<(Key, u32)>>,
-    /// For each tenant, the keys up to this number are deleted.
+    /// Each tenant's watermark: keys up to this number have expired.
     expired: Map<u16, u32>,
 }
 
@@ -154,8 +154,8 @@ impl Store {
         self.statements.entry(key.tenant).or_default().push((key, amount));
     }
 
-    /// Returns the lease for `fence`. It doubles with each takeover, so that slow workers cannot
-    /// preempt each other forever.
+    /// Returns the lease duration for `fence`. It doubles with each takeover, so that slow workers
+    /// cannot preempt each other forever.
     fn lease(&self, fence: u32) -> Duration {
         doubled(self.config.lease, fence - 1)
     }
@@ -207,8 +207,8 @@ impl Store {
         self.rows.len() < before
     }
 
-    /// Returns the whole state as a compacted log. Statements precede rows, so a finished payment
-    /// appears twice: as a statement line and as a stored reply.
+    /// Returns the whole state as a compacted log. A successful payment appears once, in statement
+    /// order: as `Done` if its row still exists, otherwise as `Credited`.
     fn records(&self) -> Vec<Record> {
         let mut records = Vec::new();
         for (tenant, number) in &self.expired {

@@ -9,9 +9,9 @@ pub struct Holder {
     config: Config,
     /// The number of attempts made in this incarnation.
     seq: u32,
-    /// Requests that have not been answered; the first is being worked on.
+    /// The unanswered requests; the first is in progress.
     queue: VecDeque<(RequestId, Object)>,
-    /// None exactly while the queue is empty.
+    /// The attempt in progress. `None` if and only if the queue is empty.
     attempt: Option<Attempt>,
 }
 
@@ -23,10 +23,10 @@ struct Attempt {
     until: Duration,
     /// The grant's fence, or 0 before the grant.
     fence: u64,
-    /// The number of the last read and of its write.
+    /// The number of the latest read-write pair under this grant.
     nth: u32,
     phase: Phase,
-    /// The history step in progress.
+    /// The step that has been invoked in the history and not yet completed.
     step: Option<StepId>,
 }
 
@@ -184,7 +184,7 @@ impl Holder {
         }
     }
 
-    /// Finishes the first request, then serves another under the same grant or releases it.
+    /// Serves the next request under the same grant if possible, and otherwise releases the lock.
     fn next(&mut self, cx: &mut Context) {
         let now = cx.now();
         let object = self.queue.front().map(|(_, object)| *object);

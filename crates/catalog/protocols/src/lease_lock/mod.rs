@@ -4,9 +4,10 @@
 //!
 //! - **5.1** On `Acquire`: answer `Granted{fence}`, or queue the request while the lock is held.
 //! - **5.2** `fence` is a durable counter, and the whole grant is forced before `Granted` is sent.
-//! - **5.3** A duplicate `Acquire` gets the same grant while that lasts, and otherwise no answer.
-//!   Request ids are `(incarnation, seq)`, and the server remembers each owner's highest.
-//! - **5.4** On `Release`: compare the owner and the fence, then delete lazily.
+//! - **5.3** A duplicate `Acquire` gets the same grant while its lease lasts, and otherwise no
+//!   answer. Request ids are `(incarnation, seq)`, and the server remembers each owner's highest.
+//! - **5.4** On `Release`: if the owner and the fence match, end the lease without forcing the
+//!   record.
 //! - **5.5** Leases expire on the server's monotonic clock.
 //! - **5.6** After a restart, every lease gets a full TTL.
 //!
@@ -15,8 +16,9 @@
 //! On `Increment(object)` from a client: acquire, read, work, write, release, reply.
 //!
 //! - **5.7** A lease is valid for `ttl · (1 − ρ)/(1 + ρ)` after the holder first sent the request,
-//!   on its own monotonic clock. Resending does not move this bound, and a later grant is not used.
-//!   At the bound the holder stops, releases, and starts over with a new request id.
+//!   on its own monotonic clock. Resending does not extend this bound, and a grant that arrives
+//!   after it is not used. At the bound the holder stops, releases, and starts over with a new
+//!   request id.
 //!
 //! # Store
 //!
@@ -30,8 +32,8 @@
 //!
 //! A request is applied at most once, at any holder and across restarts. The store keeps each
 //! client's last request id and written value with the data, and a holder reads them under its
-//! fence before writing. A retry of an applied request gets the same value, or no response if the
-//! client has since had a later one applied.
+//! fence before writing. A retry of an applied request gets the same value, or no response if a
+//! later request from that client has been applied.
 //!
 //! The holder replies after the store has acknowledged the write. It never fails a request: after a
 //! rejection or an expiry it retries under a new lease.
@@ -44,8 +46,8 @@
 //! # Deviations
 //!
 //! - There are no renewals, so work that takes longer than a lease never finishes. Waiting also
-//!   uses up the lease, so holders can livelock unless `work` plus six message delays, times the
-//!   number of holders, fits into it.
+//!   uses up the lease, so holders can livelock unless the lease is long enough for every holder to
+//!   spend `work` plus six message delays.
 //! - A holder serves up to `batch` requests for one object under one grant.
 //! - A holder releases an unwanted grant from its own incarnation. One from an earlier incarnation
 //!   is left to expire, since its hold may not have ended.
@@ -115,12 +117,13 @@ pub enum Msg {
     Value { token: u64, nth: u32, value: u64 },
     /// Holder to store.
     Write { object: Object, token: u64, nth: u32, request: RequestId, value: u64 },
-    /// Store to holder: the request is applied and wrote this value. In response to a write, it was
-    /// applied by that write.
+    /// Store to holder: the request has been applied and wrote `value`. As a response to `Write`,
+    /// it means that this write applied it.
     Done { token: u64, nth: u32, value: u64 },
-    /// Store to holder: a higher token is known; what was asked never takes effect.
+    /// Store to holder: rejected, because a higher token has been seen. The operation never takes
+    /// effect.
     Refused { token: u64, nth: u32 },
-    /// Store to holder: the client has had a later request applied.
+    /// Store to holder: a later request from the same client has already been applied.
     Stale { token: u64, nth: u32 },
 }
 
@@ -129,7 +132,7 @@ pub enum Msg {
 pub enum Record {
     /// Lock server: a lease begins.
     Grant(Grant),
-    /// Lock server: it was released, or ran out.
+    /// Lock server: a lease was released or expired.
     Ended { object: Object, fence: u64 },
     /// Store: a read registered its token.
     Token { object: Object, token: u64 },
@@ -142,11 +145,11 @@ pub enum Record {
 /// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Lock server: the lease has run out.
+    /// Lock server: the lease has expired.
     Expire { object: Object, fence: u64 },
     /// Holder: no answer yet.
     Resend(ReqId),
-    /// Holder: the lease has ended by its own clock.
+    /// Holder: the lease has expired by the holder's own clock.
     Bound(ReqId),
     /// Holder: the work between the read and the write is done.
     Work(ReqId),

@@ -6,14 +6,14 @@ use super::*;
 #[derive(Default, Debug)]
 pub struct LockServer {
     compact: u32,
-    /// Records since the last snapshot.
+    /// The number of records logged since the last snapshot.
     logged: u32,
     /// The highest fence ever granted.
     fence: u64,
     leases: Map<Object, Grant>,
     /// Each owner's last grant, which snapshots keep to restore `fence` and `seen`.
     last: Map<NodeId, Grant>,
-    /// Each owner's highest `req_id`.
+    /// Each owner's highest request id.
     seen: Map<NodeId, ReqId>,
     /// The waiting requests, at most one per owner.
     line: Vec<Waiting>,
@@ -88,7 +88,7 @@ impl LockServer {
     ) {
         self.compact(cx);
         match self.leases.get(&object) {
-            // A copy, while its grant lasts.
+            // A duplicate of the request that currently holds the lock.
             Some(grant) if grant.owner == owner && grant.req == req => {
                 cx.mark("a retried Acquire got the same grant");
                 cx.send(owner, Msg::Granted { object, req, fence: grant.fence });
@@ -120,7 +120,7 @@ impl LockServer {
         }
     }
 
-    /// Grants a free lock to the first in line.
+    /// Grants a free lock to its first waiter.
     fn serve(&mut self, object: Object, cx: &mut Context) {
         let now = cx.now();
         // Drop waiters that have been silent for a TTL; granting to one would block the lock.

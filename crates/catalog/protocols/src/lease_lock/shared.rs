@@ -1,43 +1,44 @@
 //! The lease lock: the types shared by its protocols, clients and checks.
 //!
 //! A cluster has one lock server, one store, and a few holders. A client asks a holder to
-//! [`Op::Increment`] an object; the holder does it the way a user of a lock service would: acquire
-//! the object's lock, read, write what was read plus one, release. The other operations are the
-//! holder's own steps: it records them with `invoke` and `complete`, and no client sends them.
+//! [`Op::Increment`] an object; the holder acquires the object's lock, reads the value, writes it
+//! back plus one, and releases the lock. The other operations are the holder's own steps: it
+//! records them with `invoke` and `complete`, and no client sends them.
 //!
-//! # Holds, rebuilt from the steps
+//! # Reconstructing holds from the steps
 //!
-//! | step | ends | meaning |
+//! | step | result | meaning |
 //! |---|---|---|
-//! | `Acquire(object)` | `Ok(Granted { fence, from, until })` | the hold `fence` begins |
-//! | | `Fail` | given up: no hold ever begins from it |
-//! | | `Info` (a crash) | the same: only the completion begins a hold |
+//! | `Acquire(object)` | `Ok(Granted { fence, from, until })` | a hold with token `fence` begins |
+//! | | `Fail` | the attempt was abandoned, so no hold begins |
+//! | | `Info` (a crash) | no hold begins, since the step never completed |
 //! | `Read { object, fence }` | `Ok(Value(v))` | the store registered `fence`, the object was `v` |
 //! | | `Ok(Done(v))` | the request had been applied earlier, and wrote `v` |
 //! | `Write { object, fence, value }` | `Ok(Done(v))` | applied, once; `v` is `value` |
 //! | both | `Fail` | refused: a higher fence is known; this write never takes effect |
-//! | | `Info` | unknown: the bound or a crash came first; the write may still be applied |
+//! | | `Info` | unknown: lease expiry or a crash came first; the write may still be applied |
 //! | `Release { object, fence }` | `Ok(Released)`, `Info` | its *invocation* ends the hold |
 //!
-//! A hold is the interval from `from` up to, not including, the earlier of `until` and the
-//! invocation of a `Release` with its fence. `from` and `until` are readings of the holder's own
-//! monotonic clock, which goes on through pauses and crashes at its own rate; whoever knows that
-//! clock maps them to global time. The invocation of `Release` is an event and has its global time
-//! already. This rebuilds every hold exactly:
+//! A *hold* is the half-open interval from `from` to the earlier of `until` and the invocation of a
+//! `Release` with its fence. `from` and `until` are readings of the holder's monotonic clock, which
+//! keeps running at its own rate through pauses and crashes, so they must be converted to global
+//! time. The invocation of `Release` is an event, so it already has a global time. This
+//! reconstructs every hold exactly:
 //!
 //! - **A pause** changes nothing: a paused holder's hold ends at `until`, not when it runs again.
 //! - **A crash before the completion of `Acquire`** leaves the step unknown, and no hold: the
 //!   completion is the first effect of the handler, so nothing that was done under the lock can
 //!   have left the node.
 //! - **A crash later** leaves a hold without `Release`: it ends at `until`. A restarted holder does
-//!   not know the fence, never releases it, and asks for a lease of its own.
+//!   not know the fence, never releases it, and requests a new lease.
 //! - **A crash inside the release** is harmless: the invocation comes before the message leaves.
-//! - `from` is what the handler saw, not when the line was recorded, so a pause between the two
-//!   does not move it. `from < until` always holds for a correct holder; a step with
-//!   `from >= until` is a lease taken after it had run out, and counts as the moment `from`.
+//! - `from` is the clock reading that the handler saw, not the time when the step was recorded, so
+//!   a pause between the two does not change it. `from < until` always holds for a correct holder;
+//!   a step with `from >= until` means that an expired lease was accepted, and counts as a hold at
+//!   the single instant `from`.
 //!
-//! Holds of one object are disjoint, and their fences increase in the order of their beginnings. A
-//! holder has at most one step open, and at most one hold.
+//! Holds of one object are disjoint, and a later hold has a higher fence. A holder has at most one
+//! step open, and at most one hold.
 
 use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, RequestId};
@@ -45,24 +46,24 @@ use serde::Serialize;
 use std::time::Duration;
 
 id! {
-    /// An object of the store, and the lock of that name.
+    /// The id of an object in the store, and of the lock that guards it.
     Object(u8), "x{}"
 }
 
 /// A client request (`Increment`), or a step that a holder records in the history.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// A client: add one to the object, once, however often this request arrives.
+    /// A client request: adds one to the object, exactly once even if the request is repeated.
     Increment(Object),
-    /// A step: get the object's lock.
+    /// A holder's step: acquires the object's lock.
     Acquire(Object),
-    /// A step: read the object in order to write it.
+    /// A holder's step: reads the object for update.
     Read {
         object: Object,
         /// The grant's fencing token.
         fence: u64,
     },
-    /// A step: replace the object.
+    /// A holder's step: writes the object's new value.
     Write {
         object: Object,
         /// The grant's fencing token.
@@ -70,7 +71,7 @@ pub enum Op {
         /// The new value.
         value: u64,
     },
-    /// A step: give the lock back. Its invocation ends the hold.
+    /// A holder's step: releases the lock. The hold ends when this step is invoked.
     Release {
         object: Object,
         /// The grant's fencing token.
@@ -85,11 +86,11 @@ pub enum Ret {
     Incremented(u64),
     /// The result of `Acquire`: a hold begins.
     Granted {
-        /// The grant's number: higher than that of every earlier grant.
+        /// The grant's fencing token, which is higher than that of every earlier grant.
         fence: u64,
         /// When the grant was handled, on the holder's monotonic clock.
         from: Duration,
-        /// When the hold ends at the latest, on the same clock.
+        /// When the lease expires, on the same clock.
         until: Duration,
     },
     /// The result of `Read`: the object's value.
@@ -105,7 +106,7 @@ pub enum Ret {
 pub enum Role {
     /// Grants leases.
     LockServer,
-    /// Keeps the objects.
+    /// Stores the objects.
     Store,
     /// Acquires locks and updates objects for clients.
     Holder,
@@ -153,8 +154,8 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Returns how long a holder may use a lease, counted from its first request. This assumes the
-    /// worst case: a slow clock at the holder and a fast one at the server.
+    /// Returns how long a holder may use a lease, counted from when it first sent `Acquire`. This
+    /// assumes the worst case: a slow clock at the holder and a fast one at the server.
     pub fn validity(&self) -> Duration {
         let rho = u64::from(self.drift_ppm.min(1_000_000));
         let (slow, fast) = (u128::from(1_000_000 - rho), u128::from(1_000_000 + rho));
@@ -176,9 +177,9 @@ pub struct Lease {
 /// computed from a value that was no longer current.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Applied {
-    /// The grant it was written under.
+    /// The fencing token of the write.
     pub token: u64,
-    /// Its number under that grant.
+    /// The write's sequence number under that token.
     pub nth: u32,
     /// The client's request.
     pub request: RequestId,
@@ -203,11 +204,11 @@ pub struct Stored {
 /// The state recorded in a node's log. Each role fills in its own fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Lock server: grants that have not been ended, by object.
+    /// Lock server: the leases that have not ended, sorted by object.
     pub leases: Vec<Lease>,
     /// Lock server: the highest fence ever granted.
     pub fence: u64,
-    /// Store: the objects that were ever touched.
+    /// Store: every object that has been read or written.
     pub objects: Map<Object, Stored>,
 }
 
@@ -217,7 +218,7 @@ pub struct Hold {
     pub object: Object,
     /// The grant's fencing token.
     pub fence: u64,
-    /// When it ends at the latest, on the holder's monotonic clock.
+    /// When the lease expires, on the holder's monotonic clock.
     pub until: Duration,
 }
 
@@ -240,11 +241,11 @@ pub enum View {
         /// The waiting requests, oldest first.
         line: Vec<Waiter>,
     },
-    /// The store: what it knows is in its log.
+    /// The store, whose state is all in its log.
     Store,
     /// A holder.
     Holder {
-        /// Its hold. It may have run out without the holder having noticed: compare `until`.
+        /// Its current hold. Check `until`, since the lease may have expired unnoticed.
         hold: Option<Hold>,
         /// How many requests it has not answered yet.
         pending: usize,

@@ -18,11 +18,11 @@ pub struct Cell {
     recent: Vec<Applied>,
 }
 
-/// The number of writes that a snapshot keeps. Checkers see the log only between steps, and a
-/// resumed store can take several snapshots in one step.
+/// The number of writes that a snapshot keeps. Checkers see the log only between steps, and a store
+/// that resumes from a pause can take several snapshots in one step.
 const CARRIED: usize = 32;
 
-/// An applied request: under which token, and what it wrote.
+/// An applied request, with its fencing token and the value that it wrote.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Receipt {
     call: u32,
@@ -40,8 +40,8 @@ impl Cell {
         }
     }
 
-    /// Returns the response to a write that is not applied now. It is `Done` only if this exact
-    /// write was applied earlier, not another holder's write for the same request.
+    /// Returns the response to a stale or duplicate write. It is `Done` only if this exact write
+    /// was applied earlier, not another holder's write for the same request.
     fn verdict(&self, request: RequestId, token: u64, nth: u32) -> Msg {
         match self.done.get(&request.client) {
             Some(done) if done.call > request.call => Msg::Stale { token, nth },
@@ -67,7 +67,7 @@ impl Store {
         Self { compact: config.compact, ..Self::default() }
     }
 
-    /// The objects that a log describes.
+    /// Rebuilds the objects from a log.
     pub(super) fn durable(log: &[Record]) -> Map<Object, Stored> {
         let mut store = Self::default();
         store.on_start(log);

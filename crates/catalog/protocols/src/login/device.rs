@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Logs in, acts and logs out for its clients.
+/// Logs in, performs actions and logs out on behalf of its clients.
 #[derive(Debug)]
 pub struct Device {
     config: Config,
@@ -119,8 +119,8 @@ impl Device {
         is_there
     }
 
-    /// Returns whether `request` is an action or logout in `session`. A duplicate may belong to an
-    /// earlier session.
+    /// Returns whether `request` is a pending action or logout in `session`. A duplicate response
+    /// may belong to an earlier session.
     fn is_in(&self, request: RequestId, session: u64) -> bool {
         match self.tasks.get(&request) {
             Some(Task::Act { epoch, .. } | Task::Logout { epoch, .. }) => *epoch == session,

@@ -1,8 +1,8 @@
 //! Exclusive login: each account has one session, whose epoch is a fencing token.
 //!
 //! A lock cannot stop a replaced device from acting late, because its message may already be in
-//! flight. The resource can, by storing the highest epoch with its data. So the newest login wins
-//! at once, and the previous session is fenced off as soon as the new one acts.
+//! flight. The resource can stop it, by storing the highest epoch with its data. So the newest
+//! login wins at once, and the previous session is fenced off as soon as the new one acts.
 //!
 //! # Session server
 //!
@@ -38,11 +38,11 @@
 //!
 //! Under any loss, duplication, reordering, pause, crash, power loss and clock fault: the resource
 //! applies actions in epoch order, once each, and never a failed one. No epoch is granted twice.
-//! Eventually devices believe only in the newest session.
+//! Eventually only the newest session's device considers itself logged in.
 //!
 //! It cannot stop an old session's action before the new one has acted, or a late one after a
-//! logout. A device believes in its session until it is notified. Nothing is served while the
-//! server or the resource is down.
+//! logout. A device considers itself logged in until it is told otherwise. Nothing is served while
+//! the server or the resource is down.
 
 mod device;
 mod resource;
@@ -63,9 +63,9 @@ use server::{Book, Server};
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Device to session server; `life` is the device's.
+    /// Device to session server. `life` is the device's incarnation.
     Login { account: Account, request: RequestId, life: Incarnation },
-    /// Session server to device; `life` is that of the `Login`.
+    /// Session server to device. `life` is copied from the `Login`.
     Granted { account: Account, request: RequestId, life: Incarnation, epoch: u64 },
     /// Device to session server.
     Logout { account: Account, request: RequestId, epoch: u64 },
@@ -81,7 +81,7 @@ pub enum Msg {
     Done { request: RequestId, epoch: u64 },
     /// Resource to device: not in this session, a later one has acted.
     Refused { request: RequestId, epoch: u64 },
-    /// To device: the client has had a later request served.
+    /// To a device: a later request from the same client has already been served.
     Stale { request: RequestId },
 }
 
@@ -96,7 +96,7 @@ pub enum Record {
     Told { account: Account, session: Session },
     /// Session server, in a snapshot: its complete state.
     Book(Book),
-    /// Resource: an act, and its epoch.
+    /// Resource: an applied action and its epoch.
     Act(Acted),
     /// Resource, in a snapshot: its complete state.
     Acts(Acts),
@@ -111,7 +111,7 @@ pub enum Timer {
     Tell(Account, NodeId),
 }
 
-/// One node of a cluster with sessions.
+/// A node of the cluster: the session server, the resource or a device.
 #[derive(Debug)]
 pub enum Sessions {
     Server(Server),

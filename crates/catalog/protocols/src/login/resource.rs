@@ -5,9 +5,9 @@ use super::*;
 /// The resource's durable state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Acts {
-    /// The highest epoch that has acted.
+    /// For each account, the highest epoch of any applied action.
     highest: Map<Account, u64>,
-    /// Each client's last act: which call, in which session.
+    /// Each client's last action: its call number and epoch.
     done: Map<NodeId, (u32, u64)>,
     count: u64,
     /// The most recent actions, which snapshots keep for the checks.
@@ -36,7 +36,7 @@ impl Acts {
 #[derive(Debug)]
 pub struct Resource {
     compact: u32,
-    /// Records since the last snapshot.
+    /// The number of records logged since the last snapshot.
     logged: u32,
     acts: Acts,
 }

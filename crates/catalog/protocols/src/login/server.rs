@@ -10,7 +10,7 @@ pub struct Book {
     live: Map<Account, Session>,
     /// Sessions replaced by another login, whose devices may not know yet.
     out: Map<(Account, NodeId), u64>,
-    /// The last login of each client over each device.
+    /// The last login of each (device, client) pair.
     last: Map<(NodeId, NodeId), Login>,
 }
 
@@ -49,7 +49,7 @@ impl Book {
 #[derive(Debug)]
 pub struct Server {
     config: Config,
-    /// Records since the last snapshot.
+    /// The number of records logged since the last snapshot.
     logged: u32,
     book: Book,
 }
@@ -59,7 +59,7 @@ impl Server {
         Self { config: config.clone(), logged: 0, book: Book::default() }
     }
 
-    /// The highest epochs and the sessions that a log knows.
+    /// Returns each account's highest epoch and active session, according to a log.
     pub(super) fn durable(log: &[Record]) -> (Map<Account, u64>, Map<Account, Session>) {
         let mut book = Book::default();
         log.iter().for_each(|record| book.apply(record));
@@ -118,7 +118,7 @@ impl Server {
     pub(super) fn on_known(&mut self, account: Account, session: Session, cx: &mut Context) {
         if self.book.out.get(&(account, session.device)) == Some(&session.epoch) {
             cx.cancel_timer(Timer::Tell(account, session.device));
-            // Lazy: if it is lost, the device is told again.
+            // Not forced: if this record is lost, `Out` is simply resent.
             let record = Record::Told { account, session };
             self.book.apply(&record);
             self.logged += 1;

@@ -10,7 +10,7 @@ use serde::Serialize;
 use std::time::Duration;
 
 id! {
-    /// An account, to which one device may be logged in.
+    /// The id of an account. Only one device at a time may be logged in to it.
     Account(u8), "u{}"
 }
 
@@ -37,7 +37,7 @@ impl Op {
 /// The response to a client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// The session is the account's newest.
+    /// The login succeeded, and started the account's newest session.
     LoggedIn {
         /// The session's epoch.
         epoch: u64,
@@ -116,7 +116,7 @@ pub struct Acted {
 pub struct Durable {
     /// Session server: the highest epoch ever granted.
     pub epochs: Map<Account, u64>,
-    /// Session server: who is logged in.
+    /// Session server: each account's active session.
     pub live: Map<Account, Session>,
     /// Resource: the number of actions applied.
     pub count: u64,
@@ -127,11 +127,11 @@ pub struct Durable {
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum View {
-    /// The session server or the resource: what they know is in their logs.
+    /// The session server or the resource, whose state is all in its log.
     Durable,
     /// A device.
     Device {
-        /// Its sessions, by epoch.
+        /// The epoch of its session for each account.
         sessions: Map<Account, u64>,
         /// How many requests it has not answered yet.
         pending: usize,

@@ -50,7 +50,7 @@ pub enum Timer {
     DeleteAgain(Page),
 }
 
-/// A node of a cached shop. `AGAIN` enables the second delete.
+/// A node of a shop with a cache in front of its database. `AGAIN` enables the second delete.
 #[derive(Debug)]
 pub struct CacheAside<const AGAIN: bool> {
     config: Config,

@@ -4,9 +4,9 @@
 //!
 //! # The bug
 //!
-//! A duplicate request that arrives between the lookup and the store also misses the key, and both
-//! pay. No fault is needed, only a client that retries a slow request. A worker that crashes after
-//! the effect has stored nothing, so the retry pays again.
+//! A duplicate request that arrives after the lookup but before the key is stored also misses, and
+//! both requests pay. No fault is needed, only a client that retries a slow request. A worker that
+//! crashes after the effect has stored nothing, so the retry pays again.
 //!
 //! # Rules
 //!

@@ -8,7 +8,7 @@
 //!
 //! # Rules
 //!
-//! - On a request: **insert the key with its future response**.
+//! - On a request: **insert the key and its response before doing the work**.
 //! - If the key exists: reply with the stored response.
 //! - Otherwise: charge the card if requested, credit the account, and reply.
 

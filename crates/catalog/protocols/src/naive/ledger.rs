@@ -12,8 +12,8 @@ use std::time::Duration;
 /// One participant's part of a transaction.
 pub(super) type Work = Vec<(Key, Action)>;
 
-/// The rules in which one naive commit protocol differs from the others. The implementing type
-/// holds any volatile state that they need.
+/// The rules that distinguish one naive commit protocol from the others. The implementing type
+/// holds any volatile state that these rules need.
 pub trait Version: Default + 'static {
     type Msg: Data;
 
@@ -233,7 +233,7 @@ impl Store {
         Record::Aborted { tx }
     }
 
-    /// Whether a transaction holds one of the keys.
+    /// Returns whether any key in `work` is locked.
     pub(super) fn is_locked(&self, work: &[(Key, Action)]) -> bool {
         work.iter().any(|(key, _)| self.locks.contains_key(key))
     }
@@ -252,7 +252,7 @@ pub(super) struct TxTable {
     decisions: Map<TxId, Outcome>,
 }
 
-/// A transaction that its client waits for.
+/// A running transaction, whose client is waiting for the result.
 pub(super) struct Running {
     pub(super) request: RequestId,
     op: Op,
@@ -272,8 +272,8 @@ impl TxTable {
         Self { participants, next: 0, running: Map::new(), decisions: Map::new() }
     }
 
-    /// Starts a transaction and returns each participant's work. Replies to the client itself if
-    /// the request is invalid or misdirected.
+    /// Starts a transaction and returns each participant's work. If the request is invalid or
+    /// misdirected, replies to the client and returns `None`.
     fn begin<N: Node<Ret = Ret>>(
         &mut self,
         request: RequestId,

@@ -43,7 +43,7 @@ pub enum Record {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Server and device: the TTL is over.
+    /// Server and device: the session's TTL has expired.
     Expire(Account, u64),
     /// Device: no answer yet.
     Resend(RequestId),
@@ -59,7 +59,7 @@ pub struct LoginLock {
     /// Resource: the applied actions and their sessions.
     acts: Vec<Acted>,
     done: Map<RequestId, u64>,
-    /// Device: its sessions and until when they last, and requests that have not been answered.
+    /// Device: each account's session number and expiry time, and the unanswered requests.
     sessions: Map<Account, (u64, Duration)>,
     tasks: Map<RequestId, (Op, u64)>,
 }

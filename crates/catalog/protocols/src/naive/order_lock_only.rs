@@ -62,7 +62,7 @@ pub struct OrderLockOnly {
     config: Config,
     /// Lock server: the holder of each order's lock.
     held: Map<u32, NodeId>,
-    /// Worker: the orders requested.
+    /// Worker: the state of each requested order.
     orders: Map<u32, Progress>,
     /// Shipping: the outcome of each finished order.
     ended: Map<u32, Ret>,

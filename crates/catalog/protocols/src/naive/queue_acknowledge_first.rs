@@ -53,9 +53,9 @@ pub struct QueueAcknowledgeFirst {
     config: Config,
     /// Broker: the undelivered messages.
     stored: VecDeque<Letter>,
-    /// Broker: workers that wait.
+    /// Broker: the workers waiting for a message.
     idle: VecDeque<NodeId>,
-    /// At a front: clients that wait.
+    /// Front end: the client requests waiting for a result.
     waiting: Set<RequestId>,
     lines: Map<u16, u32>,
 }

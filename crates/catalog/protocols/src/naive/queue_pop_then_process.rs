@@ -9,8 +9,8 @@
 //!
 //! # Rules
 //!
-//! - On a request: push it, and tell a client that does not wait that it is accepted.
-//! - A worker **pops, then processes**: the store writes the line, and the result is pushed.
+//! - On a request: push it. If the client does not want to wait for the result, reply `Accepted`.
+//! - A worker **pops, then processes**: the store logs the job, and the result is pushed.
 //! - A front end pops a result and gives it to **the client that has waited longest**.
 
 use super::queue::{Config, Durable, Job, Op, Ret, Role, View};
@@ -44,7 +44,7 @@ pub struct QueuePopThenProcess {
     config: Config,
     requests: VecDeque<(RequestId, Job)>,
     results: VecDeque<Ret>,
-    /// Broker: workers, and fronts, that wait for the head.
+    /// Broker: the workers waiting for a request, and the front ends waiting for a result.
     idle: [VecDeque<NodeId>; 2],
     /// Front end: the waiting clients, oldest first.
     waiting: VecDeque<RequestId>,

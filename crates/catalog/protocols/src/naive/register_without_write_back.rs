@@ -14,8 +14,8 @@
 //! - On a write: ask a majority for their timestamps, choose a higher one, force it with the
 //!   request and send it to all. Reply once a majority has stored it. A retry reuses the forced
 //!   timestamp.
-//! - On a store: force it if its timestamp is higher, and acknowledge either way.
-//! - On a read: ask a majority and **reply with the highest**.
+//! - On a value to store: force it if its timestamp is higher, and acknowledge either way.
+//! - On a read: ask a majority and **reply with the value that has the highest timestamp**.
 //!
 //! Everything else matches the correct register, except that there are no heartbeats and no
 //! compaction.
@@ -173,7 +173,7 @@ impl RegisterWithoutWriteBack {
                 if run.heard.values().any(|cell| cell.ts != highest.ts) {
                     cx.mark("write-back left out");
                 }
-                // The bug: fewer than a majority may hold the highest, and a later read miss it.
+                // The bug: the newest value may be on only a minority, so a later read can miss it.
                 self.end(request, Ret::Value(highest.value), cx);
             }
             Phase::Store(..) => self.end(request, Ret::Written, cx),
@@ -239,7 +239,7 @@ mod tests {
     fn a_later_read_may_return_less() {
         let old = Cell::INITIAL;
         let new = Cell { ts: Ts { counter: 1, writer: NodeId(0) }, value: 5 };
-        // The first store of a write has arrived at node 0; the others are still on their way.
+        // A write has reached node 0, and is still in flight to the other replicas.
         let told = |value| {
             let request = RequestId { client: NodeId(9), call: 1 };
             Some(Effect::Reply(request, Answer::Ok(Ret::Value(value))))

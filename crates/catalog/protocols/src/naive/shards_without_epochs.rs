@@ -3,13 +3,13 @@
 //! # The bug
 //!
 //! A delayed duplicate of a transfer looks like a new one. Its receiver serves the range again,
-//! with stale data, alongside the current owner. The old owner does stop durably before each
-//! transfer; what is missing is a number that orders the moves.
+//! with stale data, alongside the current owner. The old owner does durably stop serving before
+//! each transfer; what is missing is a number that orders the moves.
 //!
 //! # Rules
 //!
 //! - On a move: notify the owner, and remember the new one.
-//! - A server told to give up a range forces that, then sends the range's data.
+//! - A server told to give up a range forces a record of that, then sends the range's data.
 //! - A server that receives a range it does not have forces it and serves it.
 //! - A server asked for a range it does not have redirects to the last known owner.
 

@@ -56,7 +56,7 @@ pub struct SyncLastWriter<const WALL: bool> {
     rounds: u16,
 }
 
-/// The latest value of each record, and how many were written here.
+/// The latest value of each record, and the number of writes that this replica accepted.
 #[derive(Debug, Default)]
 struct Table {
     entries: Map<Key, Entry>,

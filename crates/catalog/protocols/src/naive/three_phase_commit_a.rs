@@ -7,8 +7,8 @@
 //! - In every round each participant acts on its own answer, so one No splits the outcome.
 //! - A participant that has executed may fail the last check and abort what it has committed.
 //!
-//! Without faults, one veto violates AC1 and AC2, and a balance that suffices only once violates
-//! AC3.
+//! Without faults, one veto violates AC1 and AC2, and a transfer that the balance covers once but
+//! not twice violates AC3.
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
@@ -20,15 +20,15 @@ use serde::Serialize;
 pub enum Msg {
     /// Coordinator: can you execute this?
     Check { tx: TxId, request: RequestId, work: Work },
-    /// Participant: `prepare` or `reject`.
+    /// Participant: whether it can execute the work.
     Ack { tx: TxId, can: bool },
     /// Coordinator: execute.
     Execute { tx: TxId },
-    /// Participant: what it read, or that it did not execute.
+    /// Participant: the values read, or `None` if it did not execute.
     Result { tx: TxId, values: Option<Vec<i64>> },
     /// Coordinator: confirm.
     Confirm { tx: TxId },
-    /// Participant: `confirm` or `abort`.
+    /// Participant: whether the work still passes the check. If not, it has aborted.
     Confirmed { tx: TxId, can: bool },
 }
 

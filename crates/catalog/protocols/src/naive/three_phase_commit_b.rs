@@ -19,11 +19,11 @@ use serde::Serialize;
 pub enum Msg {
     /// Coordinator: are you ready for this?
     Prepare { tx: TxId, request: RequestId, work: Work },
-    /// Participant: ready, with what it read, or not.
+    /// Participant: the values read if it is ready, otherwise `None`.
     Ready { tx: TxId, values: Option<Vec<i64>> },
-    /// Coordinator, second phase: all are ready.
+    /// Coordinator, second phase: commit, since all are ready.
     Commit { tx: TxId },
-    /// Coordinator, third phase: all are ready.
+    /// Coordinator, third phase: roll back. Sent right after `Commit`.
     Rollback { tx: TxId },
 }
 
@@ -59,7 +59,7 @@ impl Version for Rules {
                     cx.force(committed);
                 }
             }
-            // Nothing was kept from which the old balances could be restored.
+            // There is no undo log, so the old balances cannot be restored.
             Msg::Rollback { tx } => cx.force(Record::Aborted { tx }),
         }
     }

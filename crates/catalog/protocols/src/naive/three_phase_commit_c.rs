@@ -9,7 +9,7 @@
 //!   at participants that said No.
 //!
 //! One veto orphans a prepared transaction, and a duplicate of that request violates AC2. With one
-//! late or lost confirmation, the client sees a failure that committed.
+//! late or lost confirmation, the client is told that a committed transaction failed.
 
 use super::commit::{Op, Outcome, TxId};
 use super::ledger::{Record, Running, Site, Version, Work};
@@ -21,7 +21,7 @@ use serde::Serialize;
 pub enum Msg {
     /// Coordinator: are you ready for this?
     PrePrepare { tx: TxId, request: RequestId, work: Work },
-    /// Participant: ready, with what it read, or not.
+    /// Participant: the values read if it is ready, otherwise `None`.
     Ready { tx: TxId, values: Option<Vec<i64>> },
     /// Coordinator: commit, and confirm it.
     Commit { tx: TxId, request: RequestId },

@@ -19,11 +19,11 @@ use serde::Serialize;
 pub enum Msg {
     /// Coordinator: can you execute this?
     Check { tx: TxId, request: RequestId, work: Work },
-    /// Participant: `prepare` or `reject`.
+    /// Participant: whether it can execute the work.
     Ack { tx: TxId, can: bool },
     /// Coordinator: execute.
     Execute { tx: TxId },
-    /// Participant: what it read, or that it did not execute.
+    /// Participant: the values read, or `None` if it did not execute.
     Result { tx: TxId, values: Option<Vec<i64>> },
 }
 

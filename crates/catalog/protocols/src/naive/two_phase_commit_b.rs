@@ -7,7 +7,7 @@
 //! decides nothing.
 //!
 //! Without faults, one veto or one empty account violates AC1, and effects are durable before any
-//! decision. So does a participant that crashes after another has executed.
+//! decision. AC1 is also violated if a participant crashes after another has executed.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};
@@ -19,7 +19,7 @@ use serde::Serialize;
 pub enum Msg {
     /// Coordinator: execute this.
     Submit { tx: TxId, request: RequestId, work: Work },
-    /// Participant: what it read, or that the execution failed.
+    /// Participant: the values read, or `None` if execution failed.
     Result { tx: TxId, values: Option<Vec<i64>> },
     /// Coordinator: all results agree.
     Confirm { tx: TxId },
@@ -56,7 +56,7 @@ impl Version for Rules {
                 }
             }
             Msg::Confirm { .. } => {}
-            // Nothing was kept from which the old balances could be restored.
+            // There is no undo log, so the old balances cannot be restored.
             Msg::Cancel { tx } => cx.force(Record::Aborted { tx }),
         }
     }

@@ -21,9 +21,9 @@ use serde::Serialize;
 pub enum Msg {
     /// Coordinator: are you ready for this?
     Prepare { tx: TxId, request: RequestId, work: Work },
-    /// Participant: ready, with what it read, or not.
+    /// Participant: the values read if it is ready, otherwise `None`.
     Ready { tx: TxId, values: Option<Vec<i64>> },
-    /// Coordinator: all are ready.
+    /// Coordinator: commit, since all are ready.
     Commit { tx: TxId },
 }
 

@@ -18,9 +18,9 @@ use serde::Serialize;
 pub enum Msg {
     /// Coordinator: prepare this.
     Prepare { tx: TxId, request: RequestId, work: Work },
-    /// Participant, prepared, to the coordinator: commit.
+    /// Participant: it has prepared, so the coordinator should commit.
     Commit { tx: TxId, values: Vec<i64> },
-    /// Participant, not prepared, to the coordinator: roll back.
+    /// Participant: it could not prepare, so the coordinator should roll back.
     Rollback { tx: TxId },
 }
 
@@ -49,7 +49,7 @@ impl Version for Rules {
                     cx.send(from, Msg::Rollback { tx });
                 }
             },
-            // Decided, logged, and told to the client alone.
+            // The decision is logged and reported to the client, but not to the participants.
             Msg::Commit { tx, values } => {
                 site.txs.answer(tx, from, Some(values));
                 if let Some(running) = site.txs.close(tx, Some(Outcome::Commit)) {

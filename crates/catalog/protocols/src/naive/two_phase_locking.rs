@@ -11,7 +11,7 @@
 //! - On a request: send `Lock` to every participant at once.
 //! - On `Lock`: if the keys are free, force the work and answer `Locked`; otherwise **wait**.
 //! - On `Locked` from all: `Commit`, or `Abort` if any refused.
-//! - On either: apply it, and pass the locks to the waiters.
+//! - On `Commit` or `Abort`: apply the outcome, and pass the locks to the waiters.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Site, Version, Work};

@@ -55,7 +55,7 @@ impl Node for WatchWithoutExec {
 
     fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
         match msg {
-            // There never is a value: nobody says EXEC.
+            // The key never has a value, because EXEC is never sent.
             Msg::WatchAndGet { request, op } => cx.send(from, Msg::Nil { request, op }),
             Msg::Nil { request, op } if op.only_reads() => {
                 cx.reply(request, Ret::Row(Row::OPENING));

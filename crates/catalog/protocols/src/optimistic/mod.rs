@@ -14,7 +14,7 @@
 //!
 //! # Store
 //!
-//! - On `Read`: return the row and its version, or `Done` if the operation is.
+//! - On `Read`: return the row and its version, or `Done` if the operation was already applied.
 //! - **6.5** On `Update`: if the version (not the value) matches, force the row, the next version,
 //!   the operation's id and its result in one record, and answer `Done`. A finished operation gets
 //!   the same `Done`; any other gets `Conflict`.
@@ -46,10 +46,10 @@ use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
 
-/// Counts a row's writes.
+/// A row's version: the number of times that it has been written.
 pub type Version = u64;
 
-/// Identifies one attempt at read, compute and write.
+/// Identifies one read-modify-write attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Attempt {
     /// The request that caused it.
@@ -64,7 +64,7 @@ pub struct Attempt {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Update {
     pub item: Item,
-    /// The version that it was computed from.
+    /// The version that was read. The write succeeds only if the row still has it.
     pub expected: Version,
     /// The new row.
     pub row: Row,
@@ -75,22 +75,22 @@ pub struct Update {
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Worker to store: what is the row, and is the operation done?
+    /// Worker to store: read the row, and check whether the operation is already done.
     Read { attempt: Attempt, item: Item },
-    /// Store to worker: it is not done, and this is the row.
+    /// Store to worker: the row and its version. The operation is not done yet.
     Row { attempt: Attempt, row: Row, version: Version },
-    /// Worker to store: write this, if the row has the version that it expects.
+    /// Worker to store: write the row if its version is still `update.expected`.
     Update { attempt: Attempt, update: Update },
-    /// Store to worker: the operation is done, now or before, and this is its answer.
+    /// Store to worker: the operation was applied, now or earlier, with this result.
     Done { attempt: Attempt, ret: Ret },
-    /// Store to worker: the row has another version. Nothing was written.
+    /// Store to worker: the row's version has changed, so nothing was written.
     Conflict { attempt: Attempt },
 }
 
 /// A record in the store's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// A row was written by this operation, and took the next version.
+    /// An operation wrote a row and incremented its version.
     Updated { operation: RequestId, update: Update },
 }
 

@@ -5,7 +5,7 @@ use super::{Config, Context, Locks, Msg, Order, Record, Stage, Timer, View};
 use node::{Map, NodeId};
 use std::time::Duration;
 
-/// Keeps the state of orders. To complete one is to ship it.
+/// Stores the state of each order. Marking an order as completed also ships it.
 #[derive(Debug)]
 pub struct Book {
     patience: Duration,
@@ -72,7 +72,7 @@ impl Book {
         }
     }
 
-    /// Advances an order's stage. Any other write is a duplicate.
+    /// Advances an order's stage. A write that would not advance it only records its fence.
     fn on_write(&mut self, order: Order, stage: Stage, fence: u64, cx: &mut Context) {
         let before = self.orders.get(&order.number).map(|(_, stage)| *stage);
         if !stage.follows(before) {
@@ -92,7 +92,7 @@ impl Book {
         cx.send(to, Msg::State { number, fence, state });
     }
 
-    /// Hands an idle order to the next worker in turn, until it finishes.
+    /// Hands an idle order to the next worker in turn, and repeats this until the order finishes.
     pub(super) fn on_left(&mut self, number: u32, cx: &mut Context) {
         if self.workers.is_empty() || !self.open().any(|open| open == number) {
             return;

@@ -7,13 +7,14 @@
 //!
 //! # Worker
 //!
-//! A worker handles one order at a time, and replies to all its requests when it ends.
+//! A worker handles one order at a time, and replies to all requests for that order when it ends.
 //!
 //! - On a request: `Acquire` the order's lease, then `Read` its state.
-//! - If it has none and has been placed: write `Started`.
+//! - If the order has been placed but has no state yet: write `Started`.
 //! - From `Started`: reserve, charge and write `Paid`. Then sell and write `Completed`, which ships
 //!   it.
-//! - If reserving is refused: write `Compensated`. If charging is, undo the reservation first.
+//! - If reserving is refused: write `Compensated`. If charging is refused, undo the reservation
+//!   first.
 //! - On a cancellation before `Paid`: undo the charge, whether or not it happened, then the
 //!   reservation, then write `Compensated`.
 //! - Each call is resent until it is answered, before the next is made.
@@ -38,7 +39,7 @@
 //!
 //! # Deviations
 //!
-//! - The lock server queues one request per owner, so a worker wants one lock at a time.
+//! - The lock server queues one request per owner, so a worker requests one lock at a time.
 //! - Any order with a known number counts as a duplicate.
 //! - Rows and fences are kept forever, since a duplicate can arrive at any time.
 //!
@@ -77,7 +78,7 @@ pub enum Stage {
     Started,
     /// The order is paid and will complete.
     Paid,
-    /// It is shipped.
+    /// The order has been shipped.
     Completed,
     /// Every step has been undone.
     Compensated { cause: Cause },
@@ -86,7 +87,7 @@ pub enum Stage {
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// To the lock server, and from it.
+    /// A message to or from the lock server.
     Lock(LockMsg),
     /// Worker to shipping: reads the order's stage.
     Read { number: u32, fence: u64 },
@@ -100,9 +101,10 @@ pub enum Msg {
     Did { step: Step, number: u32, fence: u64, done: bool },
     /// Worker to service: undo this step.
     Undo { step: Step, order: Order, fence: u64 },
-    /// Service to worker: it is not done, and no smaller fence will do it.
+    /// Service to worker: the step is undone or never ran, and no call with a lower fence can run
+    /// it.
     Undone { step: Step, number: u32, fence: u64 },
-    /// Store to worker: a higher fence is known.
+    /// Service to worker: rejected, because a higher fence has been seen.
     Stale { number: u32, fence: u64 },
     /// Shipping to worker: this order is idle; finish it.
     Left { number: u32 },
@@ -113,7 +115,7 @@ pub enum Msg {
 pub enum Record {
     /// A record of the lock server.
     Lock(LockRecord),
-    /// Stores: a call that changed nothing registered its fence.
+    /// Any service: the fence of a call that changed nothing else.
     Token { number: u32, fence: u64 },
     /// Service: the effect, its row and its fence; or those of a refusal.
     Did { step: Step, order: Order, fence: u64, done: bool },
@@ -128,7 +130,7 @@ pub enum Record {
 pub enum Timer {
     /// A timer of the lock server.
     Lock(LockTimer),
-    /// Worker: no answer yet, in its attempt of this number.
+    /// Worker: a call of this attempt has timed out.
     Resend(u32),
     /// Worker: the lease of this attempt has ended.
     Bound(u32),
@@ -141,11 +143,11 @@ pub enum Timer {
 pub enum OrdersLock {
     /// Grants leases.
     LockServer(LeaseLock),
-    /// Takes orders.
+    /// Processes orders for clients.
     Worker(Worker),
-    /// Stock, payment.
+    /// The stock or payment service.
     Service(Service),
-    /// Shipping, with the state of orders.
+    /// The shipping service, which also stores each order's state.
     Book(Book),
 }
 

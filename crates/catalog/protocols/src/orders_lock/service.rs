@@ -21,7 +21,7 @@ impl Tokens {
         *token = fence.max(*token);
     }
 
-    /// Returns whether `fence` is current, and otherwise replies `Stale`.
+    /// Returns whether `fence` is at least the order's highest. If not, replies `Stale`.
     pub(super) fn admit(&self, from: NodeId, number: u32, fence: u64, cx: &mut Context) -> bool {
         let admitted = self.0.get(&number).is_none_or(|token| fence >= *token);
         if !admitted {
@@ -40,7 +40,7 @@ impl Tokens {
     }
 }
 
-/// Stock or payment.
+/// The stock or payment service.
 #[derive(Debug)]
 pub struct Service {
     config: Config,
@@ -113,7 +113,7 @@ impl Service {
         cx.send(from, Msg::Did { step, number, fence, done });
     }
 
-    /// Whether the account has enough.
+    /// Returns whether the account has enough stock or coins for this step.
     fn can(&self, step: Step, order: &Order) -> bool {
         step.takes(order).is_none_or(|(account, amount)| {
             let taken = self.taken.get(&account).copied().unwrap_or_default();

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The pending requests for one order.
 #[derive(Debug, Default)]
 struct Asked {
-    /// The order, if it has been placed here.
+    /// The order, if a client has placed it through this worker.
     order: Option<Order>,
     /// Whether a client has cancelled it.
     cancelled: bool,
@@ -40,7 +40,7 @@ struct Attempt {
     /// The grant's fence, or 0 before the grant.
     fence: u64,
     phase: Phase,
-    /// What is known of the order once its state is read or written.
+    /// The order's details, known once its state has been read or written.
     order: Option<Order>,
 }
 
@@ -52,9 +52,9 @@ pub struct Worker {
     ttl: Duration,
     validity: Duration,
     asked: Map<u32, Asked>,
-    /// Orders in turn; the first is being worked on.
+    /// The ids of the pending orders; the first is in progress.
     queue: VecDeque<u32>,
-    /// None exactly while the queue is empty.
+    /// The attempt in progress. `None` if and only if the queue is empty.
     attempt: Option<Attempt>,
     /// The number of attempts made in this incarnation.
     attempts: u32,
@@ -214,7 +214,7 @@ impl Worker {
         }
     }
 
-    /// Runs a step up to the pivot, or starts undoing if the order is cancelled. The undo also
+    /// Runs the reserve or charge step, or starts undoing if the order is cancelled. The undo also
     /// fences off an earlier holder's charge.
     fn forward(&mut self, step: Step, cx: &mut Context) {
         let Some(attempt) = &self.attempt else { return };

@@ -7,7 +7,7 @@
 //!
 //! # Orchestrator
 //!
-//! - **11.1** Force `Started` before calling the first step, and `Done` before calling each next
+//! - **11.1** Force `Started` before calling the first step, and `Done` before calling each later
 //!   one. So the log covers every step that may have been called.
 //! - **11.4** `Charge` is the *pivot*. Steps up to it can be refused and compensated. Later ones
 //!   are retried until they succeed.
@@ -69,28 +69,28 @@ const PIVOT: Step = Step::Charge;
 pub enum Msg {
     /// Orchestrator to service: run this step.
     Do { step: Step, order: Order },
-    /// Service to orchestrator: it is done; or refused, permanently.
+    /// Service to orchestrator: the step is done, or permanently refused.
     Did { step: Step, number: u32, done: bool },
     /// Orchestrator to service: undo this step, or prevent it.
     Compensate { step: Step, order: Order },
-    /// Service to orchestrator: it is not done, and never will be.
+    /// Service to orchestrator: the step is undone or never ran, and will not run later.
     Compensated { step: Step, number: u32 },
 }
 
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Orchestrator: an order, whose first step may be called.
+    /// Orchestrator: an order was placed, so its first step may be called.
     Started { order: Order },
     /// Orchestrator: the step is done, and the next one may be called.
     Done { number: u32, step: Step },
-    /// Orchestrator: it is given up; steps from this one down may be done.
+    /// Orchestrator: the order is aborted. `unwind` and all earlier steps need compensation.
     Aborted { number: u32, cause: Cause, unwind: Option<Step> },
     /// Orchestrator: every compensation has been answered.
     Ended { number: u32 },
-    /// Service: the effect and its row; or the row of a refusal.
+    /// Service: a step ran, or was refused if `done` is false.
     Did { step: Step, order: Order, done: bool },
-    /// Service: the row of a compensation, with its effect if there was one to undo.
+    /// Service: a step was compensated. `undone` is false if there was nothing to undo.
     Undid { step: Step, order: Order, undone: bool },
 }
 

@@ -6,9 +6,9 @@ use node::{Map, RequestId, Set};
 /// An order's phase.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
-    /// The steps before this one are done, and this one may be.
+    /// Running this step. All earlier steps are done.
     Forward(Step),
-    /// The steps after this one are compensated.
+    /// Compensating this step. No later step is still in effect.
     Back(Step, Cause),
     Ended(Ret),
 }
@@ -47,7 +47,7 @@ impl Orchestrator {
         }
     }
 
-    /// Applies a record, when it is written and during recovery.
+    /// Applies a record, both when it is first written and during recovery.
     fn apply(&mut self, record: &Record) {
         let (number, phase) = match *record {
             Record::Started { order } => {
@@ -127,7 +127,7 @@ impl Orchestrator {
         }
     }
 
-    /// Gives an order up, unless its pivot is known to be done.
+    /// Aborts an order, unless its pivot step is known to be done.
     pub(super) fn abort(&mut self, number: u32, cause: Cause, cx: &mut Context) {
         let step = match self.phase(number) {
             Some(Phase::Forward(step)) if step <= PIVOT => step,

@@ -13,7 +13,7 @@ enum Row {
     Compensated,
 }
 
-/// Stock, payment or shipping.
+/// The stock, payment or shipping service.
 #[derive(Debug)]
 pub struct Service {
     config: Config,
@@ -71,7 +71,7 @@ impl Service {
         cx.send(from, Msg::Did { step, number, done });
     }
 
-    /// Whether the account has enough.
+    /// Returns whether the account has enough stock or coins for this step.
     fn can(&self, step: Step, order: &Order) -> bool {
         step.takes(order).is_none_or(|(account, amount)| {
             let taken = self.taken.get(&account).copied().unwrap_or_default();

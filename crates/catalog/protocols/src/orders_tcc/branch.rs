@@ -3,7 +3,7 @@
 use super::{Call, Config, Context, Msg, Order, Record, View, step};
 use node::{Map, NodeId};
 
-/// Stock, payment or shipping.
+/// The stock, payment or shipping service.
 #[derive(Debug)]
 pub struct Branch {
     config: Config,
@@ -22,7 +22,7 @@ impl Branch {
         log.iter().for_each(|record| self.apply(record));
     }
 
-    /// Applies a record's row and effect, when it is written and during recovery.
+    /// Applies a record's row and effect, both when it is first written and during recovery.
     fn apply(&mut self, record: &Record) {
         let Record::Called { call, branch, order, empty } = *record else { return };
         self.rows.insert(order.number, call);
@@ -68,7 +68,7 @@ impl Branch {
         cx.force(record);
     }
 
-    /// Whether the account has what the order needs.
+    /// Returns whether the account has enough stock or coins for the order.
     fn has_enough(&self, order: &Order) -> bool {
         let needs = step(Call::Try, self.config.role).and_then(|step| step.takes(order));
         needs.is_none_or(|(account, amount)| {

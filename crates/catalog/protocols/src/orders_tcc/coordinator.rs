@@ -18,7 +18,7 @@ struct Progress {
 }
 
 impl Progress {
-    /// Returns the call that the branches currently get.
+    /// Returns the call to send to the branches in the order's current state.
     fn call(&self) -> Call {
         match self.decided {
             None => Call::Try,
@@ -54,7 +54,7 @@ impl Coordinator {
         }
     }
 
-    /// Applies a record, when it is written and during recovery.
+    /// Applies a record, both when it is first written and during recovery.
     fn apply(&mut self, record: &Record) {
         let (number, decided, missing) = match *record {
             Record::Started { order } => {

@@ -17,7 +17,7 @@
 //!
 //! - **11.9** One row per order holds the last call, in the same record as its effect.
 //! - **11.6** On `Try`: reserve, and report whether there was enough. A refusal needs no row, since
-//!   a duplicate that succeeds later is cancelled too.
+//!   a duplicate `Try` that succeeds later will be cancelled anyway.
 //! - **11.6** On `Confirm`: consume the reservation, once.
 //! - **11.7** On a `Cancel` without a `Try` (*empty rollback*): write the row and succeed.
 //! - **11.8** On a `Try` after its `Cancel` (*hanging*): refuse it.
@@ -74,20 +74,20 @@ pub enum Call {
 pub enum Msg {
     /// Coordinator to branch.
     Call { call: Call, order: Order },
-    /// Branch to coordinator: it is done; only a `Try` is ever refused.
+    /// Branch to coordinator: whether the call succeeded. Only a `Try` can be refused.
     Called { call: Call, branch: Role, number: u32, done: bool },
 }
 
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Coordinator: an order, which branches may have heard of.
+    /// Coordinator: an order was placed, so branches may have received its `Try`.
     Started { order: Order },
     /// Coordinator: the order's final outcome.
     Decided { number: u32, ret: Ret },
     /// Coordinator: every branch has acknowledged the outcome.
     Ended { number: u32 },
-    /// Branch: the row of an order, and its effect; `empty` if there was nothing to cancel.
+    /// Branch: a call was applied. `empty` is set for a `Cancel` that had nothing to release.
     Called { call: Call, branch: Role, order: Order, empty: bool },
 }
 

@@ -11,8 +11,8 @@
 //!   when it learned of it, and does not check the clock in between.
 //! - Store, on `Read`: return the value. On `Write`: force and apply it, once per request.
 //!
-//! The server and store are otherwise as reliable as the correct ones, so only the rules and the
-//! missing fence can fail. Logs are never compacted.
+//! The server and store are otherwise as reliable as the correct ones, so any failure comes from
+//! the rules or the missing fence. Logs are never compacted.
 
 mod first_free_node;
 mod redis;
@@ -45,7 +45,7 @@ pub struct Held {
     pub attempt: Attempt,
 }
 
-/// The lock server's policy, which is all that the naive locks differ in.
+/// The lock server's policy: the only difference between the naive locks.
 pub trait Rules: Debug + Send + Sync + 'static {
     /// Returns whether `attempt` gets the lock on `object`, given the `held` locks.
     fn grants(held: &[Held], object: Object, attempt: Attempt) -> bool;
@@ -106,7 +106,7 @@ pub enum Timer {
     Work(Attempt),
 }
 
-/// One node of the cluster whose lock server follows these rules.
+/// One node of a cluster whose lock server follows the rules `R`.
 #[derive(Debug)]
 pub struct Lock<R> {
     config: Config,
@@ -235,7 +235,7 @@ impl<R: Rules> Node for Lock<R> {
 }
 
 impl<R: Rules> Lock<R> {
-    /// Applies a record, when it is written and during recovery.
+    /// Applies a record, both when it is first written and during recovery.
     fn apply(&mut self, record: &Record) {
         match *record {
             Record::Grant { object, owner, attempt, fence } => {
@@ -254,7 +254,7 @@ impl<R: Rules> Lock<R> {
         }
     }
 
-    /// Logs and applies a record. Only the end of a lease is not forced.
+    /// Logs and applies a record. Every record is forced except the end of a lease.
     fn log(&mut self, record: Record, cx: &mut Context<R>) {
         self.apply(&record);
         match record {

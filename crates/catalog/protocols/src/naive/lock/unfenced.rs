@@ -41,13 +41,13 @@ mod tests {
         let config = |role| Config { role, ..Config::default() };
         let mut net = Cluster::<Lock<Unfenced>>::new(roles.map(config));
         let object = Object(0);
-        // Each in turn gets the lock and reads; then the lease runs out.
+        // Each holder in turn acquires the lock and reads, and then its lease expires.
         for (holder, client, fence) in [(NodeId(2), NodeId(9), 1), (NodeId(3), NodeId(10), 2)] {
             net.request(holder, RequestId { client, call: 0 }, Op::Increment(object));
             net.settle();
             net.fire(NodeId(0), Timer::Expire { object, fence });
         }
-        // Each computes, and writes.
+        // Both holders finish their work and write.
         for holder in [NodeId(2), NodeId(3)] {
             assert!(net.expire(holder, "Work"));
         }
