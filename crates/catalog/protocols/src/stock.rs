@@ -111,7 +111,7 @@ pub struct Config {
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Keeps the rows.
+    /// Stores the rows.
     Store,
     /// Runs read-modify-write operations for clients.
     Worker,
@@ -130,7 +130,7 @@ pub struct Written {
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Store: everything that was written, in order.
+    /// Store: all writes, in order.
     pub written: Vec<Written>,
 }
 

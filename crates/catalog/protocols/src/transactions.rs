@@ -28,7 +28,7 @@ pub fn balance(list: &[i64]) -> i64 {
     list.last().copied().unwrap_or(OPENING)
 }
 
-/// Returns the unique value that a step of this call writes.
+/// Returns the unique value written by step `step` of client call `call`.
 pub fn element(call: u32, step: usize) -> i64 {
     i64::from(call) * 10 + step as i64
 }
@@ -44,20 +44,21 @@ pub enum Action {
     Write,
     /// Adds this amount to an account; refused if the balance would fall below 0.
     Add(i64),
-    /// Creates a file or directory with this unused inode, at the [`file_system`] entry that the
-    /// key names.
+    /// Creates a file or directory with this unused inode. The step's key identifies its
+    /// [`file_system`] entry.
     Make(u8),
     /// Adds a hard link to this file.
     Link(u8),
     /// Removes the name. A directory must be empty.
     Unlink,
-    /// Renames the entry to this one, replacing it as POSIX does.
+    /// Renames the step's entry to the given entry, replacing any existing target as POSIX does.
     Rename(Key),
     /// Puts a doctor on call (see [`patients`]).
     GoOnCall,
     /// Takes a doctor off call. Refused if nobody else is on call.
     GoOffCall,
-    /// Advances a parcel to this stage (see [`parcels`]). The result says whether that was new.
+    /// Advances a parcel to this stage (see [`parcels`]). The result says whether the stage
+    /// changed.
     Scan(Stage),
     /// Sets a parcel's stage without checking the current one.
     Report(Stage),
@@ -92,8 +93,8 @@ impl fmt::Debug for Step {
     }
 }
 
-/// A transaction: all of its steps, in order, or none; ten at most, unless it only reads. The
-/// client's request id is its identity.
+/// A transaction, whose steps run in order and atomically. It has at most ten steps unless it is
+/// read-only, and is identified by the client's request id.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Op {
     pub steps: Vec<Step>,
@@ -106,7 +107,7 @@ impl Op {
         Self { steps: keys.into_iter().map(read).collect() }
     }
 
-    /// Returns the keys that the steps name. Running them may access others.
+    /// Returns the keys named in the steps. Running the steps may access other keys too.
     pub fn keys(&self) -> Set<Key> {
         self.steps.iter().map(|step| step.key).collect()
     }
@@ -121,7 +122,7 @@ impl Op {
         writes.map(|step| step.key).collect()
     }
 
-    /// Whether it changes nothing.
+    /// Returns whether the transaction is read-only.
     pub fn only_reads(&self) -> bool {
         self.steps.iter().all(|step| step.action == Action::Read)
     }
@@ -130,7 +131,7 @@ impl Op {
 /// The response to a committed transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Ret {
-    /// For each Read, in order, what the key had.
+    /// The list returned by each `Read` step, in order.
     pub reads: Vec<Vec<i64>>,
 }
 
@@ -148,9 +149,9 @@ pub enum Isolation {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// The node that gives out timestamps.
+    /// The node that issues timestamps.
     pub oracle: NodeId,
-    /// The nodes that have the rows: at least one.
+    /// The nodes that store the rows; at least one.
     pub tablets: Vec<NodeId>,
     /// The isolation level that workers implement.
     pub isolation: Isolation,
@@ -172,11 +173,11 @@ pub struct Config {
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Gives out timestamps.
+    /// Issues timestamps.
     Oracle,
-    /// Stores a share of the rows.
+    /// Stores a subset of the rows.
     Tablet,
-    /// Runs transactions, for clients.
+    /// Runs transactions for clients.
     Worker,
 }
 
@@ -231,6 +232,6 @@ pub struct Durable {
 pub struct View {
     /// Worker: the operations in progress.
     pub running: Set<RequestId>,
-    /// Tablet: rows that are locked, and by whom.
+    /// Tablet: the locked rows, and the transaction that holds each lock.
     pub locks: Map<Row, Tx>,
 }

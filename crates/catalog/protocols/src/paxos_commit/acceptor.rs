@@ -9,7 +9,7 @@ pub struct Acceptor {
     leader: Leader,
 }
 
-/// All instances of one transaction.
+/// An acceptor's state for all Paxos instances of one transaction.
 #[derive(Default)]
 struct Instances {
     promised: Ballot,
@@ -90,7 +90,8 @@ impl Acceptor {
             }
             return;
         }
-        // One vote of a participant per ballot. A copy has been answered, or waits for the others.
+        // Accept one vote per participant and ballot. A duplicate needs no reply: its 2b was
+        // already sent, or will be sent once the other votes arrive.
         votes.retain(|(participant, _)| {
             instances.accepted.get(participant).is_none_or(|(before, _)| *before != ballot)
         });

@@ -67,7 +67,7 @@ impl Coordinator {
         self.leader.lead(tx, cx);
     }
 
-    /// Replies to the client, unless the request came in an earlier incarnation.
+    /// Replies to the client, unless the request arrived before the last restart.
     fn answer(&self, tx: TxId, decided: &Decided, cx: &mut Cx<PaxosCommit>) {
         let Some((request, op)) = self.requests.get(&tx) else { return };
         if decided.votes.values().any(|vote| *vote == Vote::Already) {

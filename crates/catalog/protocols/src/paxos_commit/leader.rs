@@ -4,7 +4,7 @@ use super::*;
 use node::{Map, Set};
 use std::time::Duration;
 
-/// The backoff stops growing here, so that a transaction ends soon after a long partition.
+/// The cap on the backoff, so that a transaction finishes soon after a long partition heals.
 const MAX_BACKOFF: Duration = Duration::from_secs(4);
 
 /// Drives transactions to a decision. It has no durable state.
@@ -17,7 +17,7 @@ pub struct Leader {
 struct Attempt {
     group: Group,
     ballot: Ballot,
-    /// The highest round that it has heard of.
+    /// The highest round that this leader has seen in another leader's ballot.
     highest: u32,
     phase: Phase,
     /// How many ballots above 0 this leader has started.
@@ -51,7 +51,7 @@ impl Leader {
         Self { pause: config.resend_interval, attempts: Map::new(), outcomes: Map::new() }
     }
 
-    /// The coordinator leads ballot 0, in which participants propose.
+    /// Starts leading ballot 0, in which the participants propose. Only the coordinator does this.
     pub(super) fn begin(
         &mut self,
         tx: TxId,
@@ -87,14 +87,15 @@ impl Leader {
         None
     }
 
-    /// Notes another leader's ballot, which its own next ballot must exceed.
+    /// Records another leader's ballot, so that this leader's next ballot exceeds it.
     pub(super) fn hear_of(&mut self, tx: TxId, ballot: Ballot) {
         if let Some(attempt) = self.attempts.get_mut(&tx) {
             attempt.highest = attempt.highest.max(ballot.round);
         }
     }
 
-    /// Answers with the outcome if it is known, and otherwise takes over unless it already leads.
+    /// Answers with the outcome if it is known. Otherwise starts leading the transaction, unless
+    /// this node already does.
     fn on_inquiry(&mut self, from: NodeId, tx: TxId, group: Group, cx: &mut Cx<PaxosCommit>) {
         if let Some(&outcome) = self.outcomes.get(&tx) {
             return cx.send(from, Msg::Decision { tx, outcome });
@@ -108,9 +109,9 @@ impl Leader {
         self.lead(tx, cx);
     }
 
-    /// Starts a ballot above all that it has seen, and waits with randomised exponential backoff.
-    /// The jitter lets one of two leaders finish. The growth keeps ballots, each of which costs
-    /// every acceptor a force, from arriving faster than the disks can take them.
+    /// Starts a ballot higher than any seen so far, and sets a retry timer with randomised
+    /// exponential backoff. The jitter lets one of two competing leaders finish. Each ballot costs
+    /// every acceptor a sync, so the growing delay keeps ballots from overloading the disks.
     pub(super) fn lead(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         let Some(attempt) = self.attempts.get_mut(&tx) else { return };
         let round = attempt.highest.max(attempt.ballot.round) + 1;
@@ -211,7 +212,7 @@ impl Leader {
 }
 
 impl Decided {
-    /// Decision to every participant that does not know it from its own vote.
+    /// Sends `Decision` to every participant that cannot infer the outcome from its own vote.
     pub(super) fn tell(&self, tx: TxId, cx: &mut Cx<PaxosCommit>) {
         let own = |participant: &NodeId| {
             self.ballot == Ballot::ZERO && self.votes.get(participant).is_some_and(Vote::aborts)

@@ -106,7 +106,7 @@ impl Ballot {
 /// The value that a Paxos instance chooses.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Vote {
-    /// The participant can commit, whatever happens to it.
+    /// The participant is prepared and can commit even after a crash.
     Prepared {
         /// The values read, in order.
         values: Vec<i64>,
@@ -134,7 +134,7 @@ pub struct Accepted {
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Coordinator: do this under locks, and vote.
+    /// Coordinator to participant: execute this work under locks, and vote.
     Prepare {
         tx: TxId,
         /// The client request that the transaction executes.
@@ -143,16 +143,17 @@ pub enum Msg {
         work: Vec<(Key, Action)>,
         group: Group,
     },
-    /// Leader to acceptor: promise me this ballot.
+    /// Leader to acceptor: asks for a promise to reject lower ballots.
     Phase1a { tx: TxId, ballot: Ballot },
-    /// Acceptor: promised.
+    /// Acceptor to leader: grants the promise.
     Phase1b {
         tx: TxId,
         ballot: Ballot,
-        /// The votes that it has accepted in lower ballots.
+        /// The votes that the acceptor has accepted in lower ballots.
         accepted: Vec<Accepted>,
     },
-    /// Participant in ballot 0, leader in a higher one: accept this.
+    /// Asks an acceptor to accept votes. Sent by a participant in ballot 0, and by the leader in
+    /// higher ballots.
     Phase2a {
         tx: TxId,
         ballot: Ballot,
@@ -161,25 +162,25 @@ pub enum Msg {
         /// All participants of the transaction.
         participants: Vec<NodeId>,
     },
-    /// Acceptor: accepted.
+    /// Acceptor to leader: the votes are accepted.
     Phase2b {
         tx: TxId,
         ballot: Ballot,
-        /// The votes that it has accepted in this ballot.
+        /// The votes that the acceptor has accepted in this ballot.
         votes: Vec<(NodeId, Vote)>,
     },
-    /// Acceptor: it has promised a higher ballot.
+    /// Acceptor to leader: rejected, because a higher ballot was promised.
     Outbid { tx: TxId, promised: Ballot },
-    /// Leader: the outcome.
+    /// Leader to participant: the outcome.
     Decision { tx: TxId, outcome: Outcome },
-    /// Participant in doubt: what happened?
+    /// In-doubt participant to coordinator or acceptor: asks for the outcome.
     Inquiry { tx: TxId, group: Group },
 }
 
 /// A log record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// Participant, forced: what it starts with, by ascending key.
+    /// Participant, forced: the initial balances, sorted by key.
     Opened { balances: Vec<(Key, i64)> },
     /// Participant, forced: PREPARE.
     Prepared(Redo),
@@ -189,7 +190,7 @@ pub enum Record {
         /// The client request that the transaction executes.
         request: RequestId,
     },
-    /// Participant, forced if it is its vote: ABORT.
+    /// Participant: ABORT. Forced only if it records the participant's own vote.
     Aborted { tx: TxId },
     /// Acceptor, forced: a promise to reject lower ballots.
     Promised { tx: TxId, ballot: Ballot },
@@ -197,14 +198,14 @@ pub enum Record {
     Accepted { tx: TxId, ballot: Ballot, votes: Vec<(NodeId, Vote)> },
 }
 
-/// What a participant must know to end a transaction after a crash.
+/// The state that a participant needs to finish a transaction after a crash.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Redo {
     pub tx: TxId,
     /// The client request that the transaction executes.
     pub request: RequestId,
     pub group: Group,
-    /// All keys that it has locked.
+    /// All keys that the transaction has locked here.
     pub locks: Vec<Key>,
     /// New balances.
     pub writes: Vec<(Key, i64)>,

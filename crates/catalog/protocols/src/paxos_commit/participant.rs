@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Stores balances, executes work and votes.
 pub struct Participant {
     me: NodeId,
-    /// How long after its vote it first inquires.
+    /// The delay between voting and the first inquiry.
     patience: Duration,
     inquiry_interval: Duration,
     balances: Map<Key, i64>,
@@ -127,7 +127,7 @@ impl Participant {
         }
     }
 
-    /// Applies an outcome from any leader. An abort before the vote prevents voting.
+    /// Applies an outcome from any leader. If an abort arrives first, the participant never votes.
     fn on_decision(&mut self, tx: TxId, outcome: Outcome, cx: &mut Cx<PaxosCommit>) {
         match (outcome, self.txs.get(&tx)) {
             (Outcome::Commit, Some(State::Prepared { redo, .. })) => {

@@ -93,7 +93,7 @@ use worker::Worker;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Question {
     pub operation: RequestId,
-    /// The worker's incarnation, within which `nth` counts attempts.
+    /// The worker's incarnation, within which `nth` counts timestamp requests.
     pub life: Incarnation,
     /// The sequence number within that incarnation.
     pub nth: u32,
@@ -134,19 +134,20 @@ pub enum Msg {
     Locked { tx: Tx, row: Row, by: Tx },
     /// Worker to tablet: lock the row and stage its new value.
     Prewrite { tx: Tx, row: Row, value: Value },
-    /// Tablet to worker: it is locked.
+    /// Tablet to worker: the prewrite succeeded, and the row is locked.
     Prewritten { tx: Tx, row: Row },
     /// Tablet to worker: the row cannot be locked.
     Conflict { tx: Tx, row: Row },
     /// Worker to tablet: write the row, and unlock it.
     Commit { tx: Tx, row: Row, commit_ts: Ts },
-    /// Primary's tablet to worker: it is written.
+    /// Primary's tablet to worker: the transaction has committed.
     Committed { tx: Tx },
-    /// Primary's tablet to worker: somebody has rolled it back.
+    /// Primary's tablet to worker: the commit failed, because the transaction was rolled back.
     Gone { tx: Tx },
-    /// Worker to tablet: unlock the row, and leave it as it is.
+    /// Worker to tablet: unlock the row without changing its value.
     RollBack { tx: Tx, row: Row },
-    /// Worker to primary's tablet: the status of `lock`, which blocks `tx` on `row`?
+    /// Worker to primary's tablet: asks for the status of transaction `lock`, which blocks `tx` on
+    /// `row`.
     Check { lock: Tx, tx: Tx, row: Row },
     /// Primary's tablet to worker: the status of `lock`.
     Checked { lock: Tx, tx: Tx, row: Row, fate: Fate },
@@ -157,9 +158,9 @@ pub enum Msg {
 pub enum Record {
     /// Oracle: timestamps up to this one are reserved.
     Reserved { ts: Ts },
-    /// Tablet: data and lock of a row.
+    /// Tablet: a row's staged value and lock.
     Prewritten { tx: Tx, row: Row, value: Value },
-    /// Tablet: the row is written, and not locked any more.
+    /// Tablet: the row's write is committed, and its lock is released.
     Committed { tx: Tx, row: Row, commit_ts: Ts },
     /// Tablet: the transaction is rolled back here, and may not lock the row again.
     RolledBack { tx: Tx, row: Row },
@@ -172,7 +173,7 @@ pub enum Timer {
     Next(RequestId),
 }
 
-/// One node of a store.
+/// A Percolator node.
 #[derive(Debug)]
 pub enum Percolator {
     Oracle(Oracle),

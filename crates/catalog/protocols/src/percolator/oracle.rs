@@ -19,7 +19,7 @@ impl Oracle {
         Self { block: config.reserve.max(1), last: 0, reserved: 0 }
     }
 
-    /// Resumes above the last reserved block, any of which may have been issued.
+    /// Resumes above the last reserved block, since any timestamp in it may have been issued.
     pub(super) fn on_start(&mut self, log: &[Record]) {
         for record in log {
             if let Record::Reserved { ts } = *record {

@@ -11,7 +11,7 @@ pub(super) enum Stop {
     Refused(&'static str),
 }
 
-/// Rows as an operation sees them: as they were when its transaction began, and its own changes.
+/// An operation's view of the rows: its transaction's snapshot plus its own writes.
 #[derive(Debug)]
 pub(super) struct Rows<'a> {
     /// The rows fetched so far.

@@ -8,7 +8,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug)]
 struct Lock {
     tx: Tx,
-    /// When its worker was last heard of, on this node's clock.
+    /// When the lock was taken or last renewed, on this node's clock.
     renewed: Duration,
 }
 
@@ -39,7 +39,7 @@ impl Columns {
     }
 }
 
-/// Stores a share of the rows.
+/// Stores a subset of the rows.
 #[derive(Debug)]
 pub struct Tablet {
     lock_ttl: Duration,
@@ -51,7 +51,8 @@ impl Tablet {
         Self { lock_ttl: config.lock_ttl, rows: Map::new() }
     }
 
-    /// Replays the log. Locks count as just renewed, since workers could not reach this node.
+    /// Replays the log. Recovered locks count as just renewed, since workers could not renew them
+    /// while this node was down.
     pub(super) fn on_start(&mut self, log: &[Record], cx: &mut Context) {
         let now = cx.now();
         log.iter().for_each(|record| self.apply(record.clone(), now));
@@ -59,7 +60,7 @@ impl Tablet {
 
     fn apply(&mut self, record: Record, now: Duration) {
         match record {
-            Record::Reserved { .. } => {} // the oracle's
+            Record::Reserved { .. } => {} // only the oracle logs this
             Record::Prewritten { tx, row, value } => {
                 let columns = self.rows.entry(row).or_default();
                 columns.data.insert(tx.start_ts, value);

@@ -216,7 +216,7 @@ fn an_operation_is_done_once_whoever_is_asked() {
     assert_eq!(answered(&cluster, OTHER_WORKER, 1), [told(&[&[10]])]);
 }
 
-/// Runs a write of `X` and `Y`, and kills its worker while this message is in flight.
+/// Runs a write of `X` and `Y`, and kills its worker while a `kind` message to `to` is in flight.
 fn dies_before(kind: &str, to: NodeId) -> Cluster<Percolator> {
     let mut cluster = cluster(Isolation::Snapshot);
     let write = op(&[(X, Action::Write), (Y, Action::Write)]);
@@ -350,7 +350,7 @@ fn names_are_given_and_taken_as_posix_says() {
         (root(2), Action::Make(4), Some("the inode is in use")),
         (first(1), Action::Rename(root(1)), Some("one is a directory, and the other is not")),
         (root(2), Action::Link(4), None),
-        (root(2), Action::Rename(first(1)), None), // both are the same file: both stay
+        (root(2), Action::Rename(first(1)), None), // links to one file: both are kept
         (first(1), Action::Unlink, None),
         (first(0), Action::Unlink, None),
         (entry(3, 0), Action::Make(6), Some("no such directory")),
@@ -370,7 +370,7 @@ fn names_are_given_and_taken_as_posix_says() {
     assert_eq!(answered(&cluster, WORKER, 99), [told(&names)]);
 }
 
-/// A rename writes back the ancestors of its target, so it conflicts with a move of them.
+/// A rename writes back its target's ancestors, so it conflicts with any rename that moves them.
 #[test]
 fn two_directories_are_not_moved_into_each_other() {
     for (isolation, ok) in [(Isolation::Snapshot, 2), (Isolation::Serializable, 1)] {

@@ -33,7 +33,7 @@ struct Task {
     phase: Phase,
     question: Question,
     tx: Tx,
-    /// Rows that have not answered yet.
+    /// The rows whose tablets have not responded yet.
     missing: Set<Row>,
     /// The snapshot values read so far.
     lists: Lists,
@@ -115,7 +115,7 @@ impl Worker {
         self.tasks.get_mut(&tx.operation).filter(|task| task.tx == tx)
     }
 
-    /// The node that has a row.
+    /// Returns the tablet server that stores `row`.
     fn tablet(&self, row: Row) -> NodeId {
         let place = match row {
             Row::Key(key) => key.0.into(),
@@ -310,7 +310,7 @@ impl Worker {
         let Some(task) = self.running(tx) else { return };
         match task.phase {
             Phase::Reading if fate == Fate::Alive => {
-                task.repeats = 0; // it is answered
+                task.repeats = 0; // the tablet responded, so reset the backoff
                 cx.set_timer(backoff, Timer::Next(tx.operation));
             }
             Phase::Reading => cx.send(tablet, Msg::Get { tx, row }),

@@ -49,7 +49,7 @@ impl Broker {
                 match self.log(partition).place(&entry, true) {
                     Place::Next => self.append(partition, entry, cx),
                     Place::Taken => cx.mark("an input came again"),
-                    Place::Gap | Place::Fenced(_) => return, // its client has gone on
+                    Place::Gap | Place::Fenced(_) => return, // superseded by a newer request
                 }
                 cx.reply(request, Ret::Added);
             }
@@ -106,7 +106,7 @@ impl Broker {
         self.log(partition).read_committed(0).last().map_or(0, |(_, offset)| *offset)
     }
 
-    /// The next records of a partition, as many as go into a transaction.
+    /// Returns a partition's committed records from offset `from`, up to the batch size.
     pub(super) fn fetch(&mut self, partition: Partition, from: u32) -> Vec<(u32, u32)> {
         let mut records = self.log(partition).read_committed(from);
         records.truncate(usize::from(self.config.batch.max(1)));

@@ -33,7 +33,7 @@ enum State {
     Prepared { epoch: u32, commit: bool, partitions: Set<Partition> },
 }
 
-/// Keeps the transactions' log.
+/// Tracks the epoch and the transaction of each transactional id.
 #[derive(Debug)]
 pub struct Coordinator {
     config: Config,
@@ -124,7 +124,7 @@ impl Coordinator {
                 cx.set_timer(self.config.timeout, Timer::Timeout(id));
             }
             State::Ongoing(_) => {}           // it has come again
-            State::Prepared { .. } => return, // the one before has not ended: it asks again
+            State::Prepared { .. } => return, // still ending the last one; the worker retries
         }
         cx.send(from, Msg::Added { epoch });
     }
@@ -146,7 +146,7 @@ impl Coordinator {
                 self.tell(id, cx);
             }
             _ if epoch + 1 == txn.epoch && txn.owner.is_some_and(|owner| owner.node == from) => {
-                self.answer(id, cx); // it has come again
+                self.answer(id, cx); // a duplicate
             }
             _ => cx.send(from, Msg::Fenced { epoch: txn.epoch }),
         }
@@ -184,7 +184,7 @@ impl Coordinator {
             return;
         }
         txn.state = State::Empty;
-        // If this is lost, brokers hear of the end again, and acknowledge it again.
+        // If a crash loses this record, the markers are resent and acknowledged again.
         cx.persist(Record::Transaction { id, txn: txn.clone() });
         cx.cancel_timer(Timer::Markers(id));
         self.answer(id, cx);

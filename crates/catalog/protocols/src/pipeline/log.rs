@@ -14,12 +14,12 @@ pub struct Log {
     aborted: Vec<Aborted>,
 }
 
-/// A producer with transactions.
+/// A partition's state for one transactional producer.
 #[derive(Clone, Copy, Debug, Default)]
 struct Producer {
     /// The earliest epoch that may write.
     epoch: u32,
-    /// The sequence number that comes next.
+    /// The next expected sequence number.
     next: u32,
     /// The offset of the first record of its open transaction.
     first: Option<u32>,
@@ -42,7 +42,7 @@ pub enum Place {
     Taken,
     /// The entry is out of sequence.
     Gap,
-    /// The entry's epoch is older than this one.
+    /// The entry's epoch is stale. Carries the producer's current epoch.
     Fenced(u32),
 }
 

@@ -8,8 +8,8 @@
 //! # Coordinator
 //!
 //! - **7.7** On `InitProducerId`: raise the epoch and abort any open transaction, in one forced
-//!   record. Answer `Ready` only once the previous markers are written, so that its commits are
-//!   visible.
+//!   record. Answer `Ready` only once the previous markers are written, so that earlier commits
+//!   are visible.
 //! - **7.8** On `AddPartitions`: force them, **then** answer.
 //! - **7.9** On `EndTxn`: force the decision, **then** resend the markers until every partition has
 //!   one. Only then may the next transaction begin.
@@ -28,8 +28,8 @@
 //! # Worker
 //!
 //! - On start: `InitProducerId` for the next epoch. On `Fenced`: stand by, and take over if the
-//!   epoch stalls. While ending its own transaction, it ignores a broker's `Fenced`, which answers
-//!   a late duplicate.
+//!   epoch stalls. While ending its own transaction, it ignores a broker's `Fenced`, which may be
+//!   the response to a late duplicate.
 //! - On `Ready`: resume from the committed offset.
 //! - After an abort: process the same inputs again.
 //!
@@ -76,25 +76,25 @@ use worker::Worker;
 pub enum Msg {
     /// Worker to coordinator: grant the epoch that follows `after`.
     InitProducerId { id: u8, after: u32, life: Incarnation },
-    /// Coordinator to worker: the transaction before has ended, and this epoch is yours.
+    /// Coordinator to worker: grants this epoch. The previous transaction has ended.
     Ready { epoch: u32, life: Incarnation },
-    /// To a worker: its epoch is stale, and this is the newest known.
+    /// To a worker: its epoch is stale. `epoch` is the newest that the sender knows.
     Fenced { epoch: u32 },
-    /// Worker to coordinator: the transaction of this epoch will write there.
+    /// Worker to coordinator: this epoch's transaction will write to these partitions.
     AddPartitions { id: u8, epoch: u32, partitions: Set<Partition> },
     /// Coordinator to worker: the partitions are logged.
     Added { epoch: u32 },
-    /// Worker to broker: append this.
+    /// Worker to broker: append this entry.
     Produce { partition: Partition, entry: Entry },
     /// Broker to worker: the entry is durable.
     Produced { partition: Partition, entry: Entry },
-    /// Worker to coordinator: the transaction is over.
+    /// Worker to coordinator: commit or abort the transaction.
     EndTxn { id: u8, epoch: u32, commit: bool },
     /// Coordinator to broker: write the transaction's outcome.
     WriteMarker { partition: Partition, id: u8, epoch: u32, commit: bool },
     /// Broker to coordinator: the marker is durable.
     Marked { partition: Partition, id: u8, epoch: u32 },
-    /// Worker to broker: how far are this partition's inputs processed?
+    /// Worker to broker: fetch the committed consumer offset.
     FetchOffset { partition: Partition, epoch: u32 },
     /// Broker to worker: the committed offset.
     Offset { epoch: u32, offset: u32 },
@@ -154,7 +154,7 @@ impl Node for PartitionedLog {
         match self {
             Self::Coordinator(coordinator) => coordinator.on_start(log, cx),
             Self::Broker(broker) => broker.on_start(log),
-            Self::Worker(worker) => worker.ask(cx), // it has no log
+            Self::Worker(worker) => worker.ask(cx), // workers have no log
         }
     }
 
@@ -214,7 +214,7 @@ impl Node for PartitionedLog {
             (Self::Coordinator(coordinator), Timer::Markers(id)) => coordinator.tell(id, cx),
             (Self::Coordinator(coordinator), Timer::Timeout(id)) => coordinator.on_timeout(id, cx),
             (Self::Worker(worker), Timer::Next) => worker.on_timer(cx),
-            (_, _) => {} // another role's
+            (_, _) => {} // another role's timer
         }
     }
 }

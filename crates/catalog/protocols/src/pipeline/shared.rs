@@ -27,7 +27,7 @@ pub enum Topic {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Partition {
     pub topic: Topic,
-    /// Its number in the topic.
+    /// The partition's index within its topic.
     pub index: u8,
 }
 
@@ -42,9 +42,9 @@ impl fmt::Debug for Partition {
 pub enum Op {
     /// Adds an input.
     Add {
-        /// The partition of the inputs.
+        /// The input partition to append to.
         partition: u8,
-        /// The input; no other one has this value.
+        /// The input value, which is unique.
         value: u32,
     },
     /// Reads the committed records of an output partition.
@@ -66,7 +66,7 @@ impl Op {
 pub enum Ret {
     /// The input is in the log.
     Added,
-    /// What is committed, from the partition's beginning on.
+    /// The partition's committed records, from the beginning.
     Outputs(Vec<u32>),
 }
 
@@ -84,8 +84,8 @@ pub enum Role {
     Coordinator,
     /// Stores partitions.
     Broker,
-    /// Consumes a partition of the inputs, transforms and produces. Its transactional id is the
-    /// partition's number, which other workers may have, too.
+    /// Consumes one input partition, transforms its records and produces the outputs. The partition
+    /// number is also the transactional id, which several workers may share.
     Worker { partition: u8 },
 }
 
@@ -106,7 +106,7 @@ pub struct Config {
     pub brokers: u16,
     /// How many inputs go into a transaction.
     pub batch: u8,
-    /// The percentage of transactions that a worker aborts itself.
+    /// The percentage of transactions that a worker voluntarily aborts.
     pub trouble: u8,
     /// How long a node waits for an answer before it asks again.
     #[serde(with = "humantime_serde")]
@@ -114,7 +114,7 @@ pub struct Config {
     /// How long a transaction may be open before the coordinator aborts it.
     #[serde(with = "humantime_serde")]
     pub timeout: Duration,
-    /// How long a fenced worker waits for a sign of life before it takes over.
+    /// How long a fenced worker waits for the active one to make progress before taking over.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
     /// Whether old epochs are rejected. Turning it off gives a broken variant.
@@ -124,7 +124,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// The broker that has a partition.
+    /// Returns the broker that stores `partition`.
     pub fn leader(&self, partition: Partition) -> NodeId {
         let place = partition.topic as u16 + u16::from(partition.index);
         NodeId(1 + place % self.brokers.max(1))
@@ -134,10 +134,10 @@ impl Config {
 /// An entry in a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Entry {
-    /// A record outside of transactions.
+    /// A non-transactional record.
     Plain {
         producer: NodeId,
-        /// Grows from one record of a producer to the next.
+        /// The producer's sequence number, which increases with each record.
         sequence: u32,
         value: u32,
     },
@@ -145,13 +145,13 @@ pub enum Entry {
     Data {
         /// The transactional id.
         id: u8,
-        /// Each transaction has an epoch of its own.
+        /// The transaction's epoch. Each transaction has its own.
         epoch: u32,
-        /// Its place among the records of this transaction in this partition.
+        /// The record's sequence number within this transaction and partition.
         sequence: u32,
         value: u32,
     },
-    /// The transaction ends here.
+    /// A marker that ends a transaction in this partition.
     Marker {
         /// The transactional id.
         id: u8,
@@ -174,6 +174,6 @@ pub struct Appended {
 pub struct View {
     /// Coordinator: the transactional ids with an open transaction.
     pub open: Vec<u8>,
-    /// Worker: the newest epoch that it knows.
+    /// Worker: the newest known epoch.
     pub epoch: u32,
 }

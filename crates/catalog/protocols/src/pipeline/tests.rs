@@ -131,7 +131,8 @@ fn a_stand_in_takes_over() {
     assert_eq!(read(&mut cluster[BROKER]), [2]);
 }
 
-/// A duplicate record is fenced by the worker's own commit marker. That is not a takeover.
+/// A worker's own commit marker can fence a duplicate of its record. The worker must not mistake
+/// that for a takeover.
 #[test]
 fn a_worker_is_not_fenced_by_its_own_record() {
     let mut cluster = cluster(1);

@@ -9,23 +9,23 @@ use std::time::Duration;
 /// The number of attempts after which the backoff stops growing.
 const MOST_TRIES: u32 = 3;
 
-/// One producer with a transactional id. It does one thing at a time.
+/// A transactional producer. It runs one transaction at a time.
 #[derive(Debug)]
 pub struct Worker {
     me: NodeId,
-    /// The partition that it consumes, and its transactional id.
+    /// The input partition to consume, which is also the transactional id.
     id: u8,
     config: Config,
-    /// The newest epoch that it knows; its own from `Seeking` on.
+    /// The newest known epoch. This worker owns it from the `Seeking` phase on.
     epoch: u32,
     phase: Phase,
-    /// The offset of the input that it has to process next.
+    /// The offset of the next input to process.
     position: u32,
     /// The input offset after the current transaction.
     next: u32,
     /// The transaction's writes that no broker has acknowledged yet.
     writes: Vec<(Partition, Entry)>,
-    /// How often it was fenced since it last committed.
+    /// The number of times this worker has been fenced since its last commit.
     tries: u32,
 }
 

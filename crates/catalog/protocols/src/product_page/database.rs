@@ -9,7 +9,7 @@ pub struct Database {
     config: Config,
     pages: Map<Page, Content>,
     done: Map<RequestId, Version>,
-    /// The highest version of each page whose invalidation its cache has acknowledged.
+    /// For each page, the highest version whose invalidation the cache has acknowledged.
     heard: Map<Page, Version>,
 }
 

@@ -24,7 +24,7 @@ pub struct Front {
     tasks: Map<RequestId, (Op, Phase)>,
     /// The highest version of each page that each client has seen in this incarnation.
     seen: Map<(NodeId, Page), Version>,
-    /// The clients and pages for which this incarnation has read the database.
+    /// The (client, page) pairs that have been read from the database in this incarnation.
     asked: Set<(NodeId, Page)>,
 }
 

@@ -87,30 +87,30 @@ pub struct Task {
 pub struct Lease {
     /// The cache's incarnation, since a restart loses all tombstones.
     pub life: Incarnation,
-    /// The attempt's number in this incarnation.
+    /// The lease's sequence number in that incarnation.
     pub nth: u32,
 }
 
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Front to cache: the page, in this version or a newer one.
+    /// Front end to cache: get the page, at version `minimum` or newer.
     Get { task: Task, page: Page, minimum: Version },
-    /// Cache to front: here it is.
+    /// Cache to front end: a hit, with the page's content.
     Hit { task: Task, content: Content },
-    /// Cache to front: a miss, with a lease to fill the page.
+    /// Cache to front end: a miss, with a lease to fill the page.
     Miss { task: Task, lease: Lease },
-    /// Cache to front: a miss, but another reader holds the lease.
+    /// Cache to front end: a miss, but another reader holds the lease.
     Wait { task: Task },
-    /// Front to cache: this is what the database has, under that lease.
+    /// Front end to cache: store this content from the database, if the lease is still valid.
     Fill { page: Page, lease: Lease, content: Content },
-    /// Front to database: the page. The lease is given back with it.
+    /// Front end to database: read the page. The response echoes `lease`.
     Read { task: Task, page: Page, lease: Option<Lease> },
-    /// Database to front: here it is.
+    /// Database to front end: the page's content.
     Row { task: Task, content: Content, lease: Option<Lease> },
-    /// Front to database: set the page's price.
+    /// Front end to database: set the page's price.
     Write { request: RequestId, page: Page, price: u32 },
-    /// Database to front: the write is committed as this version.
+    /// Database to front end: the write is committed as this version.
     Written { request: RequestId, version: Version },
     /// Database to cache: drop everything older than this version.
     Invalidate { page: Page, version: Version },
@@ -121,7 +121,7 @@ pub enum Msg {
 /// A record in the database's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// This request's write.
+    /// A committed write, and the request that caused it.
     Committed { operation: RequestId, page: Page, content: Content },
     /// The page's cache has acknowledged the invalidation of this version.
     Heard { page: Page, version: Version },
@@ -130,13 +130,13 @@ pub enum Record {
 /// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// A front: a request's next step.
+    /// Front end: a request's next step.
     Next(RequestId),
     /// Database: send or resend this page's invalidation.
     Invalidate(Page),
 }
 
-/// One node of a cached shop.
+/// A node of the product page service.
 #[derive(Debug)]
 pub enum VersionedCache {
     Database(Database),
@@ -214,7 +214,7 @@ impl Node for VersionedCache {
         match (self, timer) {
             (Self::Front(front), Timer::Next(request)) => front.on_next(request, cx),
             (Self::Database(database), Timer::Invalidate(page)) => database.invalidate(page, cx),
-            (_, _) => {} // as above
+            (_, _) => {} // another role's timer
         }
     }
 }

@@ -6,7 +6,7 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// Counts a page's writes; 0 is the page that was there at the start.
+/// A page's version: the number of writes to it, so the initial content is version 0.
 pub type Version = u64;
 
 id! {
@@ -58,9 +58,9 @@ pub enum Ret {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// The node with the database.
+    /// The database node.
     pub database: NodeId,
-    /// How many caches there are: the nodes after the database.
+    /// The number of caches, whose node ids follow the database's.
     pub caches: u16,
     /// The maximum number of entries in a cache.
     pub capacity: u16,
@@ -79,7 +79,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// The cache of a page.
+    /// Returns the cache responsible for `page`.
     pub fn cache_of(&self, page: Page) -> NodeId {
         NodeId(self.database.0 + 1 + u16::from(page.0) % self.caches.max(1))
     }
@@ -88,7 +88,7 @@ impl Config {
 /// A node's role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
-    /// Keeps the pages.
+    /// Stores the pages.
     Database,
     /// Caches some of the pages.
     Cache,
@@ -96,7 +96,7 @@ pub enum Role {
     Front,
 }
 
-/// A write, as the database has committed it.
+/// A write that the database has committed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Commit {
     /// The request that caused it.
@@ -109,7 +109,7 @@ pub struct Commit {
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Database: what was committed, in order.
+    /// Database: the committed writes, in order.
     pub commits: Vec<Commit>,
 }
 

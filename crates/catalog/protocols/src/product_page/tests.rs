@@ -250,7 +250,7 @@ fn a_reader_waits_for_the_cache_but_not_for_ever() {
     assert_eq!(front.deliver(ASKER, row), replied(1, Ret::Page(content(3))));
 }
 
-/// Each read carries the highest version that the client has seen as its minimum.
+/// Each read sends, as its minimum, the highest version that the client has seen.
 #[test]
 fn a_client_asks_for_what_it_has_seen_or_newer() {
     let mut front = machine(Role::Front);

@@ -28,7 +28,7 @@ pub struct Broker {
     next: u32,
     /// The last incarnation and sequence number of each producer.
     producers: Map<NodeId, (Incarnation, u32)>,
-    /// Consumers without a message, in the order in which they asked.
+    /// The consumers waiting for a message from each queue, in arrival order.
     waiting: Map<Queue, VecDeque<NodeId>>,
     /// The number of messages acknowledged since the last compaction.
     acked: u32,
@@ -52,7 +52,7 @@ impl Broker {
                 Record::Published { stamp, letter } => self.put(stamp, letter),
                 Record::Last { stamp } => self.last(stamp),
                 Record::Acked { stamp } => self.entries.retain(|_, entry| entry.stamp != stamp),
-                _ => {} // a store's
+                _ => {} // only the store logs these
             }
         }
         if !self.entries.is_empty() {

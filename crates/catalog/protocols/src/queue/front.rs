@@ -33,7 +33,7 @@ impl Front {
         }
     }
 
-    /// Asks for the next reply, and again if nothing comes.
+    /// Asks the broker for the next reply, and sets the poll timer to ask again.
     pub(super) fn take(&mut self, cx: &mut Context) {
         cx.send(self.config.broker, Msg::Take { queue: Queue::Replies(cx.me()) });
         cx.set_background_timer(self.config.poll, Timer::Poll);

@@ -90,7 +90,7 @@ use worker::Worker;
 pub enum Letter {
     /// A job for any worker. `wait` is set if the client wants the result.
     Job { id: RequestId, job: Job, wait: bool },
-    /// To the front that published the job under that stamp.
+    /// A reply for the front end that published the job with the stamp `reply_to`.
     Reply { id: RequestId, reply_to: Stamp, ret: Ret },
 }
 
@@ -117,7 +117,7 @@ impl Letter {
         }
     }
 
-    /// Returns the account whose messages this one must be ordered with.
+    /// Returns the ordering key: a job's account, or `None` for a reply.
     fn account(&self) -> Option<u16> {
         match self {
             Self::Job { job, .. } => Some(job.account),
@@ -150,17 +150,17 @@ pub struct Receipt {
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Producer to broker.
+    /// Producer to broker: enqueue this message.
     Publish { stamp: Stamp, letter: Letter },
-    /// Broker to producer: it is durable.
+    /// Broker to producer: the message is durable.
     Published { stamp: Stamp },
     /// Consumer to broker: deliver one message when available.
     Take { queue: Queue },
-    /// Broker to consumer; with the stamp under which it was published.
+    /// Broker to consumer: a leased message, with the stamp that it was published with.
     Deliver { receipt: Receipt, stamp: Stamp, letter: Letter },
     /// Consumer to broker: the message is processed.
     Ack { receipt: Receipt },
-    /// Consumer to broker: try again.
+    /// Consumer to broker: processing failed, so redeliver the message.
     Nack { receipt: Receipt },
     /// Worker to store: commit this job, or dead-letter it. `reply_to` is set if a reply is wanted.
     Commit { receipt: Receipt, id: RequestId, job: Job, reply_to: Option<Stamp>, dead: bool },
@@ -183,8 +183,7 @@ pub enum Record {
     Again { id: RequestId, reply_to: Stamp, ret: Ret },
     /// Store: the relay has published this row of the outbox.
     Marked { reply_to: Stamp },
-    /// Store, in a snapshot: a line of an account's statement, or a dead letter, whose inbox row
-    /// has been deleted.
+    /// Store, in a snapshot: a completed or dead-lettered job whose inbox row has been deleted.
     Kept { id: RequestId, job: Job, ret: Ret },
 }
 
@@ -195,15 +194,15 @@ pub enum Timer {
     Publish(Stamp),
     /// Broker: a lease has expired.
     Lease(Receipt),
-    /// Consumer: nothing was delivered.
+    /// Consumer: poll the broker again.
     Poll,
     /// Worker: no answer to `Commit` yet.
     Commit(Receipt),
-    /// Store: look for rows whose retention time is over.
+    /// Store: delete inbox rows whose retention time has expired.
     Sweep,
 }
 
-/// One node of a queue.
+/// A node of the queue service.
 #[derive(Debug)]
 pub enum DurableQueue {
     Broker(Broker),

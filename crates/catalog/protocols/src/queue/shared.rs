@@ -9,9 +9,9 @@ use std::time::Duration;
 /// A job: one line to add to an account's statement.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Job {
-    /// The account. Jobs of one account are done in the order of the queue.
+    /// The account to credit. An account's jobs run in queue order.
     pub account: u16,
-    /// What is credited to it.
+    /// The amount to credit.
     pub amount: u32,
     /// Whether the job fails on every attempt.
     pub poison: bool,
@@ -51,9 +51,9 @@ pub enum Ret {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// The node with the queues.
+    /// The node that stores the queues.
     pub broker: NodeId,
-    /// The node with the accounts.
+    /// The node that stores the accounts.
     pub store: NodeId,
     /// The lease for a message's first delivery (the visibility timeout).
     #[serde(with = "humantime_serde")]
@@ -84,14 +84,14 @@ pub enum Role {
     Store,
     /// Publishes clients' requests, and returns the replies.
     Front,
-    /// Does the jobs.
+    /// Runs the jobs.
     Worker,
 }
 
 /// The state recorded in a node's log. Effects are listed individually to reveal duplicates.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Broker: the jobs that are in the queue, the oldest one first.
+    /// Broker: the queued jobs, oldest first.
     pub queued: Vec<(RequestId, Job)>,
     /// Store: each account's statement, in the order of its lines.
     pub done: Map<u16, Vec<(RequestId, u32)>>,

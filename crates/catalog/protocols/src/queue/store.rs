@@ -11,7 +11,7 @@ use std::time::Duration;
 struct Row {
     ret: Ret,
     since: Duration,
-    /// The publications of this job whose reply has been put in the outbox.
+    /// The stamps of this job's copies that already have a reply in the outbox.
     replied: Set<Stamp>,
 }
 
@@ -21,10 +21,10 @@ impl Row {
     }
 }
 
-/// A line of a statement, or a dead letter.
+/// A finished job: a line of an account's statement, or a dead letter.
 type Kept = (RequestId, Job, Ret);
 
-/// Accounts, inbox and outbox.
+/// Stores the accounts, the inbox and the outbox.
 #[derive(Debug)]
 pub struct Store {
     config: Config,
@@ -62,7 +62,7 @@ impl Store {
                 Record::Kept { id, job, ret } => self.keep((id, job, ret)),
                 Record::Again { id, reply_to, ret } => self.put_out(id, reply_to, ret),
                 Record::Marked { reply_to } => self.mark(reply_to),
-                _ => {} // a broker's
+                _ => {} // only the broker logs these
             }
         }
         if !self.outbox.is_empty() {

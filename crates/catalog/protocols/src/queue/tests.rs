@@ -302,8 +302,8 @@ fn poison_becomes_a_dead_letter() {
     assert_eq!(sent(&effects), [(STORE, commit)]);
 }
 
-/// A front end resends until the broker confirms, then sends `Accepted` if the client does not
-/// wait.
+/// A front end resends a job until the broker confirms it. A client that did not ask for the result
+/// then gets `Accepted`.
 #[test]
 fn a_front_publishes_until_it_is_answered() {
     let mut front = machine(Role::Front);

@@ -25,7 +25,7 @@ impl Worker {
         Self { config: config.clone(), tasks: Map::new() }
     }
 
-    /// Asks for the next job, if it has none, and again if nothing comes.
+    /// Asks the broker for a job if this worker is idle, and sets the poll timer to ask again.
     pub(super) fn take(&mut self, cx: &mut Context) {
         if self.tasks.is_empty() {
             cx.send(self.config.broker, Msg::Take { queue: Queue::Jobs });

@@ -62,10 +62,10 @@ impl<M: Machine> Raft<M> {
         }
     }
 
-    /// Starts the election of the next term.
+    /// Becomes a candidate in the next term, and requests votes.
     fn stand(&mut self, cx: &mut Cx<Self>) {
         self.await_election(cx);
-        // Its vote for itself is on disk before anyone hears of the term.
+        // Force the new term and the self-vote before sending any `RequestVote`.
         self.enter(self.term + 1, Some(self.me), cx);
         self.role = Role::Candidate { votes: Members::default().with(self.me) };
         for server in self.others().iter() {

@@ -7,7 +7,7 @@ use serde::Serialize;
 /// A log entry. Its index is its position in the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Entry<C> {
-    /// The term in which a leader made it.
+    /// The term in which a leader created the entry.
     pub term: Term,
     pub payload: Payload<C>,
 }
@@ -50,7 +50,7 @@ impl<C> Log<C> {
         }
     }
 
-    /// The entry at an index.
+    /// Returns the entry at `index`, if the log has it.
     pub(super) fn get(&self, index: Index) -> Option<&Entry<C>> {
         let place = index.checked_sub(self.base.index)?.checked_sub(1)?;
         self.entries.get(usize::try_from(place).ok()?)

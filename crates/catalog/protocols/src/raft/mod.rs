@@ -90,21 +90,21 @@ use std::time::Duration;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, serde::Deserialize)]
 #[serde(bound = "")]
 pub enum Msg<M: Machine> {
-    /// A candidate: vote for me.
+    /// Candidate: requests a vote.
     RequestVote {
-        /// The term that it wants to lead.
+        /// The candidate's term.
         term: Term,
-        /// The last entry of its log.
+        /// The position of the candidate's last log entry.
         last: Position,
     },
     /// The response to `RequestVote`.
     Vote {
         /// The voter's term.
         term: Term,
-        /// Whether it votes for the candidate.
+        /// Whether the vote is granted.
         granted: bool,
     },
-    /// A leader: append these entries. Without any it is a heartbeat.
+    /// Leader: append these entries. With no entries, this is a heartbeat.
     Append {
         /// The leader's term.
         term: Term,
@@ -116,7 +116,7 @@ pub enum Msg<M: Machine> {
         /// The leader's commit index.
         commit: Index,
     },
-    /// A leader: install this snapshot, since the entries that you lack are compacted.
+    /// Leader: install this snapshot, since the entries that the follower lacks were compacted.
     InstallSnapshot {
         /// The leader's term.
         term: Term,
@@ -128,22 +128,22 @@ pub enum Msg<M: Machine> {
     Appended {
         /// The follower's term.
         term: Term,
-        /// The round that it answers.
+        /// The ReadIndex round being answered.
         round: u64,
         outcome: Outcome,
     },
-    /// A pre-candidate: would you vote for me?
+    /// Pre-candidate: asks whether the receiver would vote for it.
     RequestPreVote {
-        /// The term that it would stand in: one above its own.
+        /// The term of the proposed election: the sender's term plus one.
         term: Term,
-        /// The last entry of its log.
+        /// The position of the sender's last log entry.
         last: Position,
     },
     /// The response to `RequestPreVote`.
     PreVote {
         /// The requested term if granted, otherwise the voter's.
         term: Term,
-        /// Whether it would vote for the pre-candidate.
+        /// Whether the sender would vote for the pre-candidate.
         granted: bool,
     },
 }
@@ -153,7 +153,8 @@ pub enum Msg<M: Machine> {
 pub enum Outcome {
     /// The follower's log matches the leader's up to this index.
     Matches(Index),
-    /// The follower lacks the preceding entry. Its log matches up to this index, its commit index.
+    /// The follower lacks the preceding entry. Carries its commit index, up to which the logs are
+    /// known to match.
     Lacks(Index),
 }
 
@@ -164,12 +165,12 @@ pub enum Record<M: Machine> {
     /// The server's term, and its vote in it.
     Term {
         term: Term,
-        /// For whom it has voted.
+        /// The candidate that the server voted for, if any.
         voted_for: Option<NodeId>,
     },
     /// The next entry.
     Entry(Entry<M::Command>),
-    /// The entries from this index on are gone.
+    /// Removes the entries from this index on.
     Truncate {
         /// The first index removed.
         from: Index,
@@ -216,7 +217,7 @@ struct Leader<C> {
     reads: Vec<Read<C>>,
 }
 
-/// What a leader knows of another server.
+/// A leader's replication state for another server.
 #[derive(Clone, Copy, Debug)]
 struct Peer {
     /// The next entry to send.
@@ -236,14 +237,14 @@ pub struct Raft<M: Machine> {
     voted_for: Option<NodeId>,
     snapshot: Snapshot<M>,
     log: Log<M::Command>,
-    /// The latest configuration in the log, and the entry that brought it.
+    /// The latest configuration in the log. `members_at` is the index of its entry.
     members: Members,
     members_at: Index,
     /// The commit index. All entries up to it are applied.
     commit: Index,
     state: State<M>,
     role: Role<M::Command>,
-    /// When it last heard from a leader, on its own clock.
+    /// When this server last heard from a leader, on its own clock.
     heard: Option<Duration>,
 }
 
@@ -335,7 +336,7 @@ impl<M: Machine> Node for Raft<M> {
 }
 
 impl<M: Machine> Raft<M> {
-    /// The machine as of the last entry that this server knows to be committed: it may be old.
+    /// Returns the state machine as of this server's commit index. It may be stale.
     pub fn machine(&self) -> &M {
         &self.state.machine
     }

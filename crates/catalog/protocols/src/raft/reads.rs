@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A query that waits to be served.
+/// A query waiting to be served.
 pub(super) struct Read<C> {
     pub(super) request: RequestId,
     query: C,

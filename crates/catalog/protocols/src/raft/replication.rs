@@ -3,7 +3,7 @@
 use super::*;
 
 impl<M: Machine> Raft<M> {
-    /// The leader appends an entry that a client waits for.
+    /// Appends an entry at the leader, and records which client request is waiting for it.
     pub(super) fn propose(
         &mut self,
         request: RequestId,
@@ -16,7 +16,7 @@ impl<M: Machine> Raft<M> {
         }
     }
 
-    /// The leader appends an entry, and sends it to all.
+    /// Appends an entry at the leader, and sends it to all other servers.
     pub(super) fn append(&mut self, payload: Payload<M::Command>, cx: &mut Cx<Self>) {
         let entry = Entry { term: self.term, payload };
         self.log.push(entry.clone());
@@ -41,7 +41,7 @@ impl<M: Machine> Raft<M> {
         }
     }
 
-    /// Sends a server the entries that it has not been sent, or the snapshot before them.
+    /// Sends a server its next batch of entries, or the snapshot if those were compacted.
     fn send_entries(&mut self, to: NodeId, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &mut self.role else { return };
         let (term, round, last) = (self.term, leader.round, self.log.last().index);
@@ -117,7 +117,7 @@ impl<M: Machine> Raft<M> {
         Outcome::Matches(matched)
     }
 
-    /// Drops entries that no majority can have held.
+    /// Drops the entries from index `from` on, which cannot have been committed.
     fn truncate(&mut self, from: Index, cx: &mut Cx<Self>) {
         if from <= self.log.last().index {
             cx.mark("follower's log truncated");

@@ -59,7 +59,7 @@ impl<M: Machine> State<M> {
 }
 
 impl<M: Machine> Raft<M> {
-    /// Applies the entries up to an index, and answers those who wait for them.
+    /// Applies the entries up to `index`, and replies to the clients waiting for them.
     pub(super) fn commit_up_to(&mut self, index: Index, cx: &mut Cx<Self>) {
         if index <= self.commit {
             return;

@@ -68,7 +68,7 @@ fn with(entries: &[Entry<Command>]) -> Machine<Server> {
     server(config(), &[term].into_iter().chain(entries).collect::<Vec<_>>())
 }
 
-/// Times out in term 1 and receives B's pre-vote. Returns the effects of the latter.
+/// Fires the election timer in term 1, then delivers B's pre-vote and returns its effects.
 fn stand(server: &mut Machine<Server>) -> Effects {
     server.fire(Timer::Election);
     server.deliver(B, Msg::PreVote { term: 2, granted: true })
@@ -193,8 +193,8 @@ fn pre_vote_ends_with_a_message_from_the_leader_or_a_vote_for_another() {
     }
 }
 
-/// B's stale configuration is {B, C}, so B never asks A, which needs B's vote. Without Pre-Vote,
-/// B takes its own vote in each term before A asks for it.
+/// B has the stale configuration {B, C}, so it never asks A for a vote, but A needs B's vote to
+/// win. Without Pre-Vote, B would vote for itself in each term before A could ask.
 #[test]
 fn pre_vote_a_stale_server_that_always_times_out_first_does_not_block_the_election() {
     let of = |members: [NodeId; 2]| Config { members: members.to_vec(), ..config() };

@@ -17,7 +17,7 @@
 //!
 //! - **R5** To acquire, `Set` a fresh token on all N servers. A majority of distinct servers gives
 //!   a hold until `ttl − drift` after the first `Set` was sent, on the holder's monotonic clock. A
-//!   later majority does not count.
+//!   majority that arrives after this deadline, the hold's *bound*, does not count.
 //! - **R6** On a timeout, or once a majority is impossible: `Release` on **all** servers, and retry
 //!   with random exponential backoff, capped at four timeouts.
 //! - **R7** Extend when half of the remaining time has passed. A majority **before the old bound**
@@ -85,13 +85,13 @@ pub enum Msg {
     Answer { token: Token, round: u32, done: bool },
     /// Holder to lock server: delete the key if it has this token.
     Release { object: Object, token: Token },
-    /// Holder to store.
+    /// Holder to store: read the object.
     Read { object: Object, token: Token, request: RequestId },
     /// Store to holder: the object's value; the request has not been applied.
     Value { token: Token, value: u64 },
-    /// Holder to store.
+    /// Holder to store: write the object.
     Write { object: Object, token: Token, request: RequestId, value: u64 },
-    /// Store to holder: the request has been applied, and wrote this.
+    /// Store to holder: the request has been applied, and wrote `value`.
     Done { token: Token, value: u64 },
 }
 
@@ -105,9 +105,9 @@ pub enum Record {
 /// A holder's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// No majority in this round yet.
+    /// The timeout for this round to reach a majority.
     Round(Token, u32),
-    /// No answer of the store yet.
+    /// The store has not responded yet.
     Resend(Token),
     /// Half of the hold's remaining time has passed.
     Extend(Token),
@@ -119,7 +119,7 @@ pub enum Timer {
     Again,
 }
 
-/// One node of Redlock's cluster.
+/// A node of a Redlock cluster.
 #[derive(Debug)]
 pub enum Redlock {
     LockServer(LockServer),
@@ -149,7 +149,7 @@ impl Node for Redlock {
         match self {
             Self::LockServer(server) => server.on_start(cx),
             Self::Store(store) => store.on_start(log),
-            Self::Holder(_) => {} // all it knows is volatile
+            Self::Holder(_) => {} // holders have no log
         }
     }
 

@@ -6,9 +6,9 @@ use super::*;
 #[derive(Debug)]
 pub struct LockServer {
     config: Config,
-    /// The end of the silence after a restart, on the monotonic clock.
+    /// When the server starts answering again after a restart, on the monotonic clock.
     silent_until: Duration,
-    /// Who has each key, and when that runs out, on the wall clock.
+    /// Each key's token and expiry time, on the wall clock.
     keys: Map<Object, (Token, Duration)>,
 }
 
@@ -27,7 +27,7 @@ impl LockServer {
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Context) {
-        // The first incarnation has forgotten nothing.
+        // Only a restarted server can have lost keys, so the first start needs no delay.
         if cx.incarnation() > 1 {
             self.silent_until = cx.now() + self.config.silence;
         }

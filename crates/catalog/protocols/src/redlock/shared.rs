@@ -39,13 +39,13 @@ impl fmt::Debug for Token {
 /// A client request (`Increment`), or a step that a holder records in the history.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// A client: add one to the object, once, however often this request arrives.
+    /// Client request: increment the object exactly once, even if the request is duplicated.
     Increment(Object),
-    /// A step: set the object's key on a majority.
+    /// Holder step: set the object's key on a majority.
     Acquire(Object),
-    /// A step: extend the lock's TTL.
+    /// Holder step: extend the lock's TTL.
     Extend { object: Object, token: Token },
-    /// A step: delete the key everywhere. Its invocation ends the hold.
+    /// Holder step: delete the key on all servers. The hold ends when this step is invoked.
     Release { object: Object, token: Token },
 }
 
@@ -57,7 +57,7 @@ pub enum Ret {
     /// The result of `Acquire` or `Extend`: a majority has the key.
     Held {
         token: Token,
-        /// When the majority was handled, on the holder's monotonic clock.
+        /// When the holder saw the majority, on its monotonic clock.
         from: Duration,
         /// When the hold ends at the latest, on the same clock.
         until: Duration,
@@ -71,7 +71,7 @@ pub enum Ret {
 pub enum Role {
     /// Stores expiring keys.
     LockServer,
-    /// Keeps the objects.
+    /// Stores the objects.
     Store,
     /// Acquires locks and updates objects for clients.
     Holder,
@@ -81,7 +81,7 @@ pub enum Role {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// How many lock servers there are: nodes 0 to `servers` − 1. Then comes the store.
+    /// The number of lock servers. They are nodes 0 to `servers` − 1, and the store is the next.
     pub servers: u16,
     /// How long a key lasts, on its server's *wall* clock.
     #[serde(with = "humantime_serde")]
@@ -94,7 +94,7 @@ pub struct Config {
     /// A holder's timeout for a majority, and for the store's response.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// The longest time before a holder without a majority tries again.
+    /// The maximum backoff after the first failed attempt. It doubles with further failures.
     #[serde(with = "humantime_serde")]
     pub back_off: Duration,
     /// How long a holder works between its read and its write.
@@ -124,36 +124,37 @@ pub struct Applied {
     pub token: Token,
     /// The client's request.
     pub request: RequestId,
-    /// The object's value before.
+    /// The object's value before the write.
     pub from: u64,
-    /// The object's value after: not `from + 1` where the writer had read another value.
+    /// The object's value after the write. It differs from `from + 1` if the writer's read was
+    /// stale.
     pub to: u64,
 }
 
 /// The state recorded in the store's log. Other nodes log nothing.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// In the order in which they were applied.
+    /// Each object's writes, in the order in which they were applied.
     pub objects: Map<Object, Vec<Applied>>,
 }
 
-/// A key that a lock server has.
+/// A key stored on a lock server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Key {
     pub object: Object,
     /// The token of its holder.
     pub token: Token,
-    /// When it runs out, on the server's wall clock.
+    /// When the key expires, on the server's wall clock.
     pub expires: Duration,
 }
 
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum View {
-    /// The keys of a lock server; some may have run out.
+    /// A lock server's keys, which may include expired ones.
     LockServer(Vec<Key>),
-    /// The store: what it knows is in its log.
+    /// The store, whose state is all in its log.
     Store,
-    /// A holder: how many requests it has not answered yet.
+    /// A holder's number of unanswered requests.
     Holder(usize),
 }

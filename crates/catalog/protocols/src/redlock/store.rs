@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Keeps the objects, and what each request wrote.
+/// Stores the objects, and the value that each request wrote.
 #[derive(Default, Debug)]
 pub struct Store {
     values: Map<Object, u64>,

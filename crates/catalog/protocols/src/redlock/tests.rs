@@ -161,7 +161,7 @@ fn r6_waits_longer_after_each_that_came_to_nothing() {
         .collect();
     let Config { back_off, patience, .. } = config(Role::Holder);
     assert!(waits[0] < back_off && back_off < patience * 4, "{waits:?}");
-    // The same random draw, so the same fraction of the maximum backoff.
+    // Both waits use the same random draw, so only the doubled maximum makes the second longer.
     assert!(waits[0] < waits[1], "{waits:?}");
     assert!(waits.iter().all(|wait| *wait < patience * 4) && waits[38] == waits[39], "{waits:?}");
 }

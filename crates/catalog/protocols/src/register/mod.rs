@@ -59,7 +59,7 @@ pub enum Msg {
     Answer { round: Round, ts: Ts, value: u32 },
     /// Asks a replica to store a value, unless it has a newer one.
     Store { round: Round, key: u8, ts: Ts, value: u32 },
-    /// The replica holds this or something newer.
+    /// The response to `Store`: the replica holds that value or a newer one.
     Ack { round: Round },
     /// Background traffic.
     Heartbeat,
@@ -70,14 +70,14 @@ pub enum Msg {
 pub enum Record {
     /// A front end has chosen the timestamp of a write.
     Recorded { request: RequestId, key: u8, ts: Ts, value: u32 },
-    /// A replica holds this.
+    /// A replica has stored this value.
     Stored { key: u8, ts: Ts, value: u32 },
 }
 
 /// A timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// This client's operation has no majority yet.
+    /// Resends the current round of this client's operation, which has no majority yet.
     Resend(NodeId),
     /// The next heartbeat.
     Heartbeat,
@@ -124,7 +124,7 @@ enum Phase {
     Store { key: u8, cell: Cell, ret: Ret },
 }
 
-/// An operation that still runs.
+/// An operation in progress.
 #[derive(Debug)]
 struct Running {
     request: RequestId,
@@ -152,7 +152,7 @@ impl Running {
 #[derive(Debug)]
 pub struct QuorumRegister {
     config: Config,
-    /// The state in the log. Nothing in it is revealed before it is forced.
+    /// An in-memory copy of the logged state. Changes are forced before any message reveals them.
     durable: Durable,
     /// The number of records appended since the last compaction.
     appended: usize,

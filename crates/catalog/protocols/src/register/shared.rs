@@ -6,7 +6,7 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
 
-/// What a register holds before anyone writes. Workloads write unique values above it.
+/// A register's initial value. Workloads write unique values greater than this.
 pub const INITIAL: u32 = 0;
 
 /// A client request. Each key is an independent register.
@@ -54,7 +54,7 @@ pub struct Config {
 /// A timestamp. They are totally ordered: the writer breaks ties.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ts {
-    /// One more than the highest that its writer knew of.
+    /// One more than the highest counter that the writer knew of.
     pub counter: u64,
     /// The front end that chose it.
     pub writer: NodeId,
@@ -71,7 +71,7 @@ impl fmt::Debug for Ts {
     }
 }
 
-/// What one replica holds under one key.
+/// A replica's value and timestamp for one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Cell {
     pub ts: Ts,
@@ -79,11 +79,11 @@ pub struct Cell {
 }
 
 impl Cell {
-    /// What every replica holds before anyone writes.
+    /// The cell of a key that has never been written.
     pub const INITIAL: Self = Self { ts: Ts::ZERO, value: INITIAL };
 }
 
-/// A write as its front end recorded it, before any replica heard of it.
+/// A write that its front end logged before sending it to the replicas.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Recorded {
     pub request: RequestId,
@@ -96,7 +96,7 @@ pub struct Recorded {
 /// The state recorded in a node's log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Replica: what it holds under each key that was ever stored here.
+    /// Replica: the cell of each key that has been stored here.
     pub cells: Map<u8, Cell>,
     /// Front end: the last recorded write of each client.
     pub recorded: Map<NodeId, Recorded>,
@@ -112,6 +112,6 @@ impl Durable {
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Front end: the operations that still run here, at most one for each client.
+    /// Front end: the operations in progress, at most one per client.
     pub running: Vec<RequestId>,
 }

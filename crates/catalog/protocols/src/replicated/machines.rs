@@ -6,10 +6,10 @@ use macros::Deserialize;
 use node::Map;
 use serde::Serialize;
 
-/// What a register holds before anyone writes. Workloads write unique values above it.
+/// A register's initial value. Workloads write unique values greater than this.
 pub const INITIAL: u32 = 0;
 
-/// A register under each key.
+/// A map from keys to registers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Registers(Map<u8, u32>);
 
@@ -29,7 +29,7 @@ pub enum RegisterCommand {
 pub enum RegisterAnswer {
     /// The value after a read or an addition.
     Value(u32),
-    /// To a write: it is done.
+    /// The response to a write.
     Written,
 }
 
@@ -59,7 +59,7 @@ impl Machine for Registers {
     }
 }
 
-/// Locks under their names. A grant never runs out: its owner or an operator releases it.
+/// A table of locks by id. A grant never expires: its owner or an operator must release it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Locks(Map<u8, Lock>);
 
@@ -67,16 +67,17 @@ pub struct Locks(Map<u8, Lock>);
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 struct Lock {
     owner: Option<u8>,
-    /// The fence of the last grant.
+    /// The fencing token of the latest grant.
     fence: u64,
 }
 
-/// A hold of a lock.
+/// A granted lock.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Grant {
-    /// Who holds it.
+    /// The lock's holder.
     pub owner: u8,
-    /// Greater than that of every grant of this lock before it: a resource refuses smaller ones.
+    /// The fencing token, which increases with each grant of this lock so that a resource can
+    /// reject stale holders.
     pub fence: u64,
 }
 
@@ -103,9 +104,9 @@ pub enum LockCommand {
 pub enum LockAnswer {
     /// The current grant, whether new or earlier.
     Held(Grant),
-    /// Nobody holds it.
+    /// The lock is free.
     Free,
-    /// The release was not by the holder.
+    /// The release was rejected, because the caller does not hold the lock.
     NotYours,
 }
 

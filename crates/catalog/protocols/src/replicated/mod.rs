@@ -51,39 +51,39 @@ pub enum Ret<A> {
 /// A server's configuration, which is the same on all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// The first configuration, known to all servers; others wait to be added.
+    /// The initial members, known to all servers. Other servers wait to be added.
     pub members: Vec<NodeId>,
-    /// The minimum election timeout. Each is drawn between this and twice this.
+    /// The minimum election timeout. Each timeout is random, between one and two times this value.
     #[serde(with = "humantime_serde")]
     pub election: Duration,
     /// The heartbeat interval, which should be a fraction of `election`.
     #[serde(with = "humantime_serde")]
     pub heartbeat: Duration,
-    /// The most entries in one message; at least 1.
+    /// The maximum number of entries in one message; at least 1.
     pub batch: u32,
     /// The number of applied entries that triggers a snapshot, or 0 for never.
     pub compact_after: u32,
 }
 
-/// A set of servers: nodes with numbers below 64.
+/// A set of servers, stored as a bitmask. Node ids must be below 64.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, serde::Deserialize)]
 #[serde(transparent)]
 pub struct Members(u64);
 
 impl Members {
-    /// The set with one more server.
+    /// Returns this set with `server` added.
     #[must_use]
     pub fn with(self, server: NodeId) -> Self {
         Self(self.0 | 1u64.checked_shl(server.0.into()).unwrap_or(0))
     }
 
-    /// The set without a server.
+    /// Returns this set with `server` removed.
     #[must_use]
     pub fn without(self, server: NodeId) -> Self {
         Self(self.0 & !Self::default().with(server).0)
     }
 
-    /// Whether a server is in it.
+    /// Returns whether `server` is in the set.
     pub fn contains(self, server: NodeId) -> bool {
         self.without(server) != self
     }
@@ -93,7 +93,7 @@ impl Members {
         (self.0 & of_them.0).count_ones() * 2 > self.0.count_ones()
     }
 
-    /// The servers, in the order of their numbers.
+    /// Iterates over the servers in id order.
     pub fn iter(self) -> impl Iterator<Item = NodeId> {
         (0..64).map(NodeId).filter(move |server| self.contains(*server))
     }
@@ -138,11 +138,11 @@ impl fmt::Debug for Position {
 /// The content of a log entry.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Payload<C> {
-    /// Nothing: the entry with which a leader begins its term.
+    /// The empty entry with which a leader begins its term.
     NoOp,
     /// A client's command.
     Command { request: RequestId, command: C },
-    /// The configuration that holds from this entry on.
+    /// A new configuration, which takes effect from this entry on.
     Configuration {
         /// The request that asked for the change.
         request: RequestId,
@@ -154,7 +154,7 @@ pub enum Payload<C> {
 /// A log record, as seen by the checks.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Fact<C> {
-    /// The server is in this term, and has voted in it or not yet.
+    /// The server's current term, and its vote in that term.
     Term {
         term: Term,
         /// The candidate that it voted for, if any.
@@ -162,16 +162,16 @@ pub enum Fact<C> {
     },
     /// The next entry.
     Entry {
-        /// The term in which it was made.
+        /// The term in which the entry was created.
         term: Term,
         payload: Payload<C>,
     },
-    /// The entries from this one on are gone.
+    /// The entries from this index on were removed.
     Truncated {
         /// The first index removed.
         from: Index,
     },
-    /// All entries up to this one are gone: their effects are kept instead.
+    /// A snapshot replaced all entries up to and including `last`.
     Snapshot {
         /// The last entry included.
         last: Position,
@@ -180,18 +180,18 @@ pub enum Fact<C> {
     },
 }
 
-/// The facts in a server's log, in order. A part of the log gives just that part's facts.
+/// A server's log records as facts, in order. A slice of the log yields only its own facts.
 pub type Durable<C> = Vec<Fact<C>>;
 
 /// The volatile state of a running server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct View {
     pub term: Term,
-    /// Whether it leads.
+    /// Whether the server is the leader.
     pub leads: bool,
-    /// The last entry that it knows to be committed; it has applied all up to there.
+    /// The last entry that the server knows to be committed. All entries up to it are applied.
     pub commit: Position,
-    /// The last entry of its log.
+    /// The index of the last entry in its log.
     pub last: Index,
     /// The latest configuration in its log, committed or not.
     pub members: Members,

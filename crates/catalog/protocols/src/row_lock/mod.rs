@@ -64,7 +64,7 @@ use worker::Worker;
 /// A SQL statement.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Statement {
-    /// SELECT: the row as it was committed last.
+    /// SELECT: returns the last committed version of the row.
     Select { item: Item },
     /// BEGIN and SELECT … FOR UPDATE: locks the row and returns it.
     SelectForUpdate { item: Item },
@@ -114,13 +114,13 @@ pub enum Msg {
     Open { attempt: Attempt, idle: Duration },
     /// Store to worker: the new connection.
     Opened { attempt: Attempt, conn: Conn },
-    /// Worker to store: run this, after those with smaller numbers.
+    /// Worker to store: run this statement, which is the connection's `nth`.
     Run { conn: Conn, nth: u32, attempt: Attempt, statement: Statement },
-    /// Store to worker: its answer.
+    /// Store to worker: the statement's result.
     Ran { attempt: Attempt, answer: Answer },
     /// Worker to store: close the connection.
     Close { conn: Conn },
-    /// Store to worker: there is no such connection any more.
+    /// Store to worker: the connection no longer exists.
     Closed { attempt: Attempt },
 }
 

@@ -5,7 +5,7 @@ use node::{Map, NodeId, RequestId};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// What the store knows of a connection.
+/// The store's state for one connection.
 #[derive(Clone, Copy, Debug)]
 struct Connection {
     worker: NodeId,
@@ -14,7 +14,7 @@ struct Connection {
     idle: Duration,
     /// The number of the next statement expected.
     next: u32,
-    /// The row that it has locked, or waits for.
+    /// The row that the connection has locked or is waiting to lock.
     item: Option<Item>,
     /// The uncommitted update of its transaction.
     update: Option<(Row, Ret)>,
@@ -67,7 +67,7 @@ impl Store {
         cx: &mut Context,
     ) {
         let connection = match self.connections.get_mut(&conn) {
-            Some(connection) if nth < connection.next => return, // a copy
+            Some(connection) if nth < connection.next => return, // a duplicate
             Some(connection) if nth == connection.next => connection,
             _ => {
                 cx.mark("a closed connection was used");

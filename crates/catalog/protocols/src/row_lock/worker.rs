@@ -31,7 +31,7 @@ struct Task {
     phase: Phase,
     /// How many attempts have ended without an answer.
     unanswered: u32,
-    /// The attempt's connection, and how many statements have gone over it.
+    /// The attempt's connection, and the number of statements sent on it.
     conn: Option<(Conn, u32)>,
 }
 

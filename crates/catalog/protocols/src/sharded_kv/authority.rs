@@ -8,7 +8,7 @@ use node::{Map, NodeId, RequestId};
 pub struct Authority {
     config: Config,
     owners: Map<Range, Owner>,
-    /// The moves that the previous owner has not yet confirmed, with that owner.
+    /// The previous owner of each range whose move is not yet confirmed.
     open: Map<Range, NodeId>,
 }
 
@@ -33,7 +33,7 @@ impl Authority {
                 }
             }
             Record::Settled { range } => _ = self.open.remove(&range),
-            _ => {} // a server's
+            _ => {} // only servers log these
         }
     }
 

@@ -12,7 +12,7 @@
 //! # Server
 //!
 //! - **13.1** On `Ask`: serve it if the range is here. Otherwise answer `Moved` if the router's
-//!   epoch is older. If it is not, the range has yet to arrive, and the router retries.
+//!   epoch is stale. If it is current, the range has not arrived yet, and the router retries.
 //! - **13.2** On `Give`: force `Released`, which stops reads and writes, **then** resend the range
 //!   to its next owner until it is `Taken`. A server that does not have the range yet stays silent.
 //! - **13.2** On `Take`: if the epoch is new, force the range's data and serve it. Answer `Taken`
@@ -101,7 +101,7 @@ pub enum Msg {
     Moved { range: Range, owner: Owner },
     /// Authority to server: hand the range over to `owner`.
     Give { range: Range, owner: Owner },
-    /// Server to authority: it has stopped serving the range and will complete the handover.
+    /// Server to authority: the server has stopped serving the range, and will hand it over.
     Gave { range: Range, epoch: u32 },
     /// Old owner to new owner: the range's data.
     Take { range: Range, epoch: u32, shard: Shard },
@@ -137,7 +137,7 @@ pub enum Timer {
     Taken(Range),
 }
 
-/// One node of the store.
+/// A node of the sharded store.
 #[derive(Debug)]
 pub enum Shards {
     Authority(Authority),
@@ -172,7 +172,7 @@ impl Node for Shards {
         match self {
             Self::Authority(authority) => authority.on_start(log, cx),
             Self::Server(server) => server.on_start(log, cx),
-            Self::Router(_) => {} // it has no log
+            Self::Router(_) => {} // routers have no log
         }
     }
 
@@ -218,7 +218,7 @@ impl Node for Shards {
             (Self::Router(router), Timer::Answer(request)) => router.ask(request, cx),
             (Self::Authority(authority), Timer::Gave(range)) => authority.tell(range, cx),
             (Self::Server(server), Timer::Taken(range)) => server.hand_over(range, cx),
-            (_, _) => {} // another role's
+            (_, _) => {} // another role's timer
         }
     }
 }

@@ -6,12 +6,12 @@ use super::{
 use node::{Map, NodeId, RequestId};
 use std::cmp::Ordering;
 
-/// Serves the ranges that it has.
+/// Serves the ranges that it owns.
 #[derive(Debug)]
 pub struct Server {
     me: NodeId,
     config: Config,
-    /// The newest owner that it knows of each range: itself only while it serves it.
+    /// The newest known owner of each range. This server is listed only while it serves the range.
     owners: Map<Range, Owner>,
     /// The data of the ranges being served or handed over.
     shards: Map<Range, Shard>,
@@ -48,7 +48,7 @@ impl Server {
                 self.shards.insert(*range, shard.clone());
             }
             Record::HandedOver { range } => _ = self.shards.remove(range),
-            Record::Assigned { .. } | Record::Settled { .. } => {} // the authority's
+            Record::Assigned { .. } | Record::Settled { .. } => {} // authority records
         }
     }
 
@@ -91,12 +91,12 @@ impl Server {
                     Ordering::Greater => None,
                 }
             }
-            Op::Move { .. } => return, // the authority's
+            Op::Move { .. } => return, // only the authority handles moves
         };
         cx.send(from, Msg::Answer { request, ret });
     }
 
-    /// Stops serving a range, forces that, and starts the handover.
+    /// Stops serving a range, forces a `Released` record, and starts the handover.
     pub(super) fn on_give(&mut self, from: NodeId, range: Range, next: Owner, cx: &mut Context) {
         let Some(owner) = self.owners.get(&range).copied() else { return };
         if owner.epoch < next.epoch {
@@ -144,7 +144,7 @@ impl Server {
         }
     }
 
-    /// Ranges that it has given away and that nobody has taken yet.
+    /// Returns the ranges that this server has released but whose handover is unacknowledged.
     fn moving(&self) -> Vec<Range> {
         let mine = |range: &Range| self.owners.get(range).is_some_and(|own| own.node == self.me);
         self.shards.keys().copied().filter(|range| !mine(range)).collect()

@@ -5,10 +5,10 @@ use node::{Map, NodeId, RequestId};
 use serde::Serialize;
 use std::time::Duration;
 
-/// What a key holds before anyone writes. Workloads write unique values above it.
+/// A key's initial value. Workloads write unique values greater than this.
 pub const INITIAL: u32 = 0;
 
-/// How many keys a range has.
+/// The number of keys in a range.
 const WIDTH: u8 = 2;
 
 /// A range of adjacent keys that move together, identified by its index.
@@ -19,7 +19,7 @@ const WIDTH: u8 = 2;
 pub struct Range(pub u8);
 
 impl Range {
-    /// The range that a key is in.
+    /// Returns the range that contains `key`.
     pub fn of(key: u8) -> Self {
         Self(key / WIDTH)
     }
@@ -66,7 +66,7 @@ pub enum Ret {
 pub enum Role {
     /// Assigns ranges to servers.
     Authority,
-    /// Has ranges, and serves their keys.
+    /// Owns ranges, and serves their keys.
     Server,
     /// Forwards client requests, using a map that may be stale.
     Router,
@@ -110,7 +110,7 @@ pub enum Step {
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Each range's owner, as far as this node knows. A server serves those that name itself.
+    /// Each range's owner, as far as this node knows. A server serves the ranges mapped to itself.
     pub owners: Map<Range, NodeId>,
     /// Router: the unanswered requests.
     pub running: Vec<RequestId>,

@@ -82,7 +82,7 @@ fn a_range_moves_with_all_that_it_holds() {
     assert_eq!(answered(&cluster).last(), Some(&(7, Ret::Value(6))));
 }
 
-/// A server redirects requests for a range that it has given away to the new owner.
+/// After giving a range away, a server redirects requests for it to the new owner.
 #[test]
 fn who_gave_a_range_away_says_who_has_it() {
     let mut ann = server(ANN);
@@ -94,7 +94,7 @@ fn who_gave_a_range_away_says_who_has_it() {
     }
 }
 
-/// A request that arrives before its range is ignored, and the router retries.
+/// A new owner ignores a request that arrives before the range's data does, and the router retries.
 #[test]
 fn who_comes_before_the_range_is_not_sent_back() {
     let mut bob = server(BOB);
@@ -156,8 +156,8 @@ fn a_write_is_done_once_wherever_its_copies_come() {
     assert_eq!(told(&bob.deliver(ROUTER, ask(3, READ))), Some(Ret::Value(6)));
 }
 
-/// A move waits until the previous move's source has acknowledged `Give`, which a restarted
-/// authority resends.
+/// A move waits until the previous move's old owner has acknowledged `Give`. A restarted authority
+/// resends that `Give`.
 #[test]
 fn moves_of_a_range_come_one_after_the_other() {
     let mut cluster = cluster();

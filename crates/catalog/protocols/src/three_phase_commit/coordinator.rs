@@ -20,7 +20,7 @@ struct Transaction {
 }
 
 enum Phase {
-    /// CanCommit has been sent; collects the readings of the Yes voters.
+    /// CanCommit has been sent; collects the values read by the Yes voters.
     Voting {
         op: Op,
         votes: Map<NodeId, Vec<i64>>,
@@ -30,7 +30,7 @@ enum Phase {
         values: Vec<Reading>,
         acks: Set<NodeId>,
     },
-    /// PreCommitted before a crash: the others may have decided since.
+    /// Restarted in the pre-committed state. The participants may have decided in the meantime.
     Recovering,
     Committed,
     Aborted,
@@ -97,7 +97,7 @@ impl Coordinator {
     pub(super) fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<ThreePhaseCommit>) {
         match msg {
             Msg::Vote { tx, vote } => self.on_vote(tx, from, vote, cx),
-            // All acks.
+            // Commit once every participant has acked.
             Msg::PreAck { tx } => {
                 let Some(transaction) = self.txs.get_mut(&tx) else { return };
                 let Phase::PreCommitted { acks, .. } = &mut transaction.phase else { return };
@@ -106,7 +106,7 @@ impl Coordinator {
                     self.commit(tx, cx);
                 }
             }
-            // What the others have decided.
+            // A recovering coordinator adopts the outcome that the participants decided.
             Msg::DoCommit { tx } => {
                 let Some(transaction) = self.txs.get_mut(&tx) else { return };
                 if let Phase::Recovering = transaction.phase {

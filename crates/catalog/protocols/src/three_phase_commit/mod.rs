@@ -21,8 +21,8 @@
 //! - 2.4 On a timeout, ask the other participants for their states and decide for all. If any
 //!   committed, commit; if any aborted, abort; if any is `pc`, send PreCommit and *then* commit; if
 //!   all are `w`, abort. A participant that has not voted forces abort before it answers.
-//! - The first survivor in the list is elected: one that is asking yields to earlier ones, and
-//!   ignores later ones.
+//! - The first survivor in the participant list is elected: a survivor that is collecting states
+//!   yields to those before it in the list, and ignores those after it.
 //!
 //! # Restart
 //!
@@ -74,7 +74,7 @@ use serde::Serialize;
 /// A message between the coordinator and participants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Coordinator: do this under locks, and vote.
+    /// Coordinator: execute this work under locks, and vote.
     CanCommit {
         tx: TxId,
         /// The client request that the transaction executes.
@@ -88,7 +88,7 @@ pub enum Msg {
     Vote { tx: TxId, vote: Vote },
     /// Coordinator or elected survivor: all have voted Yes.
     PreCommit { tx: TxId },
-    /// Participant: it knows that all have voted Yes.
+    /// Participant: acknowledges `PreCommit`.
     PreAck { tx: TxId },
     /// The outcome is commit.
     DoCommit { tx: TxId },
@@ -97,7 +97,7 @@ pub enum Msg {
     /// A survivor asks the other participants for their states.
     AskState {
         tx: TxId,
-        /// The number of the survivor's round of questions.
+        /// Numbers the survivor's rounds of state requests.
         round: u32,
     },
     /// The response to `AskState`.
@@ -119,7 +119,7 @@ pub enum Vote {
         /// The values read, in order.
         values: Vec<i64>,
     },
-    /// It has aborted.
+    /// The participant has aborted.
     No,
 }
 
@@ -169,7 +169,7 @@ pub enum Record {
     Aborted { tx: TxId },
 }
 
-/// What a participant must know to end a transaction without its coordinator.
+/// The state that a participant needs to finish a transaction without its coordinator.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Redo {
     pub tx: TxId,
@@ -177,7 +177,7 @@ pub struct Redo {
     pub request: RequestId,
     /// All participants of the transaction.
     pub parts: Vec<NodeId>,
-    /// All keys that it has locked.
+    /// All keys that the transaction has locked here.
     pub locks: Vec<Key>,
     /// New balances.
     pub writes: Vec<(Key, i64)>,

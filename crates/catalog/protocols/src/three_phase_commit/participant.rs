@@ -169,9 +169,10 @@ impl Participant {
     fn on_ask_state(&mut self, tx: TxId, from: NodeId, round: u32, cx: &mut Cx<ThreePhaseCommit>) {
         if let Some(Transaction::Open(open)) = self.txs.get_mut(&tx) {
             match open.part {
-                // For the others it is still down.
+                // A recovering participant stays silent, so the others treat it as crashed.
                 Part::Recovers => return,
-                // The first in the list is elected: its question is on its way to `from`.
+                // The earliest in the list is elected. `from` will yield when our `AskState`
+                // arrives.
                 Part::Asks(_) | Part::Commits if self.me < from => return,
                 Part::Asks(_) => cx.mark("survivor gave way to one before it"),
                 Part::Follows | Part::Commits => {}
@@ -275,7 +276,7 @@ impl Participant {
         self.release(tx, cx);
     }
 
-    /// Aborts `tx`, unless its outcome is already known. An abort before the vote prevents voting.
+    /// Aborts `tx`, unless its outcome is known. A participant that has not voted yet never will.
     fn abort(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         if let Some(Transaction::Committed | Transaction::Aborted) = self.txs.get(&tx) {
             return;

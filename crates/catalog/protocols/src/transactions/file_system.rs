@@ -9,15 +9,15 @@
 
 use super::{Key, Op};
 
-/// How many inodes are directories: those with the smallest numbers.
+/// The number of directory inodes. They have the lowest inode numbers.
 pub const DIRECTORIES: u8 = 4;
-/// How many inodes there are.
+/// The total number of inodes.
 pub const INODES: u8 = 7;
-/// How many names a directory may have in it.
+/// The maximum number of entries in a directory.
 pub const NAMES: u8 = 3;
-/// How many rows are entries: those with the smallest numbers.
+/// The number of rows that hold directory entries. They have the lowest keys.
 pub const ENTRIES: u8 = DIRECTORIES * NAMES;
-/// How many rows there are.
+/// The total number of rows.
 pub const ROWS: u8 = ENTRIES + INODES;
 
 /// The root directory.
@@ -35,17 +35,17 @@ pub fn is_directory(inode: i64) -> bool {
     inode < DIRECTORIES.into()
 }
 
-/// The row of a name in a directory.
+/// Returns the key of the entry `name` in `directory`.
 pub fn entry(directory: i64, name: u8) -> Key {
     Key(directory as u8 * NAMES + name)
 }
 
-/// The directory that an entry is in.
+/// Returns the directory that contains `entry`.
 pub fn directory(entry: Key) -> i64 {
     (entry.0 / NAMES).into()
 }
 
-/// The row of an inode's attributes.
+/// Returns the key of an inode's attributes row.
 pub fn attributes(inode: i64) -> Key {
     Key(ENTRIES + inode as u8)
 }

@@ -7,9 +7,9 @@ use super::Key;
 use macros::Deserialize;
 use serde::Serialize;
 
-/// How many parcels there are: the rows with the smallest numbers.
+/// The number of parcels. Their rows have the lowest keys.
 pub const PARCELS: u8 = 4;
-/// How many rows there are.
+/// The total number of rows.
 pub const ROWS: u8 = PARCELS + WAREHOUSES;
 
 const WAREHOUSES: u8 = 3;
@@ -22,12 +22,12 @@ pub enum Stage {
     Delivered,
 }
 
-/// What is known of a parcel.
+/// A parcel's tracking state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Parcel {
     /// The last stage that it has reached, as a number.
     pub stage: i64,
-    /// The row of the warehouse that it is in, or was in last.
+    /// The key of the parcel's current or last warehouse.
     pub warehouse: Key,
 }
 
@@ -45,14 +45,14 @@ impl Parcel {
         vec![self.stage, self.warehouse.0.into()]
     }
 
-    /// Whether it has left all warehouses.
+    /// Returns whether the parcel has been shipped, and so is in no warehouse.
     pub fn has_left(self) -> bool {
         self.stage >= Stage::Shipped as i64
     }
 }
 
-/// Decodes the parcels in a warehouse from its row. The row starts with their count, so an empty
-/// one was never written.
+/// Decodes the parcels in a warehouse from its row. A written row starts with the parcel count, so
+/// an empty row means that the warehouse still has its initial stock.
 pub fn stock(warehouse: Key, list: &[i64]) -> Vec<i64> {
     let first = |parcel: &u8| Parcel::of(Key(*parcel), &[]).warehouse == warehouse;
     match list {

@@ -5,14 +5,14 @@
 
 use super::Key;
 
-/// How many records there are: the rows with the smallest numbers.
+/// The number of patient records. Their rows have the lowest keys.
 pub const RECORDS: u8 = 3;
-/// How many rows there are.
+/// The total number of rows.
 pub const ROWS: u8 = RECORDS + DOCTORS;
 
 const DOCTORS: u8 = 3;
 
-/// The rows of all doctors.
+/// Returns the keys of all doctors' rows.
 pub fn doctors() -> impl Iterator<Item = Key> {
     (RECORDS..ROWS).map(Key)
 }

@@ -119,7 +119,7 @@ impl Coordinator {
             None => (None, None),
         };
         match (msg, phase) {
-            // The first Done of each participant counts, values and incarnation together.
+            // Keep only each participant's first Done, so its values and incarnation match.
             (Msg::Done { incarnation, values, .. }, Some(Phase::Working { parts, done, .. }))
                 if parts.contains(&from) =>
             {
@@ -138,7 +138,7 @@ impl Coordinator {
                 self.latch_abort(tx, Some(from), cx);
                 request.into_iter().for_each(|request| cx.reply(request, Ret::Already));
             }
-            // A wound, before anything is decided: abort, and begin again at the same age.
+            // Wounded during execution: abort, and restart the transaction with the same age.
             (Msg::Wound { .. }, Some(Phase::Working { op, .. })) => {
                 cx.mark("a wounded transaction began again");
                 let op = op.clone();
@@ -163,7 +163,7 @@ impl Coordinator {
             (Msg::Wound { .. }, Some(Phase::Aborted)) => {
                 cx.send(from, Msg::Decision { tx, outcome: Outcome::Abort });
             }
-            // Any No.
+            // A single No aborts the transaction.
             (Msg::Vote { vote: Vote::No, .. }, Some(Phase::Voting { .. })) => {
                 self.abort(tx, Some(from), "voted No", cx);
             }

@@ -111,7 +111,7 @@ pub enum Msg {
         request: RequestId,
         /// The actions, in order.
         work: Vec<(Key, Action)>,
-        /// All of this coordinator's transactions below it are over.
+        /// The low-water mark: all of this coordinator's transactions with lower ids have finished.
         low_water: TxId,
     },
     /// Participant: the work is executed.
@@ -122,14 +122,15 @@ pub enum Msg {
         /// The values read, in order.
         values: Vec<i64>,
     },
-    /// Participant: not done. A lock is taken, or a balance would fall below 0.
+    /// Participant: the work is refused, because a key is locked or a balance would fall below 0.
     Refused { tx: TxId },
-    /// Participant: this operation has committed before.
+    /// Participant: this operation has already committed in an earlier attempt.
     Already { tx: TxId },
     /// Coordinator: please vote.
     Prepare {
         tx: TxId,
-        /// The participants that write. They may not vote ReadOnly, and can be asked when in doubt.
+        /// The participants that write. They must not vote ReadOnly, and in-doubt peers can ask
+        /// them for the outcome.
         writers: Vec<NodeId>,
         /// The incarnation in which the receiver executed the work.
         incarnation: Incarnation,
@@ -140,13 +141,13 @@ pub enum Msg {
     Decision { tx: TxId, outcome: Outcome },
     /// Participant: the outcome is durable here.
     Ack { tx: TxId },
-    /// Participant in doubt to its coordinator: what happened?
+    /// In-doubt participant to coordinator: asks for the outcome.
     Inquiry { tx: TxId },
-    /// Participant in doubt to another one: what happened?
+    /// In-doubt participant to a peer: asks for the outcome.
     PeerAsk { tx: TxId },
-    /// Participant to one in doubt: this is the outcome.
+    /// The response to `PeerAsk`: the outcome.
     PeerTell { tx: TxId, outcome: Outcome },
-    /// Participant to the coordinator of a lock's holder: an older transaction wants the lock.
+    /// Participant to the lock holder's coordinator: an older transaction wants the lock.
     Wound {
         /// The transaction that holds the lock.
         tx: TxId,
@@ -158,9 +159,9 @@ pub enum Msg {
 pub enum Vote {
     /// The participant is prepared and can commit even after a crash.
     Yes,
-    /// It has aborted.
+    /// The participant has aborted.
     No,
-    /// It changed nothing and need not know the outcome.
+    /// The participant wrote nothing, and does not need the outcome.
     ReadOnly,
 }
 
@@ -175,7 +176,7 @@ pub enum Record {
         /// The participants that must acknowledge.
         writers: Vec<NodeId>,
     },
-    /// Coordinator, lazy: END, all have acked.
+    /// Coordinator, lazy: END, written once all acks have arrived.
     End { tx: TxId },
     /// Participant, forced: PREPARE.
     Prepared(Redo),
@@ -189,7 +190,7 @@ pub enum Record {
     Aborted { tx: TxId },
     /// Participant: a summary of the earlier log, except for prepared transactions.
     Checkpoint(Checkpoint),
-    /// Coordinator that presumes commit, forced: COLLECTING, votes are asked for.
+    /// Coordinator under presumed commit, forced: COLLECTING, written before the first Prepare.
     Collecting {
         tx: TxId,
         /// The client request that the transaction executes.
@@ -197,11 +198,11 @@ pub enum Record {
         /// The participants asked to vote.
         parts: Vec<NodeId>,
     },
-    /// Coordinator that presumes commit, forced: ABORT, the decision.
+    /// Coordinator under presumed commit, forced: ABORT, the decision.
     Abort { tx: TxId },
 }
 
-/// What a participant must know to commit after a crash.
+/// The state that a participant needs to commit after a crash.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Redo {
     pub tx: TxId,
@@ -209,7 +210,7 @@ pub struct Redo {
     pub request: RequestId,
     /// The participants to ask when in doubt.
     pub writers: Vec<NodeId>,
-    /// All keys that it has locked.
+    /// All keys that the transaction has locked here.
     pub locks: Vec<Key>,
     /// New balances.
     pub writes: Vec<(Key, i64)>,
@@ -233,9 +234,9 @@ pub struct Checkpoint {
 /// A timer for one transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Coordinator: T_vote, from the request to the last vote.
+    /// Coordinator: the vote timeout, which runs from the request to the last vote.
     Vote(TxId),
-    /// Coordinator: acks are missing.
+    /// Coordinator: resend the decision to participants that have not acked it.
     Resend(TxId),
     /// Participant: the timeout for Prepare to arrive.
     Work(TxId),

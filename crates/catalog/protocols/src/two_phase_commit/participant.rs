@@ -426,7 +426,7 @@ impl Participant {
                 State::Aborted(Logged::Lazily | Logged::Durably) => {
                     view.decisions.push((tx, Outcome::Abort));
                 }
-                // Not durable: such an abort may only stem from a forgotten ReadOnly vote.
+                // An unlogged abort is not a decision: a crash may have erased a ReadOnly vote.
                 State::Aborted(Logged::Nothing) | State::ReadOnly => {}
             }
         }

@@ -12,8 +12,8 @@
 //! - **6.3** If there is a stored result, reply with it.
 //! - Otherwise compute, then `MULTI`, `SET` both and `EXEC`. On `Executed`: reply.
 //! - **6.2** On `Nil`: back off exponentially and repeat *everything* on a new connection. After
-//!   too many conflicts, read once more before failing, since the last may have been with its own
-//!   delayed EXEC.
+//!   too many conflicts, read once more before failing, since the worker's own delayed EXEC may
+//!   have caused the last one.
 //! - On a timeout or a closed connection the outcome is unknown. Retry with twice the timeout. This
 //!   is safe because the result is looked up first.
 //!
@@ -131,20 +131,20 @@ pub enum Msg {
     Open { attempt: Attempt },
     /// Store to worker: the new connection.
     Opened { attempt: Attempt, conn: Conn },
-    /// Worker to store: run these, in order.
+    /// Worker to store: run these commands in order.
     Pipeline { conn: Conn, nth: u32, attempt: Attempt, commands: Vec<Command> },
-    /// Store to worker: their answers.
+    /// Store to worker: the reply to each command.
     Replies { attempt: Attempt, replies: Vec<Reply> },
     /// Worker to store: close the connection.
     Close { conn: Conn },
-    /// Store to worker: there is no such connection any more.
+    /// Store to worker: the connection no longer exists.
     Closed { attempt: Attempt },
 }
 
 /// A record in the store's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// An EXEC: all or nothing.
+    /// The writes of one EXEC, in one atomic record.
     Executed { sets: Vec<(Key, Value)> },
 }
 

@@ -3,7 +3,7 @@
 use super::{Attempt, Command, Conn, Context, Key, Msg, Record, Reply, Value};
 use node::{Map, NodeId, Set};
 
-/// What the store knows of a connection.
+/// The store's state for one connection.
 #[derive(Debug, Default)]
 struct Connection {
     /// The number of the next pipeline expected.
@@ -15,7 +15,7 @@ struct Connection {
     queue: Vec<(Key, Value)>,
 }
 
-/// Keys and values.
+/// Stores the keys and runs commands on connections.
 #[derive(Debug, Default)]
 pub struct Store {
     values: Map<Key, Value>,
@@ -49,7 +49,7 @@ impl Store {
         cx: &mut Context,
     ) {
         match self.connections.get_mut(&conn) {
-            Some(connection) if nth < connection.next => return, // a copy
+            Some(connection) if nth < connection.next => return, // a duplicate
             Some(connection) if nth == connection.next => connection.next += 1,
             _ => {
                 cx.mark("a closed connection was used");
@@ -91,7 +91,7 @@ impl Store {
         }
     }
 
-    /// Applies writes atomically, and spoils every watch on their keys.
+    /// Applies writes atomically, and invalidates every watch on their keys.
     fn execute(&mut self, sets: Vec<(Key, Value)>, cx: &mut Context) {
         for connection in self.connections.values_mut() {
             connection.spoiled |= sets.iter().any(|(key, _)| connection.watched.contains(key));

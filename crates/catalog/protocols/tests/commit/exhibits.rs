@@ -51,7 +51,7 @@ fn version_a_lets_each_participant_decide_for_itself() {
 fn version_b_decides_after_everybody_has_executed() {
     let net = one_no::<TwoPhaseCommitB>();
     assert!(split(&net));
-    // The same transaction at the same node, with two outcomes.
+    // One node has both committed and aborted the same transaction.
     assert_eq!(net[A].durable().committed, net[A].durable().aborted);
     assert_eq!(all_yes::<TwoPhaseCommitB>()[A].durable().applied, [(call(0), 1)]);
 }

@@ -31,12 +31,12 @@ pub fn bank<N: Commit>(participants: u16) -> Cluster<N> {
     with(1, participants, &Config::default())
 }
 
-/// Like [`bank`], with several coordinators, which come first.
+/// Like [`bank`], but with several coordinators, which get the lowest node ids.
 pub fn with<N: Commit>(coordinators: u16, participants: u16, timing: &Config) -> Cluster<N> {
     agreed(coordinators, participants, 0, timing)
 }
 
-/// Like [`with`], with acceptors, which come last.
+/// Like [`with`], but adds acceptors, which get the highest node ids.
 pub fn agreed<N: Commit>(
     coordinators: u16,
     participants: u16,
@@ -66,7 +66,7 @@ pub fn ask<N: Commit>(net: &mut Cluster<N>, number: u32, op: &Op) {
     net.request(COORDINATOR, call(number), op.clone());
 }
 
-/// Fires the timer at this index.
+/// Fires the pending timer at index `place` on node `id`.
 pub fn fire<N: Commit>(net: &mut Cluster<N>, id: NodeId, place: usize) {
     let timer = net[id].timers[place].clone();
     net.fire(id, timer);

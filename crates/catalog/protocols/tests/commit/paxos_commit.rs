@@ -23,7 +23,7 @@ fn cluster(participants: u16, acceptors: u16) -> Agreed {
     agreed(1, participants, acceptors, &Config::default())
 }
 
-/// Two participants and three acceptors: F = 1.
+/// Creates a cluster with two participants and three acceptors, so F = 1.
 fn three() -> Agreed {
     cluster(2, 3)
 }
@@ -215,7 +215,8 @@ fn a_promise_outlives_a_power_loss() {
     assert_eq!(count(&net, &["Phase2b"]), 0, "ballot 0 is below the promise");
 }
 
-/// Otherwise a crash and a duplicate `Prepare` could put two values into ballot 0.
+/// A participant votes only once. Otherwise a crash and a duplicate `Prepare` could put two values
+/// into ballot 0.
 #[test]
 fn a_participant_never_votes_twice() {
     for no in [None, Some(0)] {

@@ -25,7 +25,7 @@ fn waiting() -> Tpc {
     net
 }
 
-/// Like [`waiting`], but all votes have arrived, and PreCommit has reached only these nodes.
+/// Like [`waiting`], but all votes have arrived, and PreCommit has reached only the nodes in `at`.
 fn pre_committed(at: &[NodeId]) -> Tpc {
     let mut net = waiting();
     for _ in 0..3 {

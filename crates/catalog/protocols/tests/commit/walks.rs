@@ -1,6 +1,6 @@
 //! Random walks over deliveries, copies, losses, timers, crashes and power losses, judged at every
-//! step for agreement, validity, stability and at-most-once application. At the end, they are
-//! checked for termination and for constant sums.
+//! step for agreement, validity, stability and at-most-once application. At the end, a walk is
+//! checked for termination and for a constant total balance.
 
 use crate::net::{Commit, answers, call, fire, heal, key, marks, with};
 use node::testing::Cluster;

@@ -9,7 +9,7 @@ use protocols::two_phase_commit::TwoPhaseCommit;
 
 type Tpc = Cluster<TwoPhaseCommit>;
 
-/// The first of two coordinators, whose messages can overtake each other.
+/// The first of two coordinators. Using two lets the transactions' messages overtake each other.
 const C1: NodeId = NodeId(0);
 const C2: NodeId = NodeId(1);
 const P1: NodeId = NodeId(2);
@@ -88,7 +88,7 @@ fn a_younger_requester_only_waits() {
     assert_eq!(count(&net, &["Wound", "Refused"]), 0);
 }
 
-/// The older transaction waits for the prepared one instead.
+/// An older transaction waits for a prepared lock holder instead of wounding it.
 #[test]
 fn a_prepared_one_is_not_wounded() {
     let mut net = net();

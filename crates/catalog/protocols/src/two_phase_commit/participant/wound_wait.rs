@@ -8,7 +8,7 @@
 //! - 5.22 A prepared transaction cannot be wounded, so the older one waits. This cannot deadlock,
 //!   because a prepared transaction already holds all its locks.
 //!
-//! A transaction that waits for a waiting one is always the younger, so no cycle can form.
+//! A transaction that waits for another waiter is always the younger one, so no cycle can form.
 //!
 //! # Deviations
 //!
@@ -38,7 +38,7 @@ impl Age {
     }
 }
 
-/// Work that waits for locks, the oldest first.
+/// The work waiting for locks, oldest first.
 #[derive(Default)]
 pub(super) struct Queue {
     waiting: Map<Age, Waiting>,
