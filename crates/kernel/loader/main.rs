@@ -1,8 +1,8 @@
-//! The loader: the only code of Tribunal's in a program's process.
+//! The loader: the only Tribunal code that runs in a program's process.
 //!
-//! It decides nothing. It makes every system call and fault trap, reports each trap to the
-//! simulation, and carries out the simulation's orders ([`protocol`]). The simulation uses those to
-//! map the program, too. There is no C library, and no thread-local storage is used.
+//! It makes no decisions. It traps every system call and fault, reports each trap to the
+//! simulation, and carries out the simulation's orders ([`protocol`]). The simulation also maps the
+//! program through these orders. The loader uses no C library and no thread-local storage.
 //!
 //! It starts with the shared memory as descriptor 1, and with a pipe as descriptor 0 whose other
 //! end the simulation holds.
@@ -25,7 +25,7 @@ const SHARED: usize = VDSO + 0x1000_0000;
 const STACKS: usize = VDSO + 0x2000_0000;
 const STACK_SIZE: usize = 32 << 10;
 
-/// The numbers of system calls.
+/// System call numbers.
 mod nr {
     pub const READ: usize = 0;
     pub const OPEN: usize = 2;
@@ -109,7 +109,8 @@ extern "C" fn start() -> ! {
     const PR_SET_NAME: usize = 15;
     const PR_SET_TSC: usize = 26;
     const PR_SET_THP_DISABLE: usize = 41;
-    /// `SIGILL`, `SIGTRAP`, `SIGBUS`, `SIGFPE`, `SIGSEGV` and `SIGSYS`, and ours.
+    /// The signals that the loader handles: `SIGILL`, `SIGTRAP`, `SIGBUS`, `SIGFPE`, `SIGSEGV`,
+    /// `SIGSYS` and `INTERRUPT`.
     const TRAPS: [usize; 7] = [4, 5, 7, 8, 11, 31, INTERRUPT];
     die_with_host();
     let (handler, restorer) = (on_trap as *const (), return_from_trap as *const ());
@@ -136,8 +137,8 @@ extern "C" fn start() -> ! {
     unsafe { asm!("syscall", "ud2", in("rax") nr::GETPID, options(noreturn)) }
 }
 
-/// Has the real kernel kill this process group, which includes all forks, when the simulation's end
-/// of the pipe closes. Unlike `PR_SET_PDEATHSIG`, this does not depend on one of its threads.
+/// Makes the real kernel kill this process group, including all forks, when the simulation's end of
+/// the pipe closes. Unlike `PR_SET_PDEATHSIG`, this is not tied to one thread of the parent.
 fn die_with_host() {
     const F_SETFL: usize = 4;
     const F_SETOWN: usize = 8;
@@ -156,7 +157,8 @@ fn die_with_host() {
     }
 }
 
-/// Makes this thread's calls trap to its slot's stack. Threads and forks inherit neither setting.
+/// Enables Syscall User Dispatch for this thread, and makes its slot's stack the signal stack.
+/// Every new thread and fork must call this again.
 fn trap_this_thread(slot: usize) {
     const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
     let stack = [STACKS + slot * STACK_SIZE, 0, STACK_SIZE];
@@ -169,7 +171,7 @@ fn trap_this_thread(slot: usize) {
     }
 }
 
-/// Returns the number of the slot on whose stack a signal frame is.
+/// Returns the index of the slot whose stack holds a signal frame.
 fn slot_of(context: *const Context) -> usize {
     (context as usize).wrapping_sub(STACKS) / STACK_SIZE % SLOTS
 }
@@ -222,7 +224,8 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
         let word = |index: usize| slot.words[index].load(Relaxed) as usize;
         let mut words = [word(0), word(1), word(2), word(3), word(4), word(5), word(6)];
         // SAFETY: the simulation orders only what the program has asked Linux for, and what `exec`
-        // would do. So the program answers for the effects, which are confined to its process.
+        // would do. So the program is responsible for the effects, which are confined to its
+        // process.
         let result = unsafe {
             match slot.order.load(Relaxed) {
                 RESUME => {

@@ -16,42 +16,42 @@ pub const READ_TIME: u64 = 100;
 /// The real signal that makes a running thread trap: `SIGURG`.
 pub const INTERRUPT: usize = 23;
 
-/// A turn: the simulation may use the slot.
+/// The value of `turn` while the simulation may use the slot.
 pub const HOST: u32 = 0;
-/// A turn: the program's thread may use the slot.
+/// The value of `turn` while the program's thread may use the slot.
 pub const PROGRAM: u32 = 1;
 
-/// An order: go on with the registers in `context`, until the next trap. Then `words` has the start
-/// of the trap's `siginfo_t`.
+/// Orders the thread to resume with the registers in `context`, until the next trap. `words` then
+/// holds the start of the trap's `siginfo_t`.
 pub const RESUME: u32 = 0;
-/// An order: make the real system call whose number and arguments are in `words`. Like the next two
-/// orders, it leaves its result in the first word.
+/// Orders the thread to make the real system call whose number and arguments are in `words`. Like
+/// `MAP` and `CLONE`, it leaves its result in the first word.
 pub const CALL: u32 = 1;
-/// An order: open [`Shared::path`], and make the `mmap` call in `words` for it. The flags for
-/// `open` are in place of the descriptor.
+/// Orders the thread to open [`Shared::path`], and map it with the `mmap` call in `words`. The
+/// call's descriptor argument holds the flags for `open`.
 pub const MAP: u32 = 2;
-/// An order: make a real `clone`. `words` has the flags, the child's slot and its thread pointer.
+/// Orders a real `clone`. `words` holds the flags, the child's slot and its thread pointer.
 pub const CLONE: u32 = 3;
-/// An order: end the thread.
+/// Orders the thread to exit.
 pub const EXIT: u32 = 4;
 
-/// The shared memory. A fork shares its parent's.
+/// The layout of the shared memory. A forked child uses the same memory as its parent.
 #[repr(C)]
 pub struct Shared {
     /// The machine's monotonic clock and its wall clock, when the running thread was resumed.
     pub clocks: [AtomicU64; 2],
-    /// How often the thread has read each of them since.
+    /// The number of times that the thread has read each clock since it was resumed.
     pub reads: [AtomicU64; 2],
-    /// The file for [`MAP`], with a terminating zero.
+    /// The NUL-terminated path of the file for [`MAP`].
     pub path: [AtomicU8; 64],
-    /// The first slot is the first thread's.
+    /// One slot per thread. The main thread uses slot 0.
     pub slots: [Slot; SLOTS],
 }
 
 /// The mailbox of one thread.
 #[repr(C)]
 pub struct Slot {
-    /// [`HOST`] or [`PROGRAM`]. The other side waits on it as a futex.
+    /// The side that may use the slot: [`HOST`] or [`PROGRAM`]. The other waits on it as a futex.
     pub turn: AtomicU32,
     /// What the thread does in its next turn.
     pub order: AtomicU32,

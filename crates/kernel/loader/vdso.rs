@@ -8,7 +8,7 @@ use core::sync::atomic::Ordering::Relaxed;
 const SECOND: u64 = 1_000_000_000;
 const MONOTONIC: usize = 0;
 const WALL: usize = 1;
-/// The number of reads after which a thread that only watches the clock lets others run.
+/// The number of clock reads without a trap after which a thread yields.
 const MAX_READS: u64 = 256;
 
 // A shared object. glibc expects it to have one segment, and Go expects symbol versions. The parts

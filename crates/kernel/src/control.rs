@@ -1,4 +1,4 @@
-//! What the harness does to machines from outside.
+//! The harness's controls: creating machines, running programs on them, and injecting faults.
 //!
 //! # Panics
 //! Every function panics if the calling thread is not part of a simulation.
@@ -50,12 +50,12 @@ pub fn last_output(machine: Id) -> Vec<String> {
     with_kernel(|kernel| kernel.programs.last_lines.get(&machine).cloned().unwrap_or_default())
 }
 
-/// Takes the system calls that programs have completed since the last call.
+/// Takes the system calls that programs have completed since this was last called.
 pub fn program_calls() -> Vec<ProgramCall> {
     with_kernel(|kernel| std::mem::take(&mut kernel.programs.calls))
 }
 
-/// Returns the host's files that programs have executed or opened, by the paths that they saw.
+/// Returns the host files that programs have executed or opened, keyed by their simulated paths.
 pub fn program_inputs() -> BTreeMap<String, PathBuf> {
     with_kernel(|kernel| kernel.fs.inputs.clone())
 }
@@ -122,14 +122,14 @@ pub fn fail_sync(machine: Id) {
     with_disk(machine, |disk| disk.fail_next_sync = true);
 }
 
-/// Ends a disk's lasting errors, and undoes [`fail_sync`] if no sync has failed yet.
+/// Clears a disk's lasting I/O errors, and undoes [`fail_sync`] if no sync has failed yet.
 pub fn repair_disk(machine: Id) {
     with_disk(machine, |disk| {
         (disk.fail_next_sync, disk.failing_calls, disk.failing_writes) = (false, 0, 0);
     });
 }
 
-/// Returns which of [`fill`] and [`slow_sync`] a machine's calls have met.
+/// Returns which of the faults [`fill`] and [`slow_sync`] have affected a machine's calls.
 pub fn disk_effects(machine: Id) -> Faults {
     with_disk(machine, |disk| disk.effects)
 }
@@ -172,7 +172,7 @@ pub fn end_process(machine: Id) {
     with_kernel(|kernel| kernel.exit(machine, Some(0)));
 }
 
-/// Returns whether a sync has failed since the last call.
+/// Returns whether a sync has failed since this was last called.
 pub fn has_failed(machine: Id) -> bool {
     with_disk(machine, |disk| std::mem::take(&mut disk.sync_failed))
 }

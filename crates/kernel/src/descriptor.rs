@@ -18,10 +18,10 @@ use crate::timerfd::TimerFd;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// The closures' lowest descriptor. Lower ones, such as standard output, are the real process's.
+/// The lowest descriptor for closures. Lower ones, such as stdout, belong to the real process.
 const FIRST_FD: i32 = 100;
 
-/// `RLIMIT_NOFILE`: the lowest number that a program cannot ask for, as with `dup2`.
+/// `RLIMIT_NOFILE`. A descriptor that a program requests, as with `dup2`, must be below this.
 pub(crate) const FD_LIMIT: i32 = 1 << 20;
 
 /// The index of an open file. It is never reused within a simulation.
@@ -72,7 +72,7 @@ enum Slot {
         owner: Id,
         cloexec: bool,
     },
-    /// It was open when its process ended. A static may still hold the number, so it is not reused.
+    /// Left open when its process ended. A static may still hold the number, so it is not reused.
     Stale,
 }
 
@@ -81,7 +81,7 @@ type Table = BTreeMap<i32, (FileId, bool)>;
 
 #[derive(Default)]
 pub(crate) struct Descriptors {
-    /// The program's process whose call is being handled. Without one, the closures' table is used.
+    /// The program process whose call is being handled. With `None`, the closures' table is used.
     pub(crate) current: Option<Pid>,
     tables: BTreeMap<Pid, Table>,
     slots: Vec<Slot>,
@@ -104,7 +104,7 @@ impl Descriptors {
         fd <= libc::STDERR_FILENO || fd < self.first()
     }
 
-    /// Returns the caller's own table, if it is a program.
+    /// Returns the caller's descriptor table, or `None` if the caller is a closure.
     fn table(&mut self) -> Option<&mut Table> {
         Some(self.tables.entry(self.current?).or_default())
     }
@@ -160,7 +160,7 @@ impl Descriptors {
         FIRST_FD + index as i32
     }
 
-    /// Returns a number that is above every descriptor so far.
+    /// Returns an exclusive upper bound on the caller's descriptors.
     pub(crate) fn end(&self) -> usize {
         match self.current.and_then(|pid| self.tables.get(&pid)) {
             Some(table) => table.last_key_value().map_or(0, |(fd, _)| *fd as usize) + 1,
@@ -194,7 +194,7 @@ impl Descriptors {
         }
     }
 
-    /// Returns the descriptors in a range that the caller, on the machine `here`, owns.
+    /// Returns the caller's descriptors in a range. `here` is the caller's machine.
     pub(crate) fn owned(&mut self, here: Id, range: RangeInclusive<u32>) -> Vec<i32> {
         match self.table() {
             Some(table) => {
@@ -215,7 +215,7 @@ impl Descriptors {
     }
 }
 
-/// Returns the index of a descriptor's slot, or of the first slot if it is below them.
+/// Returns the index of a descriptor's slot, or 0 if the descriptor is below `FIRST_FD`.
 fn index(fd: i32) -> usize {
     (fd.max(FIRST_FD) - FIRST_FD) as usize
 }

@@ -14,7 +14,7 @@ const EDGE: u32 = libc::EPOLLET as u32;
 const ONESHOT: u32 = libc::EPOLLONESHOT as u32;
 const EXCLUSIVE: u32 = libc::EPOLLEXCLUSIVE as u32;
 const WAKEUP: u32 = libc::EPOLLWAKEUP as u32;
-/// The bits of an interest that are not events.
+/// The bits of an event mask that are mode flags rather than events.
 const MODES: u32 = EDGE | ONESHOT | EXCLUSIVE | WAKEUP;
 
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub(crate) struct Epoll {
     ready: VecDeque<Target>,
 }
 
-/// What is registered. The registration lasts as long as the file, even if `fd` is closed.
+/// The key of a registration. The registration lasts as long as the file, even if `fd` is closed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Target {
     /// `None` for one of the real process's descriptors.

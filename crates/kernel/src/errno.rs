@@ -15,7 +15,7 @@ pub(crate) enum Stop {
     Native,
     /// The call, or this use of it, is not modelled. The text names it, as in `fcntl(F_SETLEASE)`.
     Unsupported(String),
-    /// The host has let the simulation down. The text says how.
+    /// The simulation has failed, because of a problem on the host. The text describes it.
     Failure(String),
     /// The calling thread has ended.
     Exit,

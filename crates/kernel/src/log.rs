@@ -19,7 +19,7 @@ pub struct Record {
     pub text: String,
     /// A hash of all the bytes that were written, sent or received.
     pub payload: u64,
-    /// Its number within the simulation, by which [`source_lines`](crate::source_lines) knows it.
+    /// Its sequence number in the simulation: its key in [`source_lines`](crate::source_lines).
     pub number: u64,
 }
 

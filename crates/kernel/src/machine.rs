@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use world::Clock;
 
-/// The uptime of machines when a simulation starts. Programs subtract from `Instant::now()`.
+/// A machine's initial uptime. It is large, because programs subtract from `Instant::now()`.
 const UPTIME: u64 = 1_000_000_000_000_000;
 
-/// The number of a machine.
+/// The index of a machine.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Id(pub usize);
 
@@ -34,7 +34,7 @@ pub(crate) struct Machine {
     draws: BTreeMap<u64, u64>,
 }
 
-/// What random numbers are drawn for. Draws for one purpose do not affect another.
+/// The purpose of a random draw. Draws for one purpose do not affect those for another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Purpose {
     /// The program's own random bytes.
@@ -59,7 +59,7 @@ impl Machine {
         }
     }
 
-    /// Returns its process id. No real process has it, so it cannot name one by accident.
+    /// Returns its process id. No real process has this id, so none can be affected by accident.
     pub(crate) fn pid(&self) -> i32 {
         const PID_MAX_LIMIT: i32 = 1 << 22;
         PID_MAX_LIMIT + ((self.id.0 as i32 + 1) << 16)
@@ -81,12 +81,12 @@ impl Machine {
         self.after(now, reading.saturating_sub(current))
     }
 
-    /// Returns a key that is specific to this incarnation.
+    /// Returns an RNG seed that is specific to this incarnation.
     pub(crate) fn key(&self, seed: u64) -> u64 {
         mix(seed, (self.id.0 as u64) << 32 | u64::from(self.incarnation))
     }
 
-    /// Returns the generator for this incarnation's next draw.
+    /// Returns the RNG for this incarnation's next draw.
     pub(crate) fn dice(&mut self, seed: u64, purpose: Purpose) -> Dice {
         let purpose = match purpose {
             Purpose::Program => 0,

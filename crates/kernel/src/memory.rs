@@ -136,7 +136,8 @@ impl Buffers {
         parts.collect::<Result<_, _>>().map(Self)
     }
 
-    /// Returns whether this is a vector without any room, which Linux does not pass to the file.
+    /// Returns whether this is an `iovec` array with a total length of 0. Linux does not pass such
+    /// a call on to the file.
     pub(crate) fn is_empty_vector(&self) -> bool {
         self.0.is_empty()
     }

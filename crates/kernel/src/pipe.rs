@@ -114,7 +114,7 @@ impl Kernel {
             return Ok(0);
         }
         let reader = pipe.reader.ok_or(Errno(libc::EPIPE))?;
-        // What exceeds a whole number of pages is appended to the last page, if all of it fits.
+        // The first `len % PAGE` bytes are appended to the last page, if they all fit.
         let excess = payload.len() % PAGE;
         let fits = pipe.pages.back().is_some_and(|last| last.len() + excess <= PAGE);
         let appended = if fits { excess } else { 0 };
@@ -123,7 +123,7 @@ impl Kernel {
             last.extend_from_slice(&bytes[..appended]);
         }
         pipe.pages.extend(bytes[appended..].chunks(PAGE).map(<[u8]>::to_vec));
-        // Linux gives the reader an edge even if nothing was written.
+        // Linux wakes edge-triggered readers even if nothing was written.
         self.notify(reader, READABLE);
         if bytes.is_empty() {
             return fail(libc::EAGAIN);

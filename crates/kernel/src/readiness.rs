@@ -43,8 +43,8 @@ impl Kernel {
         }
     }
 
-    /// Wakes the threads that wait for a file, and gives an edge to the epoll registrations that
-    /// are interested in one of `events`.
+    /// Wakes the threads that wait for a file, and queues the epoll registrations that are
+    /// interested in one of `events`.
     pub(crate) fn notify(&mut self, file: impl Into<Option<FileId>>, events: Events) {
         if let Some(file) = file.into() {
             self.wake_all(Channel::File(file));

@@ -34,7 +34,7 @@ pub struct Schedule {
     pub preemptions: Vec<Preemption>,
 }
 
-/// Takes a thread off the processor at one of its system calls.
+/// A preemption of a thread at one of its system calls.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Preemption {
     /// The machine's incarnation, counted from 0.
@@ -43,9 +43,9 @@ pub struct Preemption {
     pub thread: u32,
     /// The thread's call, counted from 1. Call 0 is the start of the thread.
     pub call: u32,
-    /// Whether the call is made first.
+    /// Whether the thread is preempted after the call, rather than before it.
     pub after: bool,
-    /// How long the thread stays off the processor. With zero, only the ready threads go first.
+    /// How long the thread is suspended. With zero, it only yields to the ready threads.
     pub delay: Duration,
 }
 
@@ -111,7 +111,8 @@ pub(crate) struct Thread {
     /// Whether it is running harness code, whose calls are neither counted nor preempted.
     pub(crate) shielded: bool,
     /// Whether it has been preempted since it last blocked. It may then hold a lock that all
-    /// machines share, as in `parking_lot`'s global table, so a pause or a crash lets it run on.
+    /// machines share, as in `parking_lot`'s global table, so it runs until it blocks before a
+    /// pause or a crash takes effect.
     interrupted: bool,
     calls: u32,
     /// The number of calls since it last blocked or yielded.
@@ -303,8 +304,9 @@ impl Kernel {
         true
     }
 
-    /// Pauses a machine whose process is about to end, and resumes its interrupted threads. If
-    /// there are any, `caller` yields to them and must call this again.
+    /// Returns whether a machine's process can end, because none of its threads is `interrupted`.
+    /// Otherwise this pauses the machine and resumes those threads. `caller` yields to them, and
+    /// must call this again.
     pub(crate) fn settle(&mut self, machine: Id, caller: ThreadId) -> bool {
         let mut settled = true;
         for id in (0..self.scheduler.threads.len()).filter(|id| *id != caller) {
@@ -348,9 +350,9 @@ impl Kernel {
         let Scheduler { threads, last_readied, .. } = &self.scheduler;
         let has_woken_sibling =
             last_readied.is_some_and(|it| threads[it].machine == threads[id].machine);
-        // Starts and wakes are drawn more often, because they decide the order of the threads. On
-        // Linux too, a woken thread often runs before its waker goes on. Some orders need that
-        // several times in a row, so a process has one rate for all its wakes.
+        // Preempt more often at thread starts and wakes, because they decide the order of the
+        // threads. On Linux too, a woken thread often runs before its waker continues. Some orders
+        // need that several times in a row, so a process uses one rate for all its wakes.
         let (chosen, delays) = match call {
             0 => (dice.below(2) == 0, DELAYS_US),
             _ if after && has_woken_sibling => {

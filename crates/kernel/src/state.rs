@@ -16,7 +16,7 @@ use std::net::Ipv4Addr;
 use world::Uses;
 
 pub(crate) struct Kernel {
-    /// Nanoseconds since the simulation started, on no machine's clock.
+    /// Nanoseconds since the simulation started, independent of any machine's clock.
     pub(crate) now: u64,
     /// The number of records logged so far.
     pub(crate) records: u64,

@@ -175,7 +175,7 @@ fn a_cut_delays_and_a_power_loss_is_silent() {
         assert_eq!(read(&stream), Err(ErrorKind::WouldBlock));
         control::connect(Id::TEST, server, true);
         assert_eq!(read(&stream), Ok(1));
-        // An acknowledgement that reached the restarted machine would give it away.
+        // Let the last ACK arrive now. The restarted machine would answer it with a reset.
         sleep(millis(50));
         control::lose_power(server, &Loss::Everything);
         serve(server, idle);

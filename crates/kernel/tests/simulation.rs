@@ -101,7 +101,7 @@ fn every_incarnation_can_exit() {
     let exits = kernel::simulate(seeded(0), || {
         let machine = server();
         // SAFETY: the simulation replaces all three. std's own `exit` would block this test
-        // program's real exit, so this makes the calls that it makes.
+        // program's real exit, so the test calls the underlying C functions directly.
         let ends: [fn(); 3] = unsafe { [|| libc::exit(3), || _ = libc::pause(), || libc::abort()] };
         ends.map(|end| {
             kernel::start(machine, end);

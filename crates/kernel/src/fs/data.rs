@@ -1,4 +1,4 @@
-//! Writes, syncs and power losses: what connects the page cache with the disks.
+//! Writes, syncs and power losses, which move data between the page cache and the disks.
 
 use super::disk::ContentLog;
 use super::pages::Pages;
@@ -11,7 +11,7 @@ use node::mix;
 use world::FaultKind;
 use world::parts::nanos;
 
-/// A point in the order of all changes to the disks.
+/// A sequence number that orders all changes to the disks.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Mark(pub(crate) u64);
 
@@ -118,7 +118,7 @@ impl Kernel {
         self.record(here, Activity::Write, None, text, payload);
     }
 
-    /// Turns what has been stored through a file's maps into writes by `here`.
+    /// Converts the stores to a file's memory maps into writes by the machine `here`.
     pub(crate) fn collect_stores(&mut self, here: Id, inode: Ino, record: bool) {
         for write in self.fs[inode].file().map(|file| file.dirty_pages()).unwrap_or_default() {
             if record {
@@ -128,7 +128,8 @@ impl Kernel {
         }
     }
 
-    /// Starts a sync on a machine's own disk. Returns what it covers, and when it ends.
+    /// Starts a sync on a machine's own disk. Returns the mark up to which it covers changes, and
+    /// the time at which it ends.
     pub(crate) fn start_sync(&mut self, here: Id, target: SyncTarget) -> (Mark, u64) {
         match target {
             SyncTarget::Inode(inode) => self.collect_stores(here, inode, true),
@@ -147,8 +148,8 @@ impl Kernel {
         (mark, end)
     }
 
-    /// Ends a sync, and returns whether it has succeeded. It fails if it is `doomed`, or if
-    /// it is `fallible` and the disk's next sync is to fail.
+    /// Ends a sync, and returns whether it succeeded. It fails if `doomed` is set, or if both
+    /// `fallible` and the disk's `fail_next_sync` are.
     pub(crate) fn finish_sync(
         &mut self,
         here: Id,
@@ -210,7 +211,7 @@ impl Kernel {
         }
         let displaced: Vec<_> =
             restored.iter().filter_map(|(slot, inode)| fs.set_entry(slot, *inode)).collect();
-        // A directory that has lost its name may now be above its former parent.
+        // An unlinked directory's former parent may now be its descendant. Avoid that cycle.
         for inode in &mut fs.inodes {
             if inode.mount == Mount::Disk(machine)
                 && let Some(slot) = &mut inode.former_name

@@ -20,7 +20,7 @@ pub(crate) struct File {
     pub(crate) failed_syncs: u32,
 }
 
-/// A copy of a file in real memory. It is ahead of the pages by what was stored through maps.
+/// A copy of a file in real memory. Stores through maps reach it before they reach the pages.
 struct Mirror {
     memory: MemoryFile,
     /// Whether a shared map has been writable.
@@ -137,7 +137,7 @@ impl File {
         }
     }
 
-    /// Returns the pages that differ in the maps, as writes.
+    /// Returns the pages that have been modified through maps, as writes.
     pub(super) fn dirty_pages(&self) -> Vec<Write> {
         const CHUNK: u64 = 64 * PAGE;
         let Some(Mirror { memory, writable: true }) = &self.mirror else { return Vec::new() };
@@ -161,7 +161,7 @@ impl File {
         self.mirror.as_ref().map(|mirror| &mirror.memory)
     }
 
-    /// Cuts the file off from its maps.
+    /// Detaches the file from its maps.
     pub(super) fn drop_mirror(&mut self) {
         self.mirror = None;
     }

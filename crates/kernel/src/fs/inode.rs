@@ -47,7 +47,7 @@ pub(crate) struct Inode {
     pub(crate) created: Timespec,
     /// Its hard links, oldest first.
     pub(super) names: Vec<(LinkId, Slot)>,
-    /// The name that it had last, once it has none.
+    /// Its last name, once it has been unlinked.
     pub(super) former_name: Option<Slot>,
     /// Whether it has no name yet, but may be given one.
     pub(super) linkable: bool,
@@ -148,7 +148,7 @@ impl Inode {
         if access as u32 & !(self.mode >> 6) == 0 { Ok(()) } else { fail(libc::EACCES) }
     }
 
-    /// Returns its hard link in a slot.
+    /// Returns the inode's hard link at a directory entry, if it has one there.
     pub(super) fn link_at(&self, slot: &Slot) -> Option<LinkId> {
         self.names.iter().find(|(_, name)| name == slot).map(|(link, _)| *link)
     }

@@ -4,7 +4,7 @@ use super::Ino;
 use crate::descriptor::FileId;
 use crate::program::Pid;
 
-/// Who holds a lock.
+/// The owner of a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Owner {
     /// A process, by `F_SETLK`.
@@ -51,7 +51,7 @@ impl Locks {
         self.0.iter().filter(conflicts).min_by_key(|held| held.start).copied()
     }
 
-    /// Takes a lock. It replaces what its owner holds in its range, and merges with its neighbours.
+    /// Takes a lock. It replaces its owner's locks in that range, and merges with adjacent ones.
     pub(crate) fn insert(&mut self, mut lock: Lock) {
         self.remove(&lock);
         let kind = (lock.inode, lock.owner, lock.exclusive);

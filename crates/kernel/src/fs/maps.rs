@@ -10,7 +10,7 @@ use crate::state::Kernel;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// A range of addresses that shows a file.
+/// An address range that maps a file.
 #[derive(Clone)]
 pub(crate) struct Map {
     pub(crate) addresses: Range<usize>,
@@ -18,7 +18,7 @@ pub(crate) struct Map {
     /// The offset in the file of the first address.
     pub(crate) offset: u64,
     pub(crate) machine: Id,
-    /// The program's process that has it. All closures share one address space.
+    /// The program process that owns the map. `None` for closures, which share one address space.
     pub(crate) process: Option<Pid>,
     pub(crate) shared: bool,
     /// Whether the file was open for writing.
@@ -85,8 +85,8 @@ impl Kernel {
         ended.collect::<Vec<_>>().iter().for_each(|map| self.unmapped(map));
     }
 
-    /// Cuts the maps of an ended closure off from their files. They stay in the address space,
-    /// because a static may still point into them.
+    /// Detaches an ended closure's maps from their files. They stay in the address space, because a
+    /// static may still point into them.
     pub(super) fn release_maps(&mut self, machine: Id) {
         let ended: Vec<_> = self.fs.maps.0.extract_if(.., |map| map.machine == machine).collect();
         for map in ended {

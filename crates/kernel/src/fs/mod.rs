@@ -59,7 +59,7 @@ pub(crate) struct FileSystem {
     /// The number of changes that the disks have logged.
     pub(crate) changes: u64,
     settings: BTreeMap<Pid, Settings>,
-    /// The host's files that programs have opened, by the paths at which they saw them.
+    /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
     host: crate::host::files::Environment,
     /// The directory that holds the disks' mount points.
@@ -71,10 +71,10 @@ pub(crate) struct FileSystem {
     stray_writes: BTreeSet<(Id, PathBuf)>,
 }
 
-/// The settings of a process.
+/// The file system settings of a process.
 #[derive(Clone, Copy)]
 pub(crate) struct Settings {
-    /// `None` stands for the real process's.
+    /// `None` means the working directory of the real process.
     pub(crate) working_directory: Option<Ino>,
     pub(crate) umask: u32,
 }
@@ -150,12 +150,12 @@ impl FileSystem {
         self.maps.fork(parent, child);
     }
 
-    /// Returns whether an inode is on a machine's own disk. Only there do faults affect it.
+    /// Returns whether an inode is on a machine's own disk. Faults affect only such inodes.
     pub(crate) fn is_own(&self, machine: Id, inode: Ino) -> bool {
         self[inode].mount == Mount::Disk(machine)
     }
 
-    /// Opens an inode. [`Kernel::release_inode`] takes the handle back.
+    /// Opens an inode. The handle must be released with [`Kernel::release_inode`].
     pub(crate) fn open(&mut self, inode: Ino, at: Option<&Parent>) -> Handle {
         self[inode].opens += 1;
         let failed_syncs = self[inode].file().map_or(0, |file| file.failed_syncs);
@@ -189,7 +189,7 @@ impl FileSystem {
         Ino(self.inodes.len() - 1)
     }
 
-    /// Adds an empty directory that has always been there.
+    /// Adds an empty directory, dated before the start of the simulation.
     fn mount(&mut self, directory: Ino, name: &str, mount: Mount, mode: u32) -> Ino {
         let inode = self.allocate(Body::Directory(Directory::default()), mount, mode, LONG_AGO);
         self.set_entry(&Slot { directory, name: name.into() }, Some(inode));

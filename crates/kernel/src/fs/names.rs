@@ -1,4 +1,4 @@
-//! Operations that create, remove and rename. Their checks come in the order of Linux's.
+//! Operations that create, remove and rename. They check for errors in the same order as Linux.
 
 use super::disk::Change;
 use super::inode::Slot;
@@ -32,7 +32,7 @@ impl Kernel {
         let mode = if link { mode } else { mode & !self.settings(here).umask };
         let (mount, now) = (self.fs[at.slot.directory].mount, self.timestamp(here));
         let inode = self.fs.allocate(body, mount, mode, now);
-        // The creation of a file is not logged, because its first write names it.
+        // A file's creation is not logged, because the record of its first write shows its name.
         if directory || link {
             self.record_names(here, "makes", &[&at.slot]);
         }

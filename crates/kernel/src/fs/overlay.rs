@@ -47,7 +47,7 @@ impl FileSystem {
         Ok(self[directory].directory()?.entries.clone().into_iter().collect())
     }
 
-    /// Returns where a name comes in listings. The result is at least 2, and fits an `off_t`.
+    /// Returns a name's position in directory listings. It is at least 2, and fits an `off_t`.
     pub(super) fn listing_position(&self, directory: Ino, name: &[u8]) -> u64 {
         (hash(mix(self.seed, self[directory].number), name) >> 2) + 2
     }
@@ -55,7 +55,7 @@ impl FileSystem {
     fn import(&mut self, slot: Slot, path: PathBuf) -> Result<Option<Ino>, Errno> {
         let Some((entry, mut mode)) = host::inspect(&path).map_err(errno)? else { return Ok(None) };
         let number = number(&self.slot_path(&slot));
-        // Python compiles its library again if these times differ from those in its cache.
+        // Python recompiles its library if the sources' mtimes differ from those in its cache.
         let is_library = path.extension().is_some_and(|it| it == "py")
             && !self.is_within(slot.directory, self.mount_points);
         let seconds = is_library.then(|| host::modified(&path)).flatten();

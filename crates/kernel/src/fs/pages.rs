@@ -129,7 +129,7 @@ impl Pages {
         self.pages.range(offset / PAGE..).next().map(|(index, _)| offset.max(index * PAGE))
     }
 
-    /// Returns the first offset from `offset` that is in a hole, or else the length.
+    /// Returns the first offset from `offset` that is in a hole, or else the file's length.
     pub(super) fn next_hole(&self, offset: u64) -> u64 {
         let mut index = offset / PAGE;
         while self.pages.contains_key(&index) {

@@ -11,7 +11,7 @@ use std::os::unix::ffi::OsStrExt as _;
 /// The number of symbolic links that one lookup may follow.
 const MAX_LINKS: u32 = 40;
 
-/// A path that is resolved but for its last component.
+/// A path that is resolved except for its last component.
 #[derive(Clone)]
 pub(crate) struct Parent {
     /// The name is empty if the path is `/`.
@@ -125,8 +125,8 @@ impl Kernel {
         }
     }
 
-    /// Resolves a path to the name at its end, and to the inode that has it, if any. `create` is
-    /// whether the caller has `O_CREAT`.
+    /// Resolves a path to its final directory entry, and to that entry's inode if it exists.
+    /// `create` is whether the caller passed `O_CREAT`.
     pub(crate) fn find_entry(
         &mut self,
         here: Id,
@@ -140,7 +140,7 @@ impl Kernel {
         walk.finish(parent, follow, create)
     }
 
-    /// Returns the directory at which a process's path begins, if it gives no other.
+    /// Returns the directory where a lookup of `path` starts: the root or the working directory.
     pub(crate) fn origin(&mut self, here: Id, path: &[u8]) -> SysResult<Ino> {
         if path.starts_with(b"/") {
             return Ok(ROOT);
@@ -187,7 +187,7 @@ impl Kernel {
         self.fs.entry(*directory, name)
     }
 
-    /// Returns the inode that a link in `/proc` leads to, or else a name for what it leads to.
+    /// Returns the target of a link in `/proc`: an inode, or else a name such as `pipe:[3]`.
     fn proc_target(&mut self, here: Id, link: ProcLink) -> SysResult<Result<Target, String>> {
         let ProcLink::Descriptor(fd) = link else {
             return Ok(Ok((self.origin(here, b".")?, None)));
@@ -264,7 +264,7 @@ impl FileSystem {
         directory == ancestor
     }
 
-    /// Returns an absolute path that an inode has, or else the one that it had last.
+    /// Returns an absolute path of an inode, or its last path if it has been unlinked.
     pub(crate) fn path(&self, inode: Ino) -> Vec<u8> {
         self.name(inode).map_or_else(|| b"/".to_vec(), |slot| self.slot_path(slot))
     }

@@ -24,7 +24,7 @@ const LINKS: [(&str, &str); 4] = [
     ("proc/self/fd/2", "/dev/stderr"),
 ];
 
-/// They describe an idle machine with two cores and 8 GiB of memory.
+/// The fixed files, which describe an idle machine with two cores and 8 GiB of memory.
 const FILES: [(&str, &str); 16] = [
     (
         "proc/cpuinfo",
@@ -69,11 +69,11 @@ const FILES: [(&str, &str); 16] = [
     ("sys/devices/system/cpu/present", "0-1\n"),
 ];
 
-/// The names below `/proc` that every Linux has, and whose absence programs do not expect.
+/// The names below `/proc` that are not modelled, but that programs expect on every Linux.
 const UNMODELLED: &str = "cmdline diskstats environ fdinfo hostname io limits net \
     random smaps task thread-self version vmstat";
 
-/// The end of the range of descriptors that a listing of `/proc/self/fd` covers.
+/// A listing of `/proc/self/fd` covers only the descriptors below this.
 const LISTED_DESCRIPTORS: i32 = 4096;
 
 impl FileSystem {
@@ -97,7 +97,7 @@ impl FileSystem {
         self[shared_memory].mode = 0o1777;
     }
 
-    /// Returns what a program's first three descriptors are opened on, and in which mode.
+    /// Returns the inode and the access mode for a program's stdin, stdout and stderr.
     pub(crate) fn standard_streams(&mut self) -> [(Ino, i32); 3] {
         let devices = self.system_directory("dev");
         [("null", libc::O_RDONLY), ("stdout", libc::O_WRONLY), ("stderr", libc::O_WRONLY)].map(
@@ -124,7 +124,7 @@ impl FileSystem {
         self.set_entry(&slot, Some(inode));
     }
 
-    /// Returns a directory, and creates it if necessary. It hides the host's.
+    /// Returns a system directory, creating it if necessary. It hides the host's directory.
     fn system_directory(&mut self, path: &str) -> Ino {
         path.split('/').fold(ROOT, |parent, name| {
             let directory = self[parent].directory().ok();

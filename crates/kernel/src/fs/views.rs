@@ -44,7 +44,8 @@ fn joined(strings: &[Vec<u8>]) -> Body {
 }
 
 impl Kernel {
-    /// Returns what a program finds at a name, if that is not what closures find.
+    /// Looks up a name that programs see differently from closures. Returns `None` for any other
+    /// name, and `Some(None)` for a hidden one.
     pub(super) fn view(&mut self, here: Id, pid: Pid, slot: &Slot) -> Option<Option<Ino>> {
         let directory = &self.fs[slot.directory];
         let is_etc = directory.names.first().is_some_and(|(_, it)| it.name == b"etc");
@@ -83,13 +84,13 @@ impl Kernel {
 }
 
 impl FileSystem {
-    /// Returns a path that is relative to the real process's working directory as an absolute one.
+    /// Makes a path absolute, by joining it to the real process's working directory.
     pub(crate) fn host_path(&self, path: &Path) -> PathBuf {
         self.host.working_directory.join(path).components().collect()
     }
 
-    /// Replaces the paths of the build directory and of the package in a text, with fixed paths at
-    /// which those also appear.
+    /// Replaces the paths of the build directory and the package in `text` with fixed aliases, and
+    /// mounts those directories at the aliases.
     pub(crate) fn portable(&mut self, text: &OsStr) -> Vec<u8> {
         let build = self.host.program.ancestors().skip(1).find(|it| !it.ends_with("deps"));
         let aliases = [(".target", build), (".package", Some(&self.host.working_directory))];
@@ -113,7 +114,7 @@ impl FileSystem {
         text
     }
 
-    /// Notes that a program reads a file, if that is the host's.
+    /// Records a file as a program's input, if its contents come from the host.
     pub(crate) fn note_input(&mut self, inode: Ino) {
         if let Ok(file) = self[inode].file()
             && let Some(host) = file.host_path().map(Path::to_owned)
@@ -123,7 +124,7 @@ impl FileSystem {
     }
 }
 
-/// Replaces a directory wherever a path starts with it, unless the path leaves it again.
+/// Replaces `directory` with `alias` at the start of each path in `text`, unless `/..` follows.
 fn replace_directory(mut text: &[u8], directory: &[u8], alias: &[u8]) -> Vec<u8> {
     let mut result = Vec::new();
     while let Some((first, after_first)) = text.split_first() {

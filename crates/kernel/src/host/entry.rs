@@ -1,4 +1,4 @@
-//! Runs one system call of a simulated thread to its end.
+//! Runs one system call of a simulated thread to completion.
 
 use super::memory::LocalMemory;
 use super::simulation::{Reason, halt, is_out_of_time};
@@ -77,7 +77,7 @@ unsafe fn attempt(mut simulation: Locked, number: i64, registers: [usize; 6]) ->
     }
 }
 
-/// Catches a panic of the model, so that it cannot be blamed on the program.
+/// Catches a panic in the simulated kernel, so that it is not blamed on the program.
 pub(super) fn guarded<T>(model: impl FnOnce() -> T) -> Result<T, Reason> {
     catch_unwind(AssertUnwindSafe(model)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);

@@ -11,7 +11,7 @@ use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, FromRawFd as _, OwnedFd};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-/// Where the real process is.
+/// The real process's working directory, executable and temporary directories.
 pub(crate) struct Environment {
     pub(crate) working_directory: PathBuf,
     pub(crate) program: PathBuf,
@@ -28,8 +28,8 @@ impl Environment {
         }
     }
 
-    /// If `directory` is a temporary directory, returns the only entries that it starts with: those
-    /// that lead to the working directory, the program or another temporary directory.
+    /// If `directory` is a temporary directory, returns the host entries that stay visible in it:
+    /// those that lead to the working directory, the program or another temporary directory.
     pub(crate) fn kept_in_temporary(&self, directory: &Path) -> Option<Vec<PathBuf>> {
         if directory == self.working_directory || !self.temporary.iter().any(|t| t == directory) {
             return None;

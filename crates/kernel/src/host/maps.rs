@@ -37,7 +37,7 @@ impl AddressSpace for LocalMemory {
     ) -> SysResult<Addr> {
         let [address, target] = [address.0, target.0].map(without_provenance_mut::<c_void>);
         // SAFETY: this is the `mremap` call that `self` was made for, with its own arguments, so
-        // its caller answers for both ranges.
+        // its caller is responsible for both ranges.
         mapped(unsafe { libc::mremap(address, old_len, len, flags, target) })
     }
 }

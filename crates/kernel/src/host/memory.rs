@@ -8,6 +8,8 @@ use std::ptr;
 pub(super) struct LocalMemory(());
 
 impl LocalMemory {
+    /// Grants access to the caller's memory.
+    ///
     /// # Safety
     /// The value may be used for one system call only. Each address among its arguments must be
     /// valid for the accesses that Linux would make, or lie outside the range of user addresses.

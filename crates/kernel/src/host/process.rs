@@ -32,7 +32,7 @@ pub fn disable_aslr(command: &mut Command) {
     }
 }
 
-/// Returns what cannot be simulated on this host, though it can on others. Each is a phrase.
+/// Describes each feature that can be simulated on other hosts, but not on this one.
 pub fn gaps() -> Vec<&'static str> {
     const NO_DISPATCH: &str = "calls that bypass the C library's wrappers (rustix, tempfile, C's \
         stdio, pthread locks): catching them needs Syscall User Dispatch, on x86-64 Linux 5.11";
@@ -66,7 +66,7 @@ pub fn exit(status: i32) -> ! {
 /// Runs `job` in one forked child after another, until it returns `false` or a child dies. Returns
 /// how that child ended. Every child starts from the same memory, with fresh statics.
 ///
-/// Jobs come through standard input. If its other end closes during one, the child is killed.
+/// Jobs arrive on standard input. If the other end closes during a job, the child is killed.
 ///
 /// The other threads of this process must be idle and hold no locks, as libtest's main thread is.
 ///
@@ -127,8 +127,8 @@ fn kill_on_hangup(child: i32, pipe: &PipeReader) {
     }
 }
 
-/// Keeps simulated threads out of the main thread's arena, which glibc offers to the first new
-/// thread of a forked child. Its contents depend on the command line and the environment.
+/// Keeps simulated threads out of the main thread's `malloc` arena, which glibc offers to the first
+/// new thread of a forked child. Its contents depend on the command line and the environment.
 #[expect(clippy::disallowed_methods, reason = "the thread is no part of a run")]
 fn occupy_main_arena() {
     let (sender, receiver) = mpsc::channel();

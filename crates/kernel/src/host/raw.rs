@@ -80,7 +80,7 @@ pub(super) unsafe fn install(signal: i32, handler: SignalHandler, flags: i32) ->
     }
 }
 
-/// A binary semaphore on a real futex. A thread that is not running waits at its own.
+/// A binary semaphore on a real futex. Each thread waits at its own gate while it is not running.
 #[derive(Default)]
 pub(super) struct Gate(AtomicU32);
 

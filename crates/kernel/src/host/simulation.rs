@@ -14,7 +14,8 @@ use std::time::Duration;
 /// How long the running thread has to make a system call, once the deadline has passed.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// Why a simulation could not go on. It is a limit of the simulation, and proves no bug.
+/// The reason why a simulation stopped early. It marks a limit of the simulation, and does not
+/// prove a bug in the code under test.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Halt {
@@ -138,8 +139,9 @@ unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t,
     })
 }
 
-/// Makes hand-offs cheap for this thread and its descendants. They cost several times more across
-/// cores, and twice as much if the woken thread preempts the waker before that has parked.
+/// Pins this thread and its descendants to one core, to make context switches cheap. They cost
+/// several times more across cores, and twice as much if the woken thread preempts the waker before
+/// the waker has parked.
 fn stay_on_this_core() {
     // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is
     // harmless.

@@ -23,13 +23,13 @@ const SHOWN_FRAMES: usize = 12;
 /// The return addresses of a stack, innermost first, padded with zeros.
 type Stack = [usize; MAX_FRAMES];
 
-/// The stack of each record. Records beyond its initial capacity have none.
+/// The stack of each log record. The vector never grows, so records beyond its capacity have none.
 static LOGGED: Mutex<Vec<(u64, Stack)>> = Mutex::new(Vec::new());
 /// The stack of each call that has changed a disk, with the numbers of its changes.
 static CHANGED: Mutex<Vec<(RangeInclusive<u64>, Stack)>> = Mutex::new(Vec::new());
-/// The stack of the thread that was last asked for it.
+/// The reply to the latest request for a thread's stack.
 static REPLY: Mutex<Option<Stack>> = Mutex::new(None);
-/// Whether the thread that is asked stops for good.
+/// Whether a thread blocks forever after it has replied with its stack.
 static FREEZE: AtomicBool = AtomicBool::new(false);
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -41,7 +41,7 @@ pub(super) fn prepare() {
     // SAFETY: only `ask` sends this signal. See `on_request`.
     INSTALL.call_once(|| unsafe {
         raw::install(libc::SIGRTMAX(), on_request, libc::SA_NODEFER);
-        // The unwinder's first use makes a system call, which must not fall into only some runs.
+        // The unwinder's first use makes a system call. Do it now, so that all runs are alike.
         capture();
     });
     let mut logged = lock(&LOGGED);
@@ -75,7 +75,7 @@ pub(super) fn remember(kernel: &Kernel, start: usize) {
     }
 }
 
-/// Saves this thread's stack for the disk changes after the number `before`, if stacks are wanted.
+/// Saves this thread's stack for the disk changes numbered above `before`, if stacks are wanted.
 pub(super) fn remember_changes(kernel: &Kernel, before: u64) {
     if kernel.config.backtraces && kernel.fs.changes > before {
         let mut changed = lock(&CHANGED);
@@ -110,7 +110,8 @@ fn ask(thread: i32) -> Option<Stack> {
     })
 }
 
-/// Stops a real thread for good. It may be using its caller's data, so failure ends the process.
+/// Stops a real thread forever. If that fails, the process exits, because the thread may still be
+/// using borrowed data.
 pub(super) fn freeze(thread: i32) {
     FREEZE.store(true, Ordering::SeqCst);
     if ask(thread).is_none() {
@@ -178,14 +179,14 @@ struct Frame {
 }
 
 impl Frame {
-    /// Returns whether the frame is more than the plumbing of the harness, std or tokio.
+    /// Returns whether the frame is worth showing: not an internal of the harness, std or tokio.
     fn is_informative(&self) -> bool {
         const PLUMBING: &str = "kernel:: service::stage:: backtrace:: core:: alloc:: std::panic \
             std::sys:: std::thread::lifecycle std::thread::local tokio::runtime:: \
             tokio::task::coop tokio::loom __ syscall";
         const PLUMBING_FILES: [&str; 4] = ["/rustc/", "/tokio-", "service/src/", "kernel/src/"];
         let function = self.function.trim_start_matches('<').trim_start_matches("tribunal_");
-        // Line tables name an inlined function without its path, so its file has to decide.
+        // Line tables omit an inlined function's module path, so check its file instead.
         let file = self.source.as_ref().filter(|_| !function.contains("::"));
         let file = file.map(|(file, _)| file.to_string_lossy()).unwrap_or_default();
         !PLUMBING.split(' ').any(|prefix| function.starts_with(prefix))
@@ -235,8 +236,8 @@ fn resolve(address: usize) -> Vec<Frame> {
     frames
 }
 
-/// Returns the innermost line of `package`, such as `src/lib.rs:73`, for each [`Record::number`] of
-/// the last simulation. That needs [`Config::backtraces`] and debug information.
+/// Maps each [`Record::number`] of the last simulation to the innermost line of `package` on its
+/// stack, such as `src/lib.rs:73`. This needs [`Config::backtraces`] and debug information.
 ///
 /// [`Record::number`]: crate::Record::number
 /// [`Config::backtraces`]: crate::Config::backtraces
@@ -281,7 +282,7 @@ pub fn call_site(change: u64, depth: usize) -> Vec<String> {
     lines
 }
 
-/// Returns a source file's path from its package, or `None` for one of std or the harness.
+/// Returns a source file's path from its package root, or `None` for std and the harness.
 fn program_file(package: &Path, file: &Path) -> Option<String> {
     const FOREIGN: [&str; 5] =
         ["/rustc/", "/library/", "/rustix-", "crates/kernel/src/", "crates/store/src/"];

@@ -135,7 +135,7 @@ impl Locked {
         self.switch()
     }
 
-    /// Lets a machine's interrupted threads run until they block, so that its process can end.
+    /// Lets a machine's preempted threads run until they block, so that its process can end.
     pub(super) fn settle(mut self, machine: Id) -> Self {
         while !self.kernel.settle(machine, current()) {
             self = self.switch();
@@ -160,8 +160,8 @@ impl Locked {
         halt(self, Reason::TooSlow)
     }
 
-    /// Returns the next of our threads to run, or ends the simulation if there is none. The threads
-    /// of programs that come before it run meanwhile.
+    /// Returns the next thread of this process to run, or ends the simulation if there is none. Any
+    /// program threads ahead of it in the ready queue are run first.
     fn pick(mut self) -> (Self, ThreadId) {
         // A thread outside the simulation may hold a lock, such as one of the allocator's.
         for _ in 0..20 {
@@ -191,8 +191,8 @@ impl Locked {
 /// Waits for this thread's turn.
 fn resume(gate: &Gate) -> Locked {
     gate.pass();
-    // An exiting thread returns its stack and its arena to the C library. Later addresses would
-    // depend on a race if that were still going on.
+    // An exiting thread returns its stack and its arena to the C library. Wait for that, or later
+    // addresses would depend on a race.
     let exiting = EXITING.swap(0, Ordering::Relaxed);
     while exiting != 0 && raw::signal_thread(exiting, 0) {
         std::thread::yield_now();
@@ -384,8 +384,8 @@ pub fn uninterrupted<T>(action: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Returns whether a restarted process seems to depend on a thread from before its crash, through
-/// a static: it waits for a static lock, or has tried to wake such a thread.
+/// Returns whether a static seems to make a restarted process depend on a thread from before its
+/// crash: the process waits for a static lock, or has tried to wake such a thread.
 pub fn is_stuck_on_static() -> bool {
     /// The value of a contended lock, in std and in glibc.
     const CONTENDED: u32 = 2;

@@ -13,7 +13,7 @@ const SYS_USER_DISPATCH: c_int = 2;
 /// The length of glibc's signal trampoline, up to and including the address after its `syscall`.
 const TRAMPOLINE_LEN: usize = 10;
 
-/// Whether the current simulation traps.
+/// Whether traps are enabled for the current simulation.
 static ENABLED: AtomicBool = AtomicBool::new(false);
 static INSTALLED: OnceLock<Installed> = OnceLock::new();
 
@@ -36,14 +36,14 @@ pub(super) fn are_enabled() -> bool {
     ENABLED.load(Ordering::Relaxed)
 }
 
-/// Sets whether the next simulation traps, if the host allows it.
+/// Enables or disables traps for the next simulation. They stay off if the host lacks them.
 pub(super) fn prepare(wanted: bool) {
     let enabled = wanted && are_available();
     if enabled {
         // SAFETY: both signals are synchronous, and the handlers pass on what is not theirs.
         INSTALLED.get_or_init(|| unsafe {
-            // A thread can wait inside the handler for good, or trap again from a handler of its
-            // own.
+            // `SA_NODEFER`, because a thread can block in this handler forever, or trap again from
+            // one of its own signal handlers.
             raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
             let ours = raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
             Installed {
@@ -56,7 +56,7 @@ pub(super) fn prepare(wanted: bool) {
     ENABLED.store(enabled, Ordering::Relaxed);
 }
 
-/// Makes this thread trap. New threads do not inherit dispatch.
+/// Enables traps on this thread. New threads do not inherit Syscall User Dispatch.
 pub(super) fn enable_on_this_thread() {
     let Some(installed) = INSTALLED.get().filter(|_| are_enabled()) else { return };
     let selector = SELECTOR.with(|selector| selector.as_ptr()) as usize;

@@ -23,7 +23,7 @@ pub(super) struct Binding {
     pub(super) address: SocketAddr,
     /// Its place among the holders of its port, if it is listed in [`Ports`].
     ticket: Option<u64>,
-    /// The address that was passed to `bind`. What it specifies outlasts a connection.
+    /// The address that was passed to `bind`. An explicit IP or port is kept after a disconnect.
     pub(super) requested: SocketAddr,
 }
 
@@ -73,7 +73,7 @@ pub(super) fn is_broadcast(ip: IpAddr) -> bool {
     ip == Ipv4Addr::BROADCAST || ip == LOOPBACK_BROADCAST
 }
 
-/// Returns whether an address can have many receivers.
+/// Returns whether an address is a multicast or broadcast address.
 pub(super) fn is_group(ip: IpAddr) -> bool {
     ip.is_multicast() || is_broadcast(ip)
 }
@@ -92,7 +92,7 @@ impl Ports {
         self.holders.range((machine, port, 0)..=(machine, port, u64::MAX)).map(|(_, id)| *id)
     }
 
-    /// Returns the next ephemeral port of which every holder is willing to share it.
+    /// Returns the next ephemeral port that is free, or for whose holders `shares` is always true.
     pub(super) fn ephemeral(&mut self, machine: Id, shares: impl Fn(usize) -> bool) -> Option<u16> {
         let last = self.last.get(&machine).copied().unwrap_or(*EPHEMERAL.end());
         let mut ports = (last + 1..=*EPHEMERAL.end()).chain(*EPHEMERAL.start()..=last);
@@ -115,7 +115,7 @@ impl Ports {
     }
 }
 
-/// The way from a socket to a destination.
+/// The route from a socket to a destination.
 #[derive(Clone, Copy)]
 pub(super) struct Route {
     pub(super) source: IpAddr,
@@ -129,7 +129,7 @@ impl Kernel {
         ip.is_loopback() || ip == self.machines[machine.0].ip
     }
 
-    /// Checks that a socket can be bound to an address, whatever other sockets there are.
+    /// Checks that a socket can be bound to an address, ignoring conflicts with other sockets.
     pub(super) fn check_local(&self, common: &Common, ip: IpAddr) -> Result<(), Errno> {
         if ip.is_ipv4() && common.options.is_set(V6_ONLY) {
             return fail(libc::EINVAL);

@@ -73,7 +73,7 @@ impl Kernel {
         }
     }
 
-    /// Logs a send or a receive. What stays on its machine is only hashed, when it is sent.
+    /// Logs a send or a receive. Traffic within a machine is logged only on send, as a hash.
     pub(super) fn record_transfer(
         &mut self,
         machine: Id,

@@ -56,7 +56,7 @@ impl Kernel {
         self.flush_loopback();
     }
 
-    /// Forgets what a machine's kernel knew of its connections, after a power loss.
+    /// Discards a machine's connection state, after a power loss.
     pub(crate) fn reset_network(&mut self, machine: Id) {
         self.forget_connections(machine);
     }

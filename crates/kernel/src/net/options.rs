@@ -27,8 +27,8 @@ enum Rule {
     Byte,
 }
 
-/// Defines the named options and [`ALL`]. Those after the semicolon only read back, because the
-/// model has nothing that they could change.
+/// Defines the named options and [`ALL`]. Those after the semicolon can be set and read back, but
+/// have no effect on the model.
 macro_rules! options {
     (
         $($constant:ident = $level:ident $name:ident $default:literal $rule:expr,)* ;
@@ -104,7 +104,7 @@ pub(crate) struct Options {
     /// `SO_SNDTIMEO` and `SO_RCVTIMEO`, in nanoseconds.
     pub(crate) send_timeout: Option<u64>,
     pub(crate) receive_timeout: Option<u64>,
-    /// Whether `SO_LINGER` is on, and its last time in seconds.
+    /// Whether `SO_LINGER` is on, and its most recent timeout in seconds.
     pub(crate) linger: (bool, i32),
 }
 

@@ -25,7 +25,7 @@ pub(crate) enum Socket {
 
 pub(crate) struct Common {
     pub(crate) machine: Id,
-    /// The process that created it, or its listener.
+    /// The process that created the socket, or that created its listener.
     pub(super) pid: Pid,
     /// An `AF_*` constant.
     pub(crate) family: i32,
@@ -34,7 +34,7 @@ pub(crate) struct Common {
     pub(crate) options: Options,
     /// The pending error, which is reported once.
     pub(crate) error: Option<Errno>,
-    /// `None` before it is accepted, and after it is closed.
+    /// The socket's open file. `None` before the socket is accepted, and after it is closed.
     pub(super) file: Option<FileId>,
     pub(super) shutdown: Shutdown,
 }
@@ -85,7 +85,7 @@ pub(crate) enum Address {
     /// `AF_UNSPEC`, which dissolves an association.
     Unspecified,
     Inet(SocketAddr),
-    /// A name, and what it has been resolved to if it is a destination or is being bound.
+    /// A Unix socket name, with its resolved key if it is a destination or is being bound.
     Unix(UnixName, Option<UnixKey>),
 }
 

@@ -17,7 +17,7 @@ use std::net::{IpAddr, SocketAddr};
 const OVERHEAD: usize = 832;
 const ETHERNET_MTU: usize = 1500;
 const LOOPBACK_MTU: usize = 65536;
-/// The most datagrams into which `UDP_SEGMENT` splits a send.
+/// The maximum number of datagrams into which `UDP_SEGMENT` splits a send.
 const MAX_SEGMENTS: usize = 128;
 
 pub(super) struct Udp {
@@ -27,7 +27,7 @@ pub(super) struct Udp {
     queue: VecDeque<Datagram>,
     /// The datagrams that came back as undeliverable, if `IP_RECVERR` is on.
     refused: VecDeque<Datagram>,
-    /// The part of the receive buffer that both queues take.
+    /// The number of bytes of the receive buffer that the two queues use together.
     charged: usize,
     /// The multicast groups that it has joined.
     groups: Vec<IpAddr>,

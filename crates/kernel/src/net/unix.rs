@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 const OVERHEAD: usize = 768;
 /// `net.unix.max_dgram_qlen`, as systemd sets it.
 const MAX_DATAGRAMS: usize = 512;
-/// The most bytes of a stream that go into one message.
+/// The maximum number of bytes of a stream that go into one message.
 const MAX_CHUNK: usize = 36 << 10;
 
 #[derive(Clone, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub(super) struct Unix {
     /// The connections that have not been accepted.
     pending: VecDeque<usize>,
     queue: VecDeque<Message>,
-    /// The cost of the messages that it has sent and that have not been read.
+    /// The send buffer space used by the messages that it has sent and that are still unread.
     in_flight: usize,
     /// The sockets that wait for room in `pending` or `queue`.
     waiting: Vec<usize>,
@@ -242,7 +242,8 @@ impl Kernel {
         Ok(())
     }
 
-    /// Changes a datagram socket's peer. What the old peer has sent is dropped, and it is told so.
+    /// Changes a datagram socket's peer. Unread messages from the old peer are dropped, and that
+    /// peer gets `ECONNRESET` if it is connected to this socket.
     fn set_datagram_peer(&mut self, id: usize, peer: Option<usize>) {
         let old = std::mem::replace(&mut self.net.unix[id].peer, peer);
         let Some(old) = old else { return };

@@ -47,7 +47,7 @@ fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
 
 impl Elf {
     pub(super) fn parse(file: &mut File) -> SysResult<Self> {
-        /// The loader and the addresses that we hand out are above this.
+        /// The address limit for segments. The loader and all addresses we assign are above it.
         const MAX_ADDRESS: usize = 1 << 38;
         let header = Header::decode(&read_exact(file, 0, Header::SIZE)?);
         if header.magic != *b"\x7fELF" || ![libc::ET_EXEC, libc::ET_DYN].contains(&header.kind) {

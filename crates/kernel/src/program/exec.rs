@@ -45,7 +45,7 @@ impl Kernel {
         self.fs[inode].file().map(|file| (inode, file)).or(fail(libc::EACCES))
     }
 
-    /// Reads an executable. For a script, that is its interpreter, which joins the arguments.
+    /// Reads an executable. For a `#!` script, reads its interpreter and updates the arguments.
     fn read_executable(&mut self, here: Id, path: &[u8], image: &mut Image) -> SysResult<Elf> {
         const MAX_INTERPRETERS: u32 = 4;
         const MAX_LINE: u64 = 256;

@@ -36,7 +36,7 @@ fn read_vectors(memory: &dyn Memory, address: Addr) -> Result<Vec<u8>, Errno> {
 }
 
 impl Kernel {
-    /// Has a thread take a signal. Fails with [`Stop::Exit`] if that ends its process.
+    /// Delivers a signal to a thread. Fails with [`Stop::Exit`] if that ends its process.
     pub(super) fn deliver_signal(&mut self, thread: ThreadId, info: Info) -> SysResult<()> {
         let pid = self.programs.task(thread).pid;
         let fatal = match self.programs.process(pid).effect(info.signal) {
@@ -67,7 +67,7 @@ impl Kernel {
             true => stack.start.offset(stack.len).0,
             false => pointer.0.wrapping_sub(RED_ZONE),
         };
-        // The vector registers are aligned, and so is the stack as after a call.
+        // Align the vector registers to 64 bytes, and the stack as it would be after a `call`.
         let start = (top.wrapping_sub(FRAME_LEN - VECTORS) & !63).wrapping_sub(VECTORS);
         let vectors = read_vectors(&memory, registers.address(Vectors))?;
         let mut saved = *registers;
@@ -94,7 +94,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// Restores what a handler has interrupted, as `rt_sigreturn` does. Returns `rax`.
+    /// Restores the state from before a signal handler, as `rt_sigreturn` does. Returns `rax`.
     pub(crate) fn leave_handler(&mut self, thread: ThreadId) -> SysResult {
         let memory = self.programs.memory(thread);
         let task = self.programs.task(thread);

@@ -159,7 +159,7 @@ impl AddressSpace for Remote {
     }
 
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {
-        /// A host that refuses a smaller map is short of memory, which is not the program's fault.
+        /// If a map below this size fails, blame the host's lack of memory, not the program.
         const PLAUSIBLE_LEN: usize = 1 << 30;
         const MAP_32BIT: i32 = 0x40;
         if mapping.flags & (MAP_32BIT | libc::MAP_GROWSDOWN) != 0 {
@@ -180,7 +180,8 @@ impl AddressSpace for Remote {
         Ok(Addr(start))
     }
 
-    /// A map never grows in place, where it could take addresses that `allocate` has yet to give.
+    /// Moves a map in order to grow it. Growing in place could take addresses that `allocate` will
+    /// hand out later.
     fn remap(
         &self,
         Addr(address): Addr,

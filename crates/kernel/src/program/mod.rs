@@ -1,7 +1,7 @@
 //! Unmodified programs, each in a real process of its own.
 //!
-//! A program's thread is a thread of the scheduler like any other, but no thread of our process
-//! stands behind it. Whichever thread finds it next in line runs it, one `step` at a time. Its
+//! The scheduler treats a program's thread like any other, but no thread of our process backs it.
+//! Whichever of our threads finds it next in the ready queue runs it, one `step` at a time. Its
 //! calls enter the same table as a closure's, and reach its memory through `memory::Remote`.
 //!
 //! The real process has only memory and registers. Descriptors, signals, timers, process ids and
@@ -99,7 +99,7 @@ pub(crate) struct Task {
     pub(crate) signal_stack: SignalStack,
     /// The mask to restore after a call that has replaced it, such as `ppoll`.
     saved_mask: Option<u64>,
-    /// The vector registers of each running signal handler's caller, by the address of its frame.
+    /// The vector registers saved on entry to each running signal handler, by frame address.
     saved_vectors: BTreeMap<usize, Vec<u8>>,
 }
 
@@ -275,7 +275,7 @@ impl Kernel {
         }
     }
 
-    /// Ends a process with a wait status. A machine's first process takes the others with it.
+    /// Ends a process with a wait status. If it is a machine's first, the others are killed too.
     pub(crate) fn exit_process(&mut self, pid: Pid, status: i32) {
         let Process { machine, parent, .. } = *self.programs.process(pid);
         if self.programs.first[&machine] == pid {

@@ -6,7 +6,7 @@ use crate::scheduler::ThreadId;
 use crate::signal::{Action, bit};
 use crate::state::Kernel;
 
-/// The first signal of which several instances can be pending.
+/// The first real-time signal. Several instances of such a signal can be pending at once.
 const FIRST_REAL_TIME: i32 = 32;
 
 plain! {
@@ -116,7 +116,8 @@ impl Kernel {
         }
     }
 
-    /// Carries out a signal at once if it needs no handler, and one of `takers` has not blocked it.
+    /// Returns whether a signal must be queued. If it needs no handler, and one of `takers` has not
+    /// blocked it, it takes effect at once instead.
     fn must_queue(&mut self, pid: Pid, takers: &[ThreadId], signal: i32) -> bool {
         let is_blocked = takers.iter().all(|it| self.signals.mask(*it) & bit(signal) != 0);
         match self.programs.process(pid).effect(signal) {
@@ -130,7 +131,7 @@ impl Kernel {
         }
     }
 
-    /// Interrupts a thread for each of a process's pending signals: the oldest that can take it.
+    /// For each pending signal of a process, interrupts the oldest thread that has not blocked it.
     pub(crate) fn offer_signals(&mut self, pid: Pid) {
         let Process { pending, threads, .. } = self.programs.process(pid);
         if pending.is_empty() {

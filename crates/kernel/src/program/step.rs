@@ -17,7 +17,7 @@ use std::fmt;
 pub(super) enum State {
     /// It has not run yet.
     New,
-    /// It takes its signals, and runs on.
+    /// It handles its pending signals, and continues to run.
     Ready,
     /// It attempts its call, for the first time or again.
     Calling(Box<Pending>),
@@ -114,7 +114,8 @@ impl Kernel {
         self.attempt_call(thread, call)
     }
 
-    /// Lets the other threads run, for twice as long each time that a thread is still spinning.
+    /// Suspends a spinning thread so that others can run. The delay doubles while it keeps
+    /// spinning.
     fn suspend_spinner(&mut self, thread: ThreadId) -> SysResult<bool> {
         const FIRST_DELAY: u64 = 1_000_000;
         const MAX_SPINS: u32 = 7;
@@ -206,7 +207,7 @@ impl Kernel {
         Ok(self.programs.find(thread).is_some() && !(preemptible && self.preempt(thread, true)))
     }
 
-    /// Gives a thread the result of its call, and the signal that has interrupted that, if any.
+    /// Gives a thread the result of its call, and delivers any signal that interrupted the call.
     fn finish_call(&mut self, thread: ThreadId, value: i64, signal: Option<Info>) -> SysResult<()> {
         self.programs.task(thread).registers[Rax] = value as u64;
         signal.map(|info| self.deliver_signal(thread, info)).transpose()?;
@@ -220,7 +221,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// Has the real kernel handle a call that affects only the process's memory.
+    /// Passes a call that affects only the process's memory to the real kernel.
     fn call_natively(&mut self, thread: ThreadId, number: i64, args: [usize; 6]) -> SysResult<i64> {
         use libc::{SYS_madvise, SYS_mprotect, SYS_msync, SYS_munmap};
         let constants = [libc::SYS_sched_get_priority_min, libc::SYS_sched_get_priority_max];

@@ -1,4 +1,4 @@
-//! The timers of a process that send signals: `setitimer`'s and `timer_create`'s.
+//! A process's timers that send signals, as set up by `setitimer` and `timer_create`.
 
 use super::Pid;
 use super::signals::Info;
@@ -12,7 +12,7 @@ pub(crate) const ALARM: i32 = -1;
 pub(crate) struct Timer {
     /// The signal to send, if any.
     pub(crate) signal: Option<Info>,
-    /// The thread to send it to. `None` is the process.
+    /// The thread to send the signal to. `None` means the whole process.
     pub(crate) thread: Option<ThreadId>,
     /// Whether absolute times are on the wall clock.
     pub(crate) wall: bool,

@@ -16,22 +16,23 @@ use world::parts::{IoError, Syscall};
 /// A lasting error ends by itself after this many calls, so that a retry loop cannot last forever.
 const LASTING_CALLS: u32 = 1000;
 
-/// Waits for one of a machine's future calls.
+/// A fault that fires at one of a machine's future system calls.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Trigger {
     /// The kinds of calls to count.
     pub calls: Vec<Syscall>,
     /// The call to act at, counted from 1.
     pub nth: u32,
-    /// What happens then.
+    /// The action to take at that call.
     pub action: Action,
 }
 
 /// The effect of a [`Trigger`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Action {
-    /// The thread stops, and [`next_stop`](crate::next_stop) returns this number. During a write,
-    /// its first pages are written. During a sync, nothing is durable yet.
+    /// The thread stops, and [`next_stop`](crate::next_stop) returns this number. At a stop during
+    /// a write, only the first pages have been written. At a stop during a sync, the sync has made
+    /// nothing durable yet.
     Stop(Edge, usize),
     /// The call gets an error.
     Fail(IoError),
@@ -47,13 +48,13 @@ pub(crate) struct Triggers {
 /// The faults of one call.
 #[derive(Default)]
 pub(super) struct Faulting {
-    /// The kind that it has last been counted as. A synchronous write is also a sync.
+    /// The kind that the call was last counted as. A synchronous write also counts as a sync.
     entered: Option<Syscall>,
     stops: Vec<(Edge, usize)>,
     pub(super) error: Option<IoError>,
     /// The number of bytes that an interrupted write has stored.
     pub(super) stored: usize,
-    /// The call's result, while its thread is stopped after it.
+    /// The call's result, saved while its thread is stopped after the call.
     result: Option<SysResult>,
 }
 
@@ -63,7 +64,7 @@ impl Faulting {
         self.error == Some(IoError::Short) || self.stops.iter().any(|it| it.0 == Edge::During)
     }
 
-    /// Returns the number of the injected error.
+    /// Returns the `errno` of the injected error.
     pub(super) fn errno(&self) -> Option<i32> {
         match self.error? {
             IoError::Eio | IoError::LastingEio => Some(libc::EIO),
@@ -86,7 +87,8 @@ pub(crate) fn attempt(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -
 }
 
 impl Call<'_> {
-    /// Counts the call, and stops before it if a trigger says so. Later attempts do neither.
+    /// Counts the call against the armed triggers, and stops the thread before the call if one says
+    /// so. A call that is retried after blocking is not counted or stopped again.
     pub(super) fn enter(&mut self, kind: Syscall) -> SysResult<()> {
         let faults = &mut self.progress.faults;
         if faults.entered.replace(kind) != Some(kind) {
@@ -111,8 +113,8 @@ impl Call<'_> {
         self.stop_at(&[Edge::Before])
     }
 
-    /// Like [`enter`](Self::enter), if the inode is on the caller's disk. Fails with any injected
-    /// error.
+    /// Calls [`enter`](Self::enter) if the inode is on the caller's disk, and then fails with the
+    /// injected error, if there is one.
     pub(super) fn enter_disk(&mut self, kind: Syscall, inode: Ino) -> SysResult<()> {
         if !self.kernel.fs.is_own(self.here, inode) {
             return Ok(());
@@ -123,7 +125,7 @@ impl Call<'_> {
         fail(errno)
     }
 
-    /// Starts a lasting error, or gives this call the one that is in force.
+    /// Starts the lasting error injected into this call, or gives the call an ongoing `EIO`.
     fn start_error(&mut self, kind: Syscall) {
         let Some(disk) = self.kernel.fs.faults(self.here).filter(|_| kind != Syscall::Send) else {
             return;

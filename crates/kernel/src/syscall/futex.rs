@@ -51,7 +51,8 @@ fn channel(call: &mut Call<'_>, word: Addr, operation: i32) -> Channel {
     })
 }
 
-/// Waits at a word. `absolute` is whether a timeout is on the wall clock, if it is not relative.
+/// Waits on a futex word. `absolute` is `None` for a relative timeout, `Some(true)` for a deadline
+/// on the wall clock, and `Some(false)` for one on the monotonic clock.
 fn wait(
     call: &mut Call<'_>,
     (word, key): (Addr, Channel),

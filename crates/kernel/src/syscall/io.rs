@@ -65,7 +65,8 @@ impl Wait {
         }
     }
 
-    /// Ends a transfer that has met an error. Once there is progress, the call returns that.
+    /// Like `retry` for an error, but returns the count transferred so far instead of failing,
+    /// unless that count is 0.
     pub(super) fn interrupt(self, call: &mut Call<'_>, error: Errno) -> SysResult {
         match self.retry(call, Err(error)) {
             Err(Stop::Error(_)) if call.progress.done > 0 => Ok(call.progress.done),

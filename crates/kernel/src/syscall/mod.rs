@@ -44,9 +44,9 @@ pub(crate) struct Progress {
     /// The number of bytes or messages transferred so far.
     pub(crate) done: usize,
     deadline: Option<u64>,
-    /// What the sync that it waits for covers.
+    /// The mark up to which the call's pending sync covers changes.
     sync: Option<crate::fs::Mark>,
-    /// Whether a change to a file is made, so that only its sync remains.
+    /// Whether the call has already changed its file, so that only the sync remains.
     has_written: bool,
     faults: faults::Faulting,
 }

@@ -31,7 +31,7 @@ impl Plain for EpollEvent {
     }
 }
 
-/// Converts a timeout in milliseconds, which is negative if there is none, to nanoseconds.
+/// Converts a timeout from milliseconds to nanoseconds. A negative value means no timeout.
 fn from_millis(timeout: i32) -> Option<u64> {
     u64::try_from(timeout).ok().map(|millis| millis * (SECOND / 1000))
 }
@@ -57,14 +57,14 @@ fn resolve(call: &Call<'_>, fd: i32) -> SysResult<Option<FileId>> {
     }
 }
 
-/// Returns a descriptor's readiness, and adds the channel on which that changes.
+/// Returns a descriptor's readiness, and adds the channel that signals changes to `channels`.
 fn inspect(call: &mut Call<'_>, fd: i32, channels: &mut Vec<Channel>) -> SysResult<Events> {
     let Some(file) = resolve(call, fd)? else { return Ok(readiness::of_native(fd)) };
     channels.push(Channel::File(file));
     Ok(call.kernel.readiness(file))
 }
 
-/// Refuses an instance of the real kernel, on which a wait would stall the whole simulation.
+/// Rejects a real epoll instance, because waiting on it would stall the whole simulation.
 fn simulated_only(result: SysResult) -> SysResult {
     match result {
         Err(Stop::Native) => unsupported("an epoll instance from outside the simulation"),
@@ -154,7 +154,7 @@ pub(super) fn ppoll(call: &mut Call<'_>, array: Addr, count: u32, timeout: Addr)
     Ok(ready)
 }
 
-/// Updates the timeout of a call that has waited. Like Linux, this ignores read-only memory.
+/// Writes the remaining time back to `timeout`. Like Linux, this ignores a failure to write.
 fn write_remaining<T: Plain>(call: &Call<'_>, timeout: Addr, convert: fn(u64) -> T) {
     if let Some(nanos) = call.remaining() {
         call.memory.put_optional(timeout, &convert(nanos)).ok();
@@ -224,7 +224,8 @@ fn select_sets(
 ) -> SysResult {
     const CONDITIONS: [Events; 3] = [IN | HUP | ERR, OUT | ERR, PRI];
     let count = usize::try_from(count).or(fail::<_, Errno>(libc::EINVAL))?;
-    // Linux stops at the end of its table, so programs get away with a count beyond their sets.
+    // Linux caps the count at the size of its descriptor table, so programs get away with a count
+    // that is larger than their sets.
     let count = count.min(call.kernel.descriptors.end().next_multiple_of(64));
     let (mut channels, mut ready, mut results) = (Vec::new(), 0, Vec::new());
     for (set, condition) in sets.into_iter().zip(CONDITIONS).filter(|(set, _)| !set.is_null()) {

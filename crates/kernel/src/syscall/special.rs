@@ -8,7 +8,7 @@ use crate::machine::Id;
 use crate::memory::{Addr, Timespec, plain};
 use crate::timerfd::{Setting, TimerFd};
 
-/// The flags that all these calls accept, under their own names.
+/// The flags that all these calls accept, under names such as `EFD_CLOEXEC`.
 const OPEN_FLAGS: i32 = libc::O_CLOEXEC | libc::O_NONBLOCK;
 
 plain! {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::errno::{fail, unsupported};
 
-/// The numbers of the calls.
+/// System call numbers.
 pub(super) mod numbers {
     #[cfg(not(target_arch = "x86_64"))]
     pub(crate) use self::missing::{
@@ -12,7 +12,8 @@ pub(super) mod numbers {
     };
     pub(crate) use libc::*;
 
-    /// What `libc` lacks on arm64 and RISC-V. A call that they do not have gets a negative number.
+    /// The numbers that `libc` lacks on arm64 and RISC-V. They are negative for calls that do not
+    /// exist there.
     #[cfg(not(target_arch = "x86_64"))]
     #[expect(non_upper_case_globals, reason = "they are named as in libc")]
     mod missing {

@@ -17,8 +17,8 @@ fn is_wall(clock: i32) -> bool {
 impl Kernel {
     /// Charges a thread for a call, and returns whether it may be preempted there.
     ///
-    /// What a logger does is free, so that the log level cannot change a run. So is what `malloc`
-    /// does, which holds a lock that the kernel needs too.
+    /// Calls that a logger makes take no time, so that the log level cannot change a run. Nor do
+    /// those of `malloc`, which holds a lock that the kernel needs too.
     pub(crate) fn begin_call(
         &mut self,
         thread: ThreadId,
@@ -49,7 +49,7 @@ impl Kernel {
             number => number == libc::SYS_gettimeofday,
         };
         if reads_wall {
-            // Only a thread that spins on the clock gets beyond the free reads.
+            // Only a thread that spins on the clock exceeds `FREE_WALL_READS`.
             let (at, reads) = &mut self.scheduler.threads[thread].wall_reads;
             *reads = if *at == self.now { reads.saturating_add(1) } else { 0 };
             if *reads <= FREE_WALL_READS {

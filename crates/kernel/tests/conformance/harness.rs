@@ -32,7 +32,8 @@ pub fn simulated<T: Send + 'static>(
     Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
-/// Asserts that the current comparison's body sees this as a program, if the host can run one.
+/// Runs the current comparison's body as a simulated program, and asserts that its result equals
+/// `linux`. Does nothing if the host cannot run programs.
 #[track_caller]
 pub fn as_program(linux: &impl Debug) {
     if let Some(simulated) = program::simulated() {
@@ -40,7 +41,7 @@ pub fn as_program(linux: &impl Debug) {
     }
 }
 
-/// Asserts that a body returns the same on both kernels, and returns that.
+/// Asserts that a body returns the same value on both kernels, and returns that value.
 #[track_caller]
 pub fn compare<T: PartialEq + Debug + Send + 'static>(body: fn(&Path) -> T) -> T {
     // The closure goes first, while no library that the body needs is loaded yet.

@@ -11,14 +11,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-/// The number of the comparison that this process is for.
+/// The environment variable that tells a child process which comparison to run.
 const NTH: &str = "CONFORMANCE_NTH";
 const RESULT: &str = "result";
 
 thread_local!(static COMPARISONS: Cell<u32> = const { Cell::new(0) });
 
-/// Counts a comparison. In a body's own process, this returns `false` for the earlier ones, and
-/// exits at its own.
+/// Counts a comparison, and returns `true` in the test's own process. In a child process, this
+/// returns `false` for earlier comparisons. At the requested one, it runs `body` and exits.
 pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
     COMPARISONS.set(COMPARISONS.get() + 1);
     let Some(nth) = std::env::var_os(NTH) else { return true };
@@ -27,8 +27,8 @@ pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
     }
     let home = std::env::home_dir().expect("a home directory");
     std::fs::create_dir(home.join("empty")).expect("a directory");
-    // SAFETY: libtest's other thread only waits, and holds no lock. Without it, the body's threads
-    // are the only ones that can take a signal.
+    // SAFETY: libtest's other thread only waits, and holds no lock. The fork leaves it behind, so
+    // that only the body's threads can take a signal.
     unsafe {
         if libc::fork() == 0 {
             let seen = format!("{:#?}", body(&home.join("empty")));
@@ -56,7 +56,7 @@ fn on_linux() -> String {
     std::fs::read_to_string(home.path().join(RESULT)).unwrap_or_else(error)
 }
 
-/// Returns what it sees as a simulated program, or `None` if this host cannot run one.
+/// Returns what the body sees as a simulated program, or `None` if this host cannot run one.
 pub fn simulated() -> Option<String> {
     kernel::programs_are_supported().ok()?;
     let (command, deadline) = (command(), Some(Duration::from_secs(120)));
@@ -80,7 +80,8 @@ pub fn assert_same(simulated: &str, linux: &str) {
     assert!(simulated == linux, "as a program:\n{}\nLinux:\n{}", around(simulated), around(linux));
 }
 
-/// Asserts that a body that closures cannot run sees the same on both kernels.
+/// Asserts that a body sees the same on both kernels. This is for bodies that only a program can
+/// run.
 #[cfg(target_arch = "x86_64")]
 #[track_caller]
 pub fn compare<T: Debug>(body: fn(&Path) -> T) {

@@ -31,12 +31,12 @@ pub(super) struct Step {
 /// The constraint on when a step reaches the disk.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
-    /// It overwrites bytes within one page, independently of other pages.
+    /// The step overwrites bytes within one page, independently of other pages.
     Overwrite,
-    /// The same, for bytes that were appended. Only [`Profile::Posix`] has such steps.
+    /// Like `Overwrite`, for bytes that were appended. Only [`Profile::Posix`] has such steps.
     Fill,
-    /// It changes the length, the allocation or a last page that is not full, after all earlier
-    /// steps of this kind.
+    /// The step changes the length, the allocation or a partial last page. It reaches the disk only
+    /// after all earlier `Sequential` steps.
     Sequential,
 }
 
@@ -65,7 +65,7 @@ impl ContentLog {
         self.pending.iter().map(|(mark, _)| *mark)
     }
 
-    /// Queues the forgotten pages that `write` is about to make dirty, as they are in `cache`.
+    /// Queues the `forgotten` pages that `write` is about to dirty, with their contents in `cache`.
     pub(in crate::fs) fn redirty(&mut self, mark: Mark, write: &Write, cache: &Pages) {
         if self.forgotten.is_empty() {
             return;
@@ -199,7 +199,8 @@ fn boundaries(offset: u64, bytes: &[u8]) -> u32 {
     ((offset + bytes.len() as u64 - 1) / SECTOR - offset / SECTOR) as u32
 }
 
-/// Keeps the first sectors of a lost write. `sectors` picks their number, up to its argument.
+/// Applies only the first sectors of a lost write. `sectors` is given the maximum number to keep,
+/// and returns how many are kept.
 fn tear(file: &mut Pages, offset: u64, bytes: &[u8], sectors: impl FnOnce(u32) -> u32) -> Fate {
     match sectors(boundaries(offset, bytes)) {
         0 => Fate::Lost,

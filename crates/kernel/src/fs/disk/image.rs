@@ -1,4 +1,4 @@
-//! Disk images: the files that a crash has left, apart from any simulation.
+//! Disk images: the files that a crash has left, stored independently of any simulation.
 
 use super::{Change, ContentLog};
 use crate::fs::inode::Slot;
@@ -96,7 +96,8 @@ impl Image {
         bytes
     }
 
-    /// Appends the image as words. `number` gets each page that is not all zeros, with its hash.
+    /// Appends the image to `words`. `number` maps each nonzero page, given with its hash, to its
+    /// index.
     fn encode_entries(&self, words: &mut Vec<u64>, number: &mut dyn FnMut(&Page, u64) -> u64) {
         fn text(words: &mut Vec<u64>, bytes: &[u8]) {
             words.push(bytes.len() as u64);

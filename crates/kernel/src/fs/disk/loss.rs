@@ -1,4 +1,4 @@
-//! The terms in which a power loss is requested and reported.
+//! Types for requesting a power loss, and for reporting its effects.
 
 use std::fmt;
 use world::parts::Lost;
@@ -20,7 +20,7 @@ pub enum Loss {
     Part,
     /// None of it survives.
     Everything,
-    /// This key chooses one of the states that are most likely to show a bug.
+    /// One of the outcomes that are most likely to expose a bug, chosen by this seed.
     Drawn(u64),
     /// These writes are lost.
     Listed(Vec<Lost>),
@@ -37,7 +37,7 @@ pub enum Fate {
     Torn {
         /// The number of sectors that were kept.
         sectors: u32,
-        /// The number of its bytes in them.
+        /// The number of the write's bytes in those sectors.
         bytes: u64,
     },
 }
@@ -109,7 +109,7 @@ pub struct Unsynced {
     pub is_syncing: bool,
 }
 
-/// The page of a failure parses this text.
+/// The HTML page for a failure parses this format.
 impl fmt::Display for Unsynced {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { index, path, what, .. } = self;
@@ -122,16 +122,16 @@ impl fmt::Display for Unsynced {
     }
 }
 
-/// Decides a power loss for the steps of one file, or for the directory operations.
+/// Chooses which of one file's steps, or which directory operations, survive a power loss.
 pub(super) enum Choice<'a> {
-    /// Given a number of things, the function returns how many of them survive.
+    /// A function that is given a count, and returns how many of those items survive.
     Random(&'a mut dyn FnMut(usize) -> usize),
     /// For each step that is lost, the number of its sectors that survive.
     Listed(&'a [Option<u32>]),
 }
 
 impl Choice<'_> {
-    /// Returns how many of these steps survive, which reach the disk in order.
+    /// Returns how many of `steps` survive. They reach the disk in order, so those form a prefix.
     pub(super) fn prefix(&mut self, steps: &[usize]) -> usize {
         match self {
             Self::Random(survivors) => survivors(steps.len()),

@@ -4,7 +4,7 @@
 //!
 //! - Overwritten pages are written back in any order, so each is lost independently.
 //! - Changes to a file's length, such as appends, reach the disk in order. The last ones are lost.
-//! - So do changes to names.
+//! - Directory operations also reach the disk in order.
 //! - The first write that is lost may be torn, but only between sectors.
 //!
 //! [`Profile::Posix`] drops the second and third of these guarantees.
@@ -40,7 +40,7 @@ pub(crate) struct DiskFaults {
     pub(crate) failing_calls: u32,
     /// The number of writes that will still fail with `ENOSPC`.
     pub(crate) failing_writes: u32,
-    /// The kinds of faults that a call has met.
+    /// The kinds of faults that have affected a call.
     pub(crate) effects: Faults,
     /// The next sync fails with `EIO`, and its data never reaches the disk.
     pub(crate) fail_next_sync: bool,
@@ -71,7 +71,7 @@ impl Disk {
         Self { root, profile, syncing, faults, names, files, orphans }
     }
 
-    /// Iterates over the log of one file, or with `None` over all.
+    /// Iterates over the log of one file, or over all logs if given `None`.
     pub(super) fn logs(
         &mut self,
         only: Option<Ino>,
@@ -79,7 +79,7 @@ impl Disk {
         self.files.range_mut(only.map_or(Ino(0)..=Ino(usize::MAX), |inode| inode..=inode))
     }
 
-    /// Makes the changes up to `mark` durable, for one inode or with `None` for all.
+    /// Makes the changes up to `mark` durable, for the inode `only`, or for all if it is `None`.
     pub(super) fn sync(&mut self, only: Option<Ino>, mark: Mark) {
         self.logs(only).for_each(|(_, log)| log.commit(mark));
         for inode in self.names.sync(only, mark) {

@@ -5,7 +5,7 @@ use crate::fs::inode::Slot;
 use crate::fs::{Ino, Mark};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a name refers to after a change. `None` removes it.
+/// A directory entry, and the inode that it refers to after a change. `None` removes the entry.
 type Edit = (Slot, Option<Ino>);
 
 /// An atomic operation on directories.
@@ -64,7 +64,7 @@ impl Change {
         self.edits.iter().map(|(slot, _)| slot)
     }
 
-    /// Iterates over the inodes that it gives a name.
+    /// Iterates over the inodes to which this change gives a name.
     fn named(&self) -> impl Iterator<Item = Ino> {
         self.edits.iter().filter_map(|(_, inode)| *inode)
     }

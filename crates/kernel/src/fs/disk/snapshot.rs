@@ -22,14 +22,14 @@ pub struct Snapshot {
     syncing: Vec<(Option<Ino>, Mark)>,
 }
 
-/// What a snapshot needs of an inode.
+/// The parts of an inode that a snapshot needs.
 #[derive(Clone)]
 struct Node {
     number: u64,
     mode: u32,
     /// For a file, its cached contents if a sync of it has failed, and otherwise nothing.
     content: Content,
-    /// Set for a file with unsynced writes.
+    /// The file's path if it has unsynced writes, and otherwise empty.
     path: String,
 }
 
@@ -41,13 +41,14 @@ pub struct Writeback<'a> {
     pub(super) units: Vec<Unit>,
 }
 
-/// A step of a file, or with no file a directory operation.
+/// One step of a file's writes, or a directory operation if `file` is `None`.
 pub(super) struct Unit {
     pub(super) mark: Mark,
     pub(super) file: Option<Ino>,
     /// Its position among the file's steps, or among the directory operations.
     index: usize,
-    /// Units of one chain are lost from the end. `None` if the unit is in no chain.
+    /// The ordered sequence that the unit belongs to, if any, identified by file and page. Once a
+    /// unit of a chain is lost, so are the later ones.
     pub(super) chain: Option<(Option<Ino>, Option<u64>)>,
     /// The number of places at which it can tear.
     pub(super) boundaries: u32,
@@ -148,7 +149,7 @@ impl Writeback<'_> {
         self.describe(&self.apply(loss, 0))
     }
 
-    /// Works out a power loss. `key` decides [`Loss::Part`].
+    /// Computes the result of a power loss. `key` seeds the choices of [`Loss::Part`].
     pub(in crate::fs) fn apply(&self, loss: &Loss, key: u64) -> Aftermath {
         let listed = match loss {
             Loss::Drawn(key) => return self.apply(&Loss::Listed(states::draw(self, *key)), 0),

@@ -8,7 +8,7 @@ use node::Dice;
 use std::ops::Range;
 use world::parts::Lost;
 
-/// The most states of one family at one crash point.
+/// The maximum number of states to try from one family at one crash point.
 const MAX_STATES: usize = 64;
 /// The number of random subsets at one crash point.
 const SUBSETS: u64 = 3;
@@ -23,8 +23,8 @@ pub struct States {
 }
 
 impl Writeback<'_> {
-    /// Returns the states to try. Those that keep nothing after the change `since` are mostly left
-    /// out, because an earlier crash point has them. `key` decides the random subsets.
+    /// Returns the states to try. Those that lose every change after number `since` are mostly left
+    /// out, because an earlier crash point covers them. `key` seeds the random subsets.
     pub fn states(&self, since: u64, key: u64) -> States {
         let mut states = States::default();
         for family in families(self, since, key) {
@@ -56,11 +56,11 @@ pub fn spread<T>(items: &[T], most: usize) -> impl Iterator<Item = &T> {
 }
 
 enum State {
-    /// The first writes are kept, and some sectors of the next.
+    /// The first `kept` writes survive, and so do the first `sectors` sectors of the next.
     Prefix { kept: usize, sectors: u32 },
     /// One write is lost.
     Single(usize),
-    /// The writes are lost at random, with this key.
+    /// A random subset of the writes is lost, chosen by this seed.
     Subset(u64),
 }
 

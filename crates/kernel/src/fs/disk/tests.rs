@@ -44,7 +44,8 @@ impl File {
     }
 }
 
-/// Returns all that a power loss can leave of `len` synced bytes `a`, and of the `change` after.
+/// Syncs a file of `len` bytes `a`, applies `change`, and returns the possible contents after a
+/// power loss.
 fn outcomes(len: u64, change: impl Fn(&mut File)) -> BTreeSet<String> {
     let outcome = |seed| {
         let (mut file, mut dice) = (File::default(), Dice::new(seed));

@@ -1,7 +1,7 @@
-//! The real processes in which programs run. Each starts as the loader, and does as it is told.
+//! The real processes in which programs run. Each starts as the loader, and follows our orders.
 //!
-//! A program can overwrite the memory that it shares with us. So that is accessed only through
-//! atomics, and nothing in it is used as an index or as an address in this process.
+//! A program can overwrite the memory that it shares with us. So we access that memory only through
+//! atomics, and use nothing in it as an index or as an address in this process.
 
 #[path = "../../../loader/protocol.rs"]
 mod protocol;
@@ -28,13 +28,13 @@ static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
 
 /// How long to wait for a thread, before checking that it is alive.
 const POLL_INTERVAL: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 10_000_000 };
-/// The number of such waits that a thread gets, even once the deadline has passed.
+/// The minimum number of poll intervals to wait for a thread, even after the deadline.
 const MIN_POLLS: u32 = 30;
 
 /// Checks that programs can run on this host.
 ///
 /// # Errors
-/// Says what they need.
+/// A description of what programs need from the host.
 pub fn programs_are_supported() -> Result<(), &'static str> {
     #[cfg(target_arch = "x86_64")]
     if !LOADER.is_empty() && super::traps::are_available() {
@@ -43,7 +43,7 @@ pub fn programs_are_supported() -> Result<(), &'static str> {
     Err("`machine.run` needs x86-64 Linux 5.11 or later, with Syscall User Dispatch")
 }
 
-/// A process and its forks, which share one memory with us.
+/// A process and its forks, which all share one memory region with us.
 struct Family {
     /// The address of that memory.
     shared: usize,
@@ -75,14 +75,14 @@ impl Drop for Family {
     }
 }
 
-/// A child of our process. It is killed and reaped on drop, so its id is never anyone else's.
+/// A child of our process. Only `drop` kills and reaps it, so its pid cannot be reused before.
 struct Child(i32);
 
 impl Child {
     /// Returns how the process has ended, if it has, without reaping it.
     fn status(&self) -> Option<ExitStatus> {
         let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT | libc::__WALL;
-        // SAFETY: all zeros is a valid `siginfo_t`, which the call fills in for a child's end.
+        // SAFETY: all zeros is a valid `siginfo_t`, which the call fills in if the child has ended.
         let (pid, code, status) = unsafe {
             let mut info: libc::siginfo_t = std::mem::zeroed();
             libc::waitid(libc::P_PID, self.0 as u32, &raw mut info, flags);
@@ -259,12 +259,12 @@ impl Thread {
         self.slot().context.iter().zip(context).for_each(|(to, word)| to.store(*word, Relaxed));
     }
 
-    /// Has the thread make a real system call.
+    /// Makes a real system call on the thread.
     pub(crate) fn call(&self, number: i64, [a, b, c, d, e, f]: [usize; 6]) -> SysResult {
         result(self.order(CALL, &[number as usize, a, b, c, d, e, f])?)
     }
 
-    /// Has the thread make a real `mmap`.
+    /// Makes a real `mmap` call on the thread.
     pub(crate) fn map(&self, mapping: &Mapping<'_>) -> SysResult {
         let Mapping { address: Addr(address), len, protection, flags, file } = *mapping;
         let (protection, flags) = (protection as usize, flags as usize);
@@ -281,8 +281,8 @@ impl Thread {
         result(self.order(MAP, &[number, address, len, protection, flags, mode, offset])?)
     }
 
-    /// Has the thread make a real `clone`, and returns the new thread, which waits for its first
-    /// order. Only the flags for memory, threads and the thread pointer are used.
+    /// Makes a real `clone` call on the thread, and returns the new thread, which waits for its
+    /// first order. Only the flags for memory, threads and the thread pointer are used.
     pub(crate) fn duplicate(&self, flags: i32, thread_pointer: Addr) -> SysResult<Self> {
         let Some(slot) = self.family.take_slot() else {
             return Err(Stop::Unsupported(format!("more than {SLOTS} threads at once")));
@@ -319,6 +319,8 @@ impl Thread {
         unsafe { self.copy(libc::SYS_process_vm_writev, bytes.as_ptr(), address, bytes.len()) }
     }
 
+    /// Calls `process_vm_readv` or `process_vm_writev`, as `number` selects.
+    ///
     /// # Safety
     /// The `len` bytes at `local` must be valid for what the call does to them.
     unsafe fn copy(

@@ -1,8 +1,8 @@
 //! Recognises a thread that spins until another one changes its memory.
 //!
-//! A thread that runs for long is interrupted, and stepped one instruction at a time. If its
-//! registers repeat, it is stopped at the least of the states in that cycle. That state does not
-//! depend on when it was interrupted, so the run still repeats. Otherwise it runs on, unaffected.
+//! A long-running thread is interrupted and single-stepped. If its registers repeat, it is stopped
+//! at the smallest register state in that cycle. That state does not depend on when it was
+//! interrupted, so the run stays deterministic. Otherwise the thread continues, unaffected.
 
 use super::protocol::{INTERRUPT, RESUME};
 use super::{Context, Thread};
@@ -12,7 +12,7 @@ use crate::memory::Addr;
 
 /// The length of the longest cycle that is recognised, in instructions.
 const MAX_CYCLE: usize = 2000;
-/// The processor time after which a thread is first interrupted, in nanoseconds.
+/// The CPU time after which a thread is first interrupted, in nanoseconds.
 const PATIENCE: u64 = 30_000_000;
 
 const R11: usize = 3;
@@ -21,10 +21,10 @@ const VECTORS: usize = 23;
 const TRAP_FLAG: u64 = 1 << 8;
 const RESUME_FLAG: u64 = 1 << 16;
 
-/// Decides when to interrupt a thread: whenever the time for which it has run has doubled.
+/// Decides when to interrupt a thread: each time that its running time has doubled.
 #[derive(Default)]
 pub(super) struct Watch {
-    /// The process's processor time at the first check.
+    /// The process's CPU time at the first check.
     start: Option<u64>,
     pub(super) interrupts: u32,
 }
@@ -61,7 +61,7 @@ impl Thread {
     pub(super) fn run(&self, context: &mut Context) -> SysResult<bool> {
         let watch = &mut Watch::default();
         while self.go_on(context, false, watch)? == Stopped::Interrupted {
-            // An interrupt can arrive late, after the trap that has ended the last run.
+            // Ignore a late interrupt that was meant for the previous call of `run`.
             if watch.interrupts > 0
                 && let Some(spins) = self.find_cycle(context, watch)?
             {
@@ -71,7 +71,8 @@ impl Thread {
         Ok(false)
     }
 
-    /// Like [`run`](Self::run), but gives up with `None` if the thread does neither soon.
+    /// Like [`run`](Self::run), but single-steps, and returns `None` if the thread neither traps
+    /// nor repeats a state within `MAX_CYCLE` instructions.
     fn find_cycle(&self, context: &mut Context, watch: &mut Watch) -> SysResult<Option<bool>> {
         let state = |context: &Context| context[..=FLAGS].to_vec();
         let (first, vectors) = (state(context), self.vector_registers(context));
@@ -114,7 +115,7 @@ impl Thread {
             _ if signal == INTERRUPT as i32 => Stopped::Interrupted,
             libc::SIGTRAP if step && self.word(1) as i32 == libc::TRAP_TRACE => Stopped::Stepped,
             libc::SIGSYS => {
-                // `syscall` has copied the flags there.
+                // The `syscall` instruction has copied the flags to `r11`.
                 context[R11] &= !(TRAP_FLAG | RESUME_FLAG);
                 Stopped::Trapped
             }

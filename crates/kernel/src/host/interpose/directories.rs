@@ -1,5 +1,5 @@
-//! Directory streams and `realpath`. glibc's own make their system calls internally, which only
-//! traps can catch, so these replacements are needed on hosts that have none.
+//! Directory streams and `realpath`. glibc's versions make their system calls internally, where
+//! only traps can catch them, so hosts without traps need these replacements.
 
 use super::library::replace;
 use crate::host::raw::{self, real};
@@ -11,7 +11,7 @@ use std::ptr::null_mut;
 /// The `DIR` of a simulated thread.
 #[repr(C)]
 pub(super) struct Stream {
-    /// Entries as `getdents64` returns them. Coming first aligns them.
+    /// Entries as `getdents64` returns them. This field comes first so that they are aligned.
     buffer: [u8; 4096],
     /// The range of `buffer` that has not been returned yet.
     start: usize,

@@ -57,7 +57,7 @@ fn sleep_for(inside: InKernel, seconds: i64, nanos: i64) {
 }
 
 replace! {
-    /// It is variadic, but its arguments are words in the registers that fixed ones would use.
+    /// `syscall` is variadic, but its arguments are passed in the same registers as fixed ones.
     fn syscall(inside, number: c_long, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize)
         -> isize
     {
@@ -93,7 +93,8 @@ replace! {
         end_process(&inside, Some(128 + libc::SIGABRT))
     }
 
-    /// std lets one thread call `exit`, and parks any later one here without passing its status.
+    /// Treats a `pause` after any `exit` as another exit, with an unknown status. std lets only one
+    /// thread call `exit`, and parks later callers in `pause`.
     fn pause(inside) -> c_int {
         if HAS_EXITED.load(Ordering::Relaxed) {
             end_process(&inside, None);
@@ -102,7 +103,7 @@ replace! {
         unsafe { call(inside, libc::SYS_ppoll, &[]) as c_int }
     }
 
-    /// The original would hold every lock of `malloc` by the time that it traps.
+    /// Refuses to fork. The original would hold all of `malloc`'s locks by the time it trapped.
     fn fork(inside) -> c_int {
         refuse(&inside, "starting another process (fork)")
     }
@@ -118,7 +119,7 @@ replace! {
         refuse(&inside, "listing network interfaces (getifaddrs)")
     }
 
-    /// The original reads the real core's number from memory.
+    /// Hides the real CPU number, which the original reads from memory without a system call.
     fn sched_getcpu(_) -> c_int {
         0
     }
@@ -178,7 +179,7 @@ replace! {
         0
     }
 
-    /// Resolves the names of machines. The original gets only addresses, so it asks no name server.
+    /// Resolves machine names. The original is given only IP addresses, so it makes no DNS query.
     fn getaddrinfo(
         inside, host: *const c_char, service: *const c_char, hints: *const addrinfo,
         found: *mut *mut addrinfo

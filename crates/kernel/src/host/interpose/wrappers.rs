@@ -193,6 +193,6 @@ wrappers! {
     gettid() -> Int = SYS_gettid();
     uname(buf: Ptr) -> Int = SYS_uname(buf);
     sched_yield() -> Int = SYS_sched_yield();
-    // If this one trapped, the return from the trap would undo it.
+    // If this call were trapped, returning from the signal handler would undo it.
     sigaltstack(new: Ptr, old: Ptr) -> Int = SYS_sigaltstack(new, old);
 }

@@ -144,7 +144,7 @@ impl Kernel {
 
     fn on_data(&mut self, id: usize, sequence: u64, bytes: &[u8], fin: bool) {
         let socket = &mut self.net.tcp[id];
-        // A segment after a gap is dropped, and so is the part that has arrived before.
+        // Drop a segment that follows a gap, and skip any bytes that were already received.
         let seen = socket.receiver.next.checked_sub(sequence);
         let Some(new) = seen.and_then(|seen| bytes.get(seen as usize..)) else {
             return self.send_segment(id, Content::Ack);
@@ -177,8 +177,8 @@ impl Kernel {
         self.notify(file, ANY);
     }
 
-    /// Closes a socket, and leaves behind one that the program cannot see. That one holds the port
-    /// and acknowledges a repeated FIN.
+    /// Closes a socket, and leaves behind a hidden `TIME-WAIT` socket, which holds the port and
+    /// acknowledges a repeated FIN.
     fn enter_time_wait(&mut self, id: usize) {
         self.end_connection(id, None);
         let (remnant_id, socket) = (self.net.tcp.len(), &self.net.tcp[id]);

@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use timers::Timers;
 
-/// The size of a buffer that the program has not set.
+/// The default size of the send and receive buffers.
 const BUFFER: usize = 128 << 10;
 /// The size to which Linux tunes the send buffer of a loopback connection.
 const LOOPBACK_SEND_BUFFER: usize = 2560 << 10;
@@ -44,7 +44,7 @@ enum State {
     TimeWait,
 }
 
-/// How far the program has got with `connect`. This lags behind [`State`].
+/// The progress of `connect`, as the program has seen it. This lags behind [`State`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Unconnected,
@@ -64,7 +64,7 @@ pub(super) struct Tcp {
     sender: Sender,
     receiver: Receiver,
     timers: Timers,
-    /// A listener's established connections, and the number of them beyond which it is full.
+    /// A listener's accept queue. It is full once it holds more than `backlog` connections.
     pending: VecDeque<usize>,
     backlog: usize,
     /// The listener that created this socket.
@@ -184,7 +184,7 @@ impl Tcp {
         }
     }
 
-    /// Returns whether the peer is sent a reset if the connection is aborted.
+    /// Returns whether aborting the connection sends a reset to the peer.
     fn needs_reset(&self) -> bool {
         use State::*;
         matches!(self.state, SynReceived | Established | FinWait1 | FinWait2 | CloseWait)
@@ -395,7 +395,7 @@ impl Kernel {
         }
         socket.receiver.buffer.drain(..bytes.len());
         let (machine, peer) = (socket.common.machine, socket.peer_machine());
-        // The peer is told of the new room once its window would double.
+        // Send a window update once the window would at least double.
         let Receiver { next, window_end, finished, .. } = socket.receiver;
         let (old, new) =
             (window_end.saturating_sub(next), socket.window_end().saturating_sub(next));

@@ -1,7 +1,7 @@
 //! The segments that TCP sends, and how the network's faults affect them.
 //!
-//! The segments of a connection arrive in order. One that the `loss` fault hits is late by a
-//! retransmission timeout. One that meets a cut link or a machine without power is dropped.
+//! The segments of a connection arrive in order. The `loss` fault delays a segment by a
+//! retransmission timeout. Segments are dropped by a cut link or a machine without power.
 
 use super::timers::MIN_TIMEOUT;
 use super::{Sender, copy};
@@ -27,7 +27,7 @@ pub(super) struct Flow {
 }
 
 impl Flow {
-    /// Returns the view from the other end, given the machine of this one.
+    /// Returns the connection as the other end sees it. `machine` is this end's machine.
     pub(super) fn reversed(self, machine: Id) -> Self {
         let Self { number, initiator, local, remote, .. } = self;
         Self { number, initiator: !initiator, local: remote, remote: local, peer: Some(machine) }

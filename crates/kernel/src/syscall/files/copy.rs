@@ -11,7 +11,7 @@ use crate::syscall::io::write_bytes;
 /// One end of a copy between files.
 struct End {
     opened: Opened,
-    /// Where the caller keeps the offset. If it is null, the file's position is used.
+    /// The address of the caller's offset. If it is null, the file's position is used.
     pointer: Addr,
 }
 
@@ -91,7 +91,8 @@ fn send(call: &mut Call<'_>, from: &End, to: FileId, len: usize) -> SysResult {
     Ok(count)
 }
 
-/// Copies between regular files. `is_sendfile` tells how overlapping ranges are refused.
+/// Copies between regular files. Overlapping ranges are unsupported for `sendfile`, and otherwise
+/// fail with `EINVAL`.
 fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool) -> SysResult {
     const MAX_LEN: usize = 0x7fff_f000;
     change_file(call, to.opened, |call| {

@@ -123,7 +123,7 @@ fn with_flags(
     if unknown == 0 { Ok(Some(opened)) } else { fail(libc::EOPNOTSUPP) }
 }
 
-/// Reads at an offset, or with `None` at the file's position.
+/// Reads at the offset `at`, or at the file's position if `at` is `None`.
 fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u64>) -> SysResult {
     if !opened.is_readable() {
         return fail(libc::EBADF);
@@ -162,7 +162,7 @@ fn read_device(call: &mut Call<'_>, device: Device, len: usize) -> Vec<u8> {
     }
 }
 
-/// Writes at an offset, or with `None` at the file's position.
+/// Writes at the offset `at`, or at the file's position if `at` is `None`.
 fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u64>) -> SysResult {
     if !opened.is_writable() {
         return fail(libc::EBADF);
@@ -196,7 +196,7 @@ pub(super) fn store(
     at: Option<u64>,
 ) -> SysResult {
     let count = bytes.len();
-    // A copy reads its source again, which may have shrunk meanwhile.
+    // A retried copy reads its source again, and the source may have shrunk meanwhile.
     let stored = call.progress.faults.stored.min(count);
     if stored == count {
         return Ok(count);

@@ -12,7 +12,7 @@ use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_PRIVATE, MAP_SHARED, MAP_SHARED_VALIDAT
 use std::ops::Range;
 use std::os::fd::AsFd as _;
 
-/// Returns the whole pages that a call is about. Fails with `EINVAL` if they are not aligned.
+/// Rounds a range up to whole pages. Fails with `EINVAL` if `start` is not page-aligned.
 fn pages(call: &Call<'_>, start: Addr, len: usize) -> SysResult<Range<usize>> {
     let size = call.memory.page_size();
     match len.checked_next_multiple_of(size).and_then(|len| start.0.checked_add(len)) {
@@ -104,7 +104,7 @@ pub(crate) fn mremap(
     let address = call.memory.remap(address, old_len, len, flags, target)?;
     let addresses = pages(call, address, len)?;
     let offset = map.offset + (old.start - map.addresses.start) as u64;
-    // The new map comes first, so that the file is never without one.
+    // Add the new map first, so that the file stays mapped throughout.
     let moved = Map { addresses: addresses.clone(), offset, ..map };
     call.kernel.replace_maps(addresses.clone(), Some(moved));
     let vacated = if addresses.start == old.start { addresses.end..old.end } else { old };
@@ -142,7 +142,7 @@ pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i3
     let addresses = pages(call, address, len)?;
     let of_file = call.kernel.maps_within(addresses).next().is_some();
     match advice {
-        // Linux frees such pages when memory is short. Here, it never is.
+        // Linux frees such pages only when memory is short, which never happens here.
         libc::MADV_FREE if !of_file => Ok(0),
         libc::MADV_REMOVE if of_file => unsupported("madvise(MADV_REMOVE) on a file"),
         _ => Err(Stop::Native),
@@ -171,7 +171,7 @@ pub(crate) fn msync(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) 
     Ok(0)
 }
 
-/// Reports every page as resident, because what the host has swapped out must not show.
+/// Reports every page as resident, so that the host's swapping cannot affect a run.
 pub(crate) fn mincore(call: &mut Call<'_>, address: Addr, len: usize, vector: Addr) -> SysResult {
     let count = pages(call, address, len)?.len() / call.memory.page_size();
     (0..count).try_for_each(|page| call.memory.put(vector.offset(page), &1_u8))?;

@@ -110,7 +110,7 @@ impl Call<'_> {
         self.kernel.find(self.here, start, &path, flags & libc::AT_SYMLINK_NOFOLLOW == 0)
     }
 
-    /// Returns whether an `*at` call is about its descriptor itself.
+    /// Returns whether an `*at` call targets its descriptor itself, by `AT_EMPTY_PATH`.
     fn names_descriptor(&self, path: Addr, flags: i32) -> SysResult<bool> {
         Ok(flags & libc::AT_EMPTY_PATH != 0 && self.memory.get::<u8>(path)? == 0)
     }

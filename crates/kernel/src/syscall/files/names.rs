@@ -102,7 +102,7 @@ pub(crate) fn renameat2(
     Ok(0)
 }
 
-/// Keeps a call with two paths from reaching the real kernel because of one of them.
+/// Fails with `EXDEV` if one of a call's two paths would be looked up by the real kernel.
 fn simulated<T>(lookup: SysResult<T>) -> SysResult<T> {
     if matches!(lookup, Err(Stop::Native)) { fail(libc::EXDEV) } else { lookup }
 }

@@ -194,7 +194,7 @@ pub(crate) fn fstatfs(call: &mut Call<'_>, fd: i32, buffer: Addr) -> SysResult {
     describe_mount(call, inode, buffer)
 }
 
-/// Describes a disk as 256 GiB of ext4, which is either half full or full.
+/// Describes a disk as 256 GiB of ext4. It is half full, unless a fault has filled it.
 fn describe_mount(call: &mut Call<'_>, inode: Option<Ino>, buffer: Addr) -> SysResult {
     const BLOCKS: u64 = (256 << 30) / PAGE;
     const ST_VALID: u64 = 0x20;
@@ -279,7 +279,7 @@ pub(crate) fn fchmodat2(
     set_mode(call, inode, mode)
 }
 
-/// The user is not privileged, so it can only keep what it owns.
+/// Handles `chown`. The user is unprivileged, so any change of owner or group fails with `EPERM`.
 fn set_owner(call: &mut Call<'_>, inode: Option<Ino>, user: u32, group: u32) -> SysResult {
     if ![user, group].iter().all(|id| [OWNER, u32::MAX].contains(id)) {
         return fail(libc::EPERM);

@@ -53,7 +53,8 @@ pub(crate) fn sync_file_range(
     }
 }
 
-/// Syncs an open file. It also fails if a sync through another one has failed since its last.
+/// Syncs an open file. This also fails if, since its last sync, a sync of the same inode has failed
+/// through another open file description.
 fn sync_opened(call: &mut Call<'_>, opened: Opened) -> SysResult<()> {
     let succeeded = wait_for_sync(call, SyncTarget::Inode(opened.inode), true)?;
     let failures = call.kernel.fs[opened.inode].file().map_or(0, |file| file.failed_syncs);

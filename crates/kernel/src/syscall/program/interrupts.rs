@@ -37,8 +37,9 @@ pub(crate) fn temporary_mask(
     memory.get_optional(address)
 }
 
-/// Ends a call that has just blocked, because its thread takes a signal. Returns the value for
-/// `rax`. If the call is to be restarted, that is its number, and the thread is moved back to it.
+/// Cancels a call that has just blocked, because its thread must handle a signal. Returns the value
+/// for `rax`. To restart the call, this returns the call's number, and rewinds the thread to the
+/// `syscall` instruction.
 pub(crate) fn cancel(
     call: &mut Call<'_>,
     number: i64,
@@ -78,7 +79,7 @@ pub(crate) fn raises_sigpipe(number: i64, arguments: [usize; 6]) -> bool {
     let flags = match number {
         nr::SYS_sendto | nr::SYS_sendmmsg => arguments[3],
         nr::SYS_sendmsg => arguments[2],
-        // Its result is that of the call that the handler has interrupted.
+        // `rt_sigreturn` only restores the result of the call that the handler interrupted.
         nr::SYS_rt_sigreturn => return false,
         _ => 0,
     };

@@ -48,7 +48,8 @@ pub(crate) fn brk(call: &mut Call<'_>, end: Addr) -> SysResult {
     call.kernel.programs.memory(call.thread).set_break(end)
 }
 
-/// Accesses the thread pointers. Like an older kernel, this knows neither AMX nor shadow stacks.
+/// Gets or sets the thread pointers. Like an older kernel, this supports neither AMX nor shadow
+/// stacks.
 #[cfg(target_arch = "x86_64")]
 pub(crate) fn arch_prctl(call: &mut Call<'_>, operation: usize, argument: usize) -> SysResult {
     const SYS_ARCH_PRCTL: i64 = 158;

@@ -1,4 +1,5 @@
-//! The calls that only programs can make, or that mean more for them than for closures.
+//! The calls that only programs can make, or that are modelled more fully for them than for
+//! closures.
 
 pub(crate) mod interrupts;
 mod memory;

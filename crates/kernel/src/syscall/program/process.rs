@@ -100,7 +100,8 @@ pub(crate) fn exit_group(call: &mut Call<'_>, code: i32) -> SysResult {
     Err(Stop::Exit)
 }
 
-/// Waits for a child that matches to end, and returns it with its status. Processes never stop.
+/// Waits for a matching child to exit, and returns its pid and status. Stopped processes are not
+/// modelled.
 fn wait(
     call: &mut Call<'_>,
     options: i32,

@@ -11,7 +11,7 @@ const V4_LEN: usize = size_of::<libc::sockaddr_in>();
 /// The length of `sockaddr_in6` without its optional scope.
 const V6_MIN_LEN: usize = 24;
 
-/// What an address is passed for.
+/// The operation for which an address is passed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     Bind,
@@ -110,7 +110,8 @@ pub(super) fn encode(family: i32, address: &Address) -> Vec<u8> {
     }
 }
 
-/// Writes as much of an address as fits, and its full length, which is 0 if there is none.
+/// Writes as much of an address as fits to `buffer`, and its full length to `len`. The length is 0
+/// if there is no address.
 pub(super) fn write(
     call: &Call<'_>,
     open: Open,

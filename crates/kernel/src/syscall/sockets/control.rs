@@ -11,7 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 
 /// The default of `net.core.optmem_max`.
 const MAX_LEN: usize = 128 << 10;
-/// The most files that one message can pass.
+/// The maximum number of descriptors that one message can pass.
 const MAX_RIGHTS: usize = 253;
 
 plain! {
@@ -59,7 +59,7 @@ fn decode(
                 return fail(libc::EINVAL);
             }
         }
-        // Linux skips what is meant for another protocol.
+        // Linux skips control messages that are meant for another protocol.
         (SOL_SOCKET, libc::SCM_RIGHTS, _) => {}
         (IPPROTO_IPV6, ..) if open.family != libc::AF_INET6 => {}
         (IPPROTO_IP, libc::IP_TOS, 1) => ancillary.tos = Some(data[0]),
@@ -107,7 +107,7 @@ impl Writer {
         }
     }
 
-    /// Adds what the socket's options ask for about a datagram.
+    /// Adds the control messages about a datagram that the socket's options request.
     pub(super) fn describe(&mut self, call: &mut Call<'_>, open: Open, ancillary: &Ancillary) {
         let Some(local) = ancillary.local else { return };
         let options = &call.kernel.net.common(open.socket).options;

@@ -148,7 +148,7 @@ pub(super) fn connect(call: &mut Call<'_>, fd: i32, address: Addr, len: u32) -> 
         let address = address::read(call, open, address, len, Purpose::Connect)?;
         let mut result = call.kernel.connect(open.socket, &address);
         if open.sending.blocking && result == fail(libc::EINPROGRESS) {
-            // This call has started the handshake. Over loopback, that has already finished.
+            // This call has started the handshake. Over loopback, it is already complete.
             call.progress.done = 1;
             result = call.kernel.connect(open.socket, &address);
         }

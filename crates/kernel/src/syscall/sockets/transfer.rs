@@ -42,7 +42,7 @@ fn with_flags(wait: Wait, flags: i32) -> Wait {
     Wait { blocking: wait.blocking && flags & MSG_DONTWAIT == 0, ..wait }
 }
 
-/// Keeps an error for the next call, because this one has progress to report.
+/// Saves an error for the next call, because this call must return its partial count.
 fn defer(call: &mut Call<'_>, open: Open, error: Errno) {
     if matches!(error.0, libc::ECONNRESET | libc::ECONNREFUSED | libc::ETIMEDOUT) {
         call.kernel.net.common(open.socket).error = Some(error);

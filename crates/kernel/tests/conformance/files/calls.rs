@@ -1,4 +1,4 @@
-//! The calls and the cases that neither the paths nor the random sequences cover.
+//! File calls and edge cases that neither `paths` nor `sequences` covers.
 
 use super::{c, c_path, compare_transcripts, errno, see};
 use crate::harness::{compare, known_gap};
@@ -59,7 +59,7 @@ fn an_open_file_follows_the_name_that_it_was_opened_by() {
 #[test]
 fn an_unnamed_file_can_be_linked_unless_it_is_exclusive() {
     compare_transcripts(|_| {
-        // Not every file system has `O_TMPFILE`, but this one does.
+        // Not every file system supports `O_TMPFILE`, but tmpfs does.
         let directory = tempfile::tempdir_in("/dev/shm").unwrap();
         let mut seen = Vec::new();
         for flags in [O_TMPFILE, O_TMPFILE | O_EXCL] {

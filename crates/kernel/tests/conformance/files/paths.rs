@@ -49,7 +49,8 @@ fn compare_each(operations: Vec<Operation>) {
         let mut runner = populated();
         for operation in &operations {
             let line = runner.run(operation);
-            // An operation that fails must leave no trace, which the next success would show.
+            // A failed operation must change nothing. The listing after the next success checks
+            // that.
             let succeeded = !line.contains("= Err(");
             transcript.extend(["#".to_owned(), line]);
             if succeeded {

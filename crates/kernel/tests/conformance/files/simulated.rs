@@ -1,5 +1,5 @@
-//! What has no counterpart to compare with: the fixed views, the unprivileged user, and the state
-//! that all tests of a real process would share.
+//! Behavior that cannot be compared with real Linux: the fixed views, the unprivileged user, and
+//! the state that all tests of a real process would share.
 
 use super::{c, c_path, errno};
 use crate::harness;

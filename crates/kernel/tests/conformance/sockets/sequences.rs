@@ -26,7 +26,7 @@ enum Kind {
     Epoll,
 }
 
-/// The kinds of file that one sequence uses. Few kinds make for deep states.
+/// The sets of file kinds, of which each sequence uses one. Small sets reach deeper states.
 const THEMES: &[&[Kind]] = &[
     &[Kind::Tcp("127.0.0.1")],
     &[Kind::Tcp("127.0.0.1")],
@@ -41,7 +41,7 @@ const THEMES: &[&[Kind]] = &[
 ];
 
 struct File {
-    /// Counts the descriptors of the sequence, since their real numbers vary.
+    /// A serial number that identifies the descriptor, since real descriptor numbers vary.
     label: u64,
     /// The label of the descriptor that this one duplicates, or its own.
     origin: u64,
@@ -59,9 +59,10 @@ struct Sequence {
     epoll: Fd,
     /// Keeps UDP ports bound after a close, so that nothing is sent to another program's socket.
     reserved: Vec<Fd>,
-    /// Duplicates get ever higher numbers. Epoll would notice a reused one, and reuse varies.
+    /// The last duplicate's number. It only grows, because epoll would notice a reused number, and
+    /// reuse varies.
     last_duplicate: i32,
-    /// The TCP sockets that have sent a FIN. The edge from its acknowledgement may be late.
+    /// The TCP sockets that have sent a FIN. The epoll event for its acknowledgement may be late.
     half_closed: Vec<u64>,
     /// The number of Unix datagrams sent. Hosts differ in how many they queue beyond ten.
     datagrams: usize,
@@ -71,7 +72,8 @@ fn summary(bytes: &[u8]) -> (usize, Option<u8>, Option<u8>) {
     (bytes.len(), bytes.first().copied(), bytes.last().copied())
 }
 
-/// Versions of Linux disagree on which error comes first for a send on such a socket.
+/// Returns whether this is an unconnected Unix datagram socket. Versions of Linux disagree on which
+/// error a send on it reports first.
 fn lacks_destination(kind: Kind, fd: &Fd) -> bool {
     kind == Kind::Unix(SOCK_DGRAM) && fd.peer().is_err()
 }
@@ -140,7 +142,7 @@ impl Sequence {
         format!("open {kind:?} = {labels:?}")
     }
 
-    /// Picks the address of one of the sequence's sockets that is known to hold it.
+    /// Picks a destination: an address to which one of the sequence's sockets is known to be bound.
     fn target(&mut self, kind: Kind) -> Option<(u64, Name)> {
         let holds = |file: &&File| match kind {
             Kind::Tcp(_) => file.fd.get(SOL_SOCKET, SO_ACCEPTCONN) == Ok(1),
@@ -325,7 +327,7 @@ fn random_sequences_give_the_same_results() {
         let batch = seeds.clone();
         let logs = simulated(move |_| batch.map(|seed| run(seed, 0)).collect::<Vec<_>>());
         for (seed, model) in seeds.zip(logs.unwrap_or_else(|halt| panic!("{halt}"))) {
-            // A busy Linux can defer a packet, so a sequence that differs is run again there.
+            // A busy Linux can defer a packet, so retry on Linux if the results differ.
             let mut linux = Log::new();
             if [0, 0, 2].into_iter().all(|millis| {
                 linux = run(seed, millis);

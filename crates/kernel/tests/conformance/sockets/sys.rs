@@ -42,7 +42,7 @@ impl Name {
         })
     }
 
-    /// An empty path asks for a new abstract name.
+    /// Returns a Unix socket address. An empty path requests a new abstract name.
     pub fn unix(path: &Path) -> Self {
         Self([&(libc::AF_UNIX as u16).to_ne_bytes(), path.as_os_str().as_bytes()].concat())
     }
@@ -190,7 +190,7 @@ impl Fd {
         call!(SYS_write, self.raw(), bytes.as_ptr(), bytes.len())
     }
 
-    /// For commands that take an integer or nothing.
+    /// Calls `fcntl` with a command that takes an integer or nothing.
     pub fn fcntl(&self, command: i32, argument: i32) -> Result<usize> {
         call!(SYS_fcntl, self.raw(), command, argument)
     }
@@ -204,7 +204,7 @@ impl Fd {
         call!(SYS_close_range, self.raw(), self.raw(), flags)
     }
 
-    /// For requests that take a pointer to an integer, or nothing.
+    /// Calls `ioctl` with a request that takes a pointer to an integer, or nothing.
     pub fn ioctl(&self, request: u64, mut value: i32) -> Result<i32> {
         call!(SYS_ioctl, self.raw(), request, &raw mut value).map(|_| value)
     }

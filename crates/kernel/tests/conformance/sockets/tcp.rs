@@ -6,7 +6,7 @@ use crate::harness::known_gap;
 use libc::*;
 use std::thread::scope;
 
-/// How long a test waits for something that is on its way.
+/// How long a test waits for an event that it expects, in milliseconds.
 const SOON: u64 = 10_000;
 
 fn listener(ip: &str) -> Fd {
@@ -119,7 +119,7 @@ fn shutdown_wakes_a_blocked_accept_but_close_does_not() {
             see!(log: pause(10), first.shutdown(SHUT_RD), acceptor.join().unwrap());
         });
     });
-    // Only the model lets a test know that the other thread has blocked.
+    // Only in a simulation can a test be sure that the other thread has blocked.
     let read = crate::harness::simulated(|_| {
         let ((a, b), (other, _peer)) = (pair(), pair());
         scope(|scope| {
