@@ -1,5 +1,5 @@
-//! Tests of the documents: every command runs, every link and file exists, and the first failure
-//! that they show is what its command prints.
+//! Tests of the documentation: every command runs, every link and file exists, and the first sample
+//! failure matches the real output.
 
 #[path = "documents/commands.rs"]
 mod commands;
@@ -120,7 +120,7 @@ fn spans(text: &str) -> impl Iterator<Item = String> {
     spans.map(|span| span.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
-/// The commands that follow a prompt.
+/// Returns the commands that follow a shell prompt.
 fn typed(text: &str) -> impl Iterator<Item = String> {
     let lines = text.lines().filter_map(|line| line.trim_start().strip_prefix("$ "));
     let bare = lines.map(|line| line.split("  #").next().unwrap_or(line).trim());

@@ -1,5 +1,6 @@
 //! Runs the same cases on the heap engine, on madsim and in real processes; all must hold. The
-//! cases are generated for the real engine, because only its timed faults mean the same everywhere.
+//! cases are generated for the real engine, because its faults are triggered by time, and only such
+//! faults mean the same on every engine.
 
 use engine_madsim::{Madsim, Profile};
 use explorer::real::Real;

@@ -1,5 +1,5 @@
-//! A served cluster admits only its own members, and none that has lost part of its log. Each node
-//! runs with `serve --node` in a directory of its own, as it would on its own machine.
+//! A cluster of `serve` rejects nodes of other clusters, and nodes that have lost part of their
+//! log. Each node runs with `serve --node` in its own directory, as it would on its own machine.
 
 mod common;
 
@@ -96,7 +96,7 @@ impl Cluster {
         cluster
     }
 
-    /// Creates and starts a cluster, and writes 1.
+    /// Creates and starts a cluster, and writes the value 1 to the register.
     fn running(name: &str, with_keys: bool) -> Self {
         let mut cluster = Self::create(name, with_keys);
         (0..cluster.nodes.len()).for_each(|node| cluster.start(node));
@@ -203,7 +203,7 @@ fn a_node_that_started_alone_stops_when_a_peer_returns() {
     run(Command::new("kill").arg(pid)).exits(0);
     cluster.nodes[0].take().expect("it ran").ended().exits(0);
     cluster.nodes.fill_with(|| None);
-    // By its third start, the new log is further than the lost one was.
+    // After three starts, the node's new log is ahead of the one that it lost.
     drop(cluster.restart(1, remove_all));
     drop(cluster.restart(1, |_| {}));
     let node = cluster.restart(1, |_| {});
@@ -231,7 +231,7 @@ fn machines_of_another_cluster_are_refused() {
     let mut cluster = Cluster::running("members-ours", false);
     let other = Cluster::create("members-theirs", false);
     assert_ne!(cluster.setting("cluster"), other.setting("cluster"));
-    // The stranger has its own port for node 1, and our addresses for the other nodes.
+    // The foreign node 1 listens on its own port, but has our nodes' addresses as its peers.
     let mut addresses = cluster.setting("addresses");
     addresses[1] = other.setting("addresses")[1].clone();
     edit(&other.home, |table| table["addresses"] = addresses);
@@ -290,8 +290,8 @@ fn a_public_address_without_keys_gets_a_warning() {
     }
 }
 
-/// The directory was written by `serve bank` of release fe1f18b, which moved 7 between two accounts
-/// of 10.
+/// `serve bank` at commit fe1f18b wrote the saved directory. Two accounts each started with a
+/// balance of 10, and 7 was transferred from one to the other.
 #[test]
 fn a_directory_of_an_earlier_release_starts_with_its_data() {
     let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/bank-fe1f18b");

@@ -1,5 +1,5 @@
-//! Faulty scenarios, and the exit codes that they lead to. With `as-tribunal` as its first
-//! argument, this test program acts as a command line over them.
+//! Tests the exit codes for defective scenarios. If its first argument is `as-tribunal`, this test
+//! program acts as the `tribunal` command line for those scenarios.
 
 mod common;
 
@@ -23,7 +23,7 @@ enum Misfit {
     Forgets,
     /// A node panics.
     Panics,
-    /// The scenario panics while it makes operations.
+    /// The scenario panics while generating operations.
     Refuses,
     /// The scenario fails with ten different signatures.
     Varies,
@@ -164,7 +164,7 @@ fn a_panic_in_a_node_is_a_finding() {
     assert!(ran.out.contains("1 op, 0 faults"), "{}", ran.out);
 }
 
-/// This includes a panic on a worker thread, while the progress thread is running.
+/// Also covers a panic on a worker thread while the progress thread is running.
 fn a_panic_outside_of_nodes_exits_70() {
     for jobs in ["1", "2"] {
         let arguments = ["explore", "refuses", "--seeds", "200", "--jobs", jobs];

@@ -38,7 +38,7 @@ fn explored(name: &str, arguments: &[&str]) -> Ran {
     ran
 }
 
-/// The command lines of running processes that name a path.
+/// Returns the command lines of the running processes whose arguments contain `path`.
 fn processes_of(path: &Path) -> Vec<String> {
     let path = path.display().to_string();
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -81,7 +81,8 @@ fn correct_protocols_survive_kills_stops_and_cuts() {
 #[test]
 fn nothing_acknowledged_is_lost_by_crashes() {
     let arguments = ["bank", "--faults", "crash_loop,restart", "--max-faults", "80"];
-    // A kill counts only if the process has handled an event, which is rare on a busy machine.
+    // Run many cases: a kill counts only after the process has handled an event, which a busy
+    // machine makes rare.
     let arguments = [&arguments[..], &["--seeds", "24"]].concat();
     let reports = holds(explored("real-crashes", &arguments), 1);
     assert!(effective(&reports, "restart") + effective(&reports, "crash_loop") > 0, "no kill");
@@ -346,7 +347,8 @@ fn a_damaged_cluster_is_refused_or_whole() {
     assert!(!damaged.out.contains("is up"), "{}", damaged.out);
 }
 
-/// A client waits for a lost node until the case ends, and only then calls another node.
+/// The client waits on a permanently failed node until the case's deadline, and only then calls
+/// another node. That last operation must still get time to finish.
 #[test]
 fn an_operation_that_begins_late_gets_its_time() {
     let saved = include_str!("../../../tests/repros/coordination/bef7f535.toml");

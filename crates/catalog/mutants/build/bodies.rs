@@ -1,6 +1,6 @@
-//! Separates function bodies from the code around them. Most patches change only bodies. One copy
-//! of a protocol holds all of these and selects the bug at run time, which builds much faster than
-//! a copy per patch.
+//! Separates function bodies from the code around them. Most patches change only bodies, so they
+//! can share one copy of the protocol that selects the bug at run time. That builds much faster
+//! than a copy per patch.
 
 use quote::ToTokens as _;
 use std::ops::Range;
@@ -33,8 +33,9 @@ impl Split {
         self.around == patched.around
     }
 
-    /// Returns the file in which each function runs the body of the active bug. Each of `patched`
-    /// is a bug's number and its version of this file, which must have the same outline.
+    /// Returns merged source code in which each function runs the active bug's version of its body.
+    /// `patched` pairs each bug's number with its version of this file, which may differ only in
+    /// bodies.
     pub fn merge(&self, patched: &[(usize, Self)]) -> String {
         let mut text = self.around[0].clone();
         for (index, (body, after)) in self.bodies.iter().zip(&self.around[1..]).enumerate() {
@@ -68,7 +69,8 @@ fn bodies(items: &[Item]) -> Vec<Range<usize>> {
     found
 }
 
-/// A `const fn` cannot ask for the active bug, and the arms of an `-> impl` would differ in type.
+/// Returns the byte range of a body, unless it cannot be selected at run time: a `const fn` cannot
+/// read the active bug, and the versions of an `-> impl` body would differ in type.
 fn body(signature: &Signature, block: &Block) -> Option<Range<usize>> {
     let returns = signature.output.to_token_stream().to_string();
     let opaque = returns.split(|c: char| !c.is_alphanumeric()).any(|word| word == "impl");

@@ -11,7 +11,7 @@ struct Copy {
     id: String,
     /// The module that contains its node.
     module: String,
-    /// Its number in a shared module, or 0 if it has its own.
+    /// The number that selects this bug in a shared module, or 0 if the bug has its own module.
     on: usize,
 }
 
@@ -20,7 +20,7 @@ struct File {
     /// The path below `protocols/src`.
     name: String,
     original: Split,
-    /// The versions of the bugs that share a module, with their numbers.
+    /// The patched versions of this file in the shared module, each with its bug's number.
     patched: Vec<(usize, Split)>,
 }
 
@@ -178,7 +178,7 @@ fn one_node(protocol: &Protocol, planted: &[Copy]) -> String {
     )
 }
 
-/// The name of an id's variant: `latest_done` is `LatestDone`.
+/// Converts a bug's id to an enum variant name: `latest_done` becomes `LatestDone`.
 fn camel(id: &str) -> String {
     let parts = id.split('_').map(|part| {
         let (first, rest) = part.split_at(part.len().min(1));

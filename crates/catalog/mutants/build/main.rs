@@ -19,7 +19,7 @@ struct Protocol {
     name: &'static str,
     /// The path of its node type in `protocols`.
     node: &'static str,
-    /// The module with its operations and configuration, unless that is its own `shared.rs`.
+    /// The module that defines its operations and configuration, or empty for its own `shared.rs`.
     shared: &'static str,
 }
 
@@ -61,7 +61,7 @@ const CLASSES: [(&str, &str); 5] =
 /// A patch file.
 #[cfg_attr(not(feature = "copies"), expect(dead_code, reason = "only copies need the diff"))]
 struct Patch {
-    /// Its path in messages.
+    /// The path to show in messages.
     shown: String,
     id: String,
     scenario: String,

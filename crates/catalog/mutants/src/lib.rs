@@ -29,9 +29,10 @@ pub struct Bug {
     pub what: &'static str,
     /// A schedule that exposes it.
     pub schedule: &'static str,
-    /// The signatures (`checker / class`), any one of which must report it. Empty for a control.
+    /// The failure signatures (`checker / class`), at least one of which a campaign must report.
+    /// Empty for a control.
     pub expected: &'static [&'static str],
-    /// Other signatures that may report it first, because their checks run earlier.
+    /// Other signatures that a campaign may report first, because their checks run earlier.
     pub also: &'static [&'static str],
     /// How rare it is.
     pub class: Class,
@@ -48,14 +49,14 @@ pub enum Class {
     M,
     /// At least 1 in 20,000.
     H,
-    /// Rarer: a saved case shows it.
+    /// Rarer than that, so a saved case demonstrates the bug.
     V,
-    /// Never: it looks like a bug and does no harm.
+    /// Never: the change looks like a bug but is harmless.
     Control,
 }
 
 impl Class {
-    /// Its name in tables.
+    /// Returns the class's name in tables.
     pub fn name(self) -> &'static str {
         match self {
             Self::E => "E",
@@ -66,8 +67,8 @@ impl Class {
         }
     }
 
-    /// Returns the number of cases within which a campaign must find the bug, or must pass a
-    /// control.
+    /// Returns how many cases a campaign may take to find the bug. For a control, that many must
+    /// pass.
     pub fn budget(self) -> u64 {
         match self {
             Self::E => 100,

@@ -5,7 +5,7 @@ use mutants::{Bug, Class};
 use node::Node;
 use scenarios::trial::Trial;
 
-/// Returns the scenario with those bugs of the protocol that name it.
+/// Adds to a scenario the protocol's planted bugs whose patches name that scenario.
 macro_rules! plant {
     ($scenario:ident, $protocol:ident) => {{
         #[cfg(feature = "copies")]

@@ -15,24 +15,24 @@ use protocols::naive::TwoPhaseLocking;
 use protocols::paxos_commit::PaxosCommit;
 use protocols::two_phase_commit::TwoPhaseCommit;
 
-/// Accounts at each participant.
+/// The number of accounts at each participant.
 const ACCOUNTS: u16 = 2;
 
-/// What each account starts with.
+/// The initial balance of each account.
 const OPENING: i64 = 10;
 
 /// The bank workload: transfers and sums through one or two coordinators.
 #[derive(Clone, Copy)]
 pub struct Bank {
     locking: Locking,
-    /// How many acceptors there are.
+    /// Draws the number of Paxos Commit acceptors.
     acceptors: fn(&mut Dice) -> u16,
 }
 
-/// No acceptors, and no waiting for locks.
+/// The default setup: no acceptors, and no waiting for locks.
 const PLAIN: Bank = Bank { locking: Locking::NoWait, acceptors: |_| 0 };
 
-/// The bank over presumed abort.
+/// The bank over two-phase commit with presumed abort.
 pub fn bank() -> Trial<TwoPhaseCommit, Bank> {
     let about = "transfers over two-phase commit: every read sees the same total";
     Trial::new("bank", about, shape(), PLAIN)
@@ -58,7 +58,7 @@ pub fn agreed() -> Trial<PaxosCommit, Bank> {
     Trial::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
 }
 
-/// Returns the shape without permanent node failures.
+/// Returns the scenario's settings, which exclude permanent node failures.
 fn shape() -> Shape {
     Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() }
 }
@@ -126,7 +126,8 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
         })
     }
 
-    /// Balances a transfer across two participants, and expands a `read_all` to every account.
+    /// Adapts an operation to the cluster: makes a transfer a matching debit and credit at two
+    /// participants, and expands a `read_all` to every account.
     fn fit(&self, op: &mut Op, nodes: &[Config]) {
         if is_read_all(op) {
             *op = Op::read_all(accounts(nodes).map(|(at, key, _)| (at, key)));

@@ -1,5 +1,5 @@
-//! Cluster setup and checks for atomic commitment, built on [`checkers::commit`] and
-//! [`checkers::conservation`].
+//! Cluster setup and checks for atomic commitment, built on [`checkers::commit`], which defines the
+//! properties AC1 to AC5, and on [`checkers::conservation`].
 //!
 //! During a run, [`Judge`] checks AC1 to AC3, effects and balances against logs, volatile state and
 //! client responses. It checks every step, because a later repair could hide a violation.
@@ -100,8 +100,8 @@ pub fn in_doubt<N: Commit>(scene: &dyn Scene<N>) -> Vec<Pending> {
     scene.ids().flat_map(at).collect()
 }
 
-/// Returns the nodes that may all fail permanently: every coordinator and participant, and the
-/// first F of 2F+1 acceptors.
+/// Returns the nodes that are allowed to fail permanently, even all together: every coordinator and
+/// participant, and the first F of 2F+1 acceptors.
 pub fn losable(nodes: &[Config]) -> Vec<NodeId> {
     let acceptors = Roles::of(nodes).acceptors;
     let kept = acceptors.get(acceptors.len().saturating_sub(1) / 2..).unwrap_or_default();
@@ -164,7 +164,7 @@ impl fmt::Display for Part {
 #[derive(Clone, Debug, Default)]
 pub struct Roles {
     pub coordinators: Vec<NodeId>,
-    /// In the order in which operations index them.
+    /// The participants, in the order in which operations index them.
     pub participants: Vec<NodeId>,
     /// Empty except in Paxos Commit.
     pub acceptors: Vec<NodeId>,
@@ -235,7 +235,8 @@ impl Roles {
     }
 }
 
-/// Removes `node`, unless that leaves fewer than `least` coordinators and participants.
+/// Removes `node`, unless too few nodes would remain. `least` is the minimum number of
+/// (coordinators, participants).
 pub fn without_node(nodes: &[Config], node: NodeId, least: (usize, usize)) -> Option<Vec<Config>> {
     let cast = Roles::of(nodes);
     let coordinator = cast.coordinators.contains(&node);
@@ -264,8 +265,8 @@ pub fn without_node(nodes: &[Config], node: NodeId, least: (usize, usize)) -> Op
     Some(nodes)
 }
 
-/// Returns whether the roles match the coordinators' lists, and every call goes to a coordinator
-/// and names existing participants.
+/// Returns whether each coordinator lists the cluster's actual participants and acceptors, and
+/// every call goes to a coordinator and names existing participants.
 pub fn is_addressed(case: &Case<Op, Config>) -> bool {
     let cast = Roles::of(&case.nodes);
     let known = (0..).map(NodeId).zip(&case.nodes).all(|(node, config)| match &config.role {

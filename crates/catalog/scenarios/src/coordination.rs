@@ -42,7 +42,7 @@ pub struct Coordination {
 
 const CORRECT: Coordination = Coordination { ephemeral: true, sync: true };
 
-/// ZooKeeper's own recipe, with fences.
+/// ZooKeeper's standard lock recipe, with fencing tokens.
 pub fn coordination() -> Trial<ZooKeeper, Coordination> {
     let about = "a coordination service: ZooKeeper's lock recipe with fences, and decisions";
     let marks = &[
@@ -103,7 +103,7 @@ where
 
     common_methods!();
 
-    /// Most locks are of one item.
+    /// Draws operations. Most of those that take a lock use the same item.
     fn op(&self) -> impl Strategy<Value = Op> {
         let item = prop_oneof![5 => Just(0u8), 1 => 1..ITEMS];
         let swap = (item, 1..=i32::MAX as u32).prop_map(|(item, value)| Op::Swap { item, value });
@@ -207,7 +207,7 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        // The last change may have been to the tree alone, and to no log.
+        // Check the locks again: the last step may have changed the tree without writing a log.
         let judged = Verdict::from(look_at_locks(run.scene, self.setup.ephemeral));
         if !judged.holds() {
             return judged;
@@ -237,8 +237,8 @@ where
         Verdict::Holds
     }
 
-    /// Lock nodes that no worker knows as its own, and workers that hold a lock whose node has gone
-    /// with their session.
+    /// Returns the lock znodes that no worker claims, and the workers that still act as holders
+    /// although their znode was deleted with their session.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let Some((_, _, locks)) = newest_tree(scene) else { return Vec::new() };
         let mut orphans: Set<Zxid> = locks.keys().copied().collect();
@@ -265,7 +265,7 @@ fn violated(what: &'static str, message: String) -> Judged {
 /// The state in the store's log, as checked so far.
 #[derive(Default)]
 struct Items {
-    /// The last fence of each item, and what it holds.
+    /// Each item's latest fencing token and value.
     items: Map<u8, (Zxid, u32)>,
     done: Set<node::RequestId>,
 }
@@ -337,7 +337,7 @@ where
         let Some(LockNode { item, .. }) = locks.get(&node).filter(|_| seen <= zxid) else {
             continue;
         };
-        // Any predecessor that still exists also existed when the worker listed them.
+        // Any earlier znode that still exists also existed when the worker listed the znodes.
         let before = locks.iter().filter(|(other, l)| **other < node && l.item == *item);
         let before = before.map(|(other, _)| *other).max().unwrap_or_default();
         match lock {
@@ -376,7 +376,7 @@ impl Model for Cells {
     type Op = Op;
     type Ret = Ret;
     type State = Cell;
-    /// An item, or a transaction.
+    /// `(true, item)` or `(false, transaction)`.
     type Key = (bool, u8);
 
     fn key(&self, op: &Op) -> (bool, u8) {

@@ -35,7 +35,7 @@ const QUIET: Duration = Duration::from_secs(4);
 #[derive(Clone, Copy)]
 pub struct DataSync;
 
-/// Dotted versions, digests, and stamps of a hybrid logical clock.
+/// Anti-entropy with dotted version vectors, digests and a hybrid logical clock.
 pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
     let about = "independent replicas synchronized by anti-entropy, with faulty wall clocks";
     let marks = &[
@@ -66,7 +66,7 @@ pub fn lamport() -> Trial<SyncLamport, DataSync> {
 /// Allows every clock fault.
 fn shape() -> Shape {
     Shape {
-        // A write is acknowledged by one replica, and lost with it.
+        // No permanent failures: a write is stored on only one replica when it is acknowledged.
         faults: Faults::ALL.without(Faults::of(&[FaultKind::Retire])),
         deadline: Duration::from_secs(12),
         ..Shape::default()
@@ -204,7 +204,7 @@ where
     })
 }
 
-/// Builds the final facts, feeding writes to the checker in causal order.
+/// Collects the facts at the end of a run, feeding writes to the checker in causal order.
 fn at_the_end<N>(run: &Run<N>) -> Result<Facts, Box<Anomaly>>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable>,
@@ -232,9 +232,9 @@ where
 struct Facts {
     sync: Siblings<NodeId, Key, Dot>,
     values: Map<(Key, Dot), u32>,
-    /// The calls that each replica has done: a client may send one to two replicas.
+    /// The calls applied at each replica. A client may send the same call to two replicas.
     done: Set<(NodeId, u32)>,
-    /// The calls of writes, by what they wrote.
+    /// The number of the call that wrote each version.
     calls: Map<(Key, Dot), u32>,
     /// The key of each operation in the history.
     asked: Map<u32, Key>,

@@ -75,7 +75,7 @@ where
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = (0..2u16, 1..=6u32).prop_map(|(tenant, number)| Key { tenant, number });
         (key, 0..16u32).prop_map(|(key, other)| {
-            // Most calls with one key ask for the same thing.
+            // Most calls that share a key have the same body.
             let usual = key.number * 10;
             let amount = if other == 0 { usual + 1 } else { usual };
             Op { key, body: Body { amount, by_card: key.number % 3 != 0 } }
@@ -240,7 +240,7 @@ impl Observed {
     }
 }
 
-/// Returns the indices of a key's effects that are new since the last call.
+/// Returns the indices of the effects for `key` that are new since the last call.
 fn news(counted: &mut Map<Key, usize>, key: Key, now: usize) -> Range<usize> {
     let before = counted.insert(key, now).unwrap_or(0);
     before..now
@@ -256,7 +256,8 @@ fn answer(ret: Ret) -> Answer<Ret> {
     }
 }
 
-/// Checks that every credit has a requested amount, and a matching charge if it was by card.
+/// Checks that every credit has the amount of a request, and that a card payment has a matching
+/// charge.
 fn statements<N: Node<Op = Op> + Observe<Durable = Durable>>(run: &Run<N>) -> Verdict {
     let durable = |node| N::durable(run.durable(node));
     let (credits, charges) = (durable(STORE).credits, durable(PROVIDER).charges);

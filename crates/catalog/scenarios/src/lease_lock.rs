@@ -193,8 +193,8 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        // Waiting uses up the lease being waited for, so holders can livelock unless all of them
-        // fit into one lease.
+        // Time spent waiting counts against the requested lease, so holders can livelock unless all
+        // their turns together fit into one lease.
         let in_line = holders(&run.case.nodes).count() as u32;
         if need(run.case) * in_line > validity(run.case) {
             return Verdict::Holds;
@@ -225,7 +225,7 @@ where
         linearizable(&Keyed::new(FencedMutex), &history_of(&holds(run)))
     }
 
-    /// Returns the leases whose owner no longer holds them.
+    /// Returns the leases that the server still has, but their owners no longer hold.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let hold = |owner| match scene.state(owner)?.view() {
             View::Holder { hold, .. } => hold,
@@ -270,8 +270,8 @@ fn validity<Op>(case: &world::Case<Op, Config>) -> Duration {
     *ttl * (1_000_000 - drift_ppm) / (1_000_000 + drift_ppm)
 }
 
-/// Returns the worst-case time from Acquire to Release without faults: three round trips, six syncs
-/// (three of its own and three to wait for) and the work.
+/// Returns the worst-case time from Acquire to Release without faults: three round trips, the work,
+/// and six syncs (three for this request, each queued behind another).
 fn need<Op>(case: &world::Case<Op, Config>) -> Duration {
     let Some(Config { work, drift_ppm, .. }) = case.nodes.first() else { return Duration::ZERO };
     let calm = case.network.slowest * 6 + case.sync * 6 + *work;
@@ -481,7 +481,7 @@ mod tests {
         RequestId { client: NodeId(9), call }
     }
 
-    /// A store with these writes: token, call, from, to.
+    /// Builds a store's durable state from writes given as (token, call, from, to).
     fn stored(writes: &[(u64, u32, u64, u64)]) -> Durable {
         let applied = |&(token, call, from, to): &(u64, u32, u64, u64)| Applied {
             token,

@@ -28,8 +28,8 @@ mod updates;
 use checkers::Verdict;
 use node::{NodeId, RequestId};
 
-/// Returns whether a case could have been generated: each node's configuration is `told` applied to
-/// the first node's, and every call goes to one of the `entries`.
+/// Returns whether a case could have been generated: `told` derives each node's configuration from
+/// the first node's, and every call goes to one of the nodes in `entries`.
 fn is_well_formed<Op, C: Clone + PartialEq>(
     case: &world::Case<Op, C>,
     entries: &[NodeId],
@@ -41,7 +41,7 @@ fn is_well_formed<Op, C: Clone + PartialEq>(
         && case.calls.iter().all(|call| entries.contains(&call.to))
 }
 
-/// Reports the first node that still runs a request at the end of the run.
+/// Reports the first node that still has an unfinished request at the end of the run.
 fn none_running(
     nodes: impl Iterator<Item = NodeId>,
     running: impl Fn(NodeId) -> Option<RequestId>,

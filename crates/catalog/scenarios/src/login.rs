@@ -208,11 +208,11 @@ fn epochs_are_unique(history: &History<Op, Ret>) -> Verdict {
 struct Audit {
     epochs: Map<Account, u64>,
     live: Map<Account, Session>,
-    /// The highest epoch that has acted.
+    /// For each account, the highest epoch of any applied action.
     highest: Map<Account, u64>,
     /// The number of actions already checked.
     count: u64,
-    /// In which session each request was done.
+    /// The epoch in which each request was applied.
     done: Map<RequestId, u64>,
     asked: Map<RequestId, Op>,
     failed: Set<RequestId>,

@@ -28,7 +28,7 @@ use world::{Case, FaultKind, Faults, Kind, Scene};
 const ACCOUNTS: u16 = 3;
 const ROLES: [Role; 4] = [Role::Orchestrator, Role::Stock, Role::Payment, Role::Shipping];
 
-/// The roles of the nodes that precede the workers in a cluster with locks.
+/// The roles of the first nodes in a lock-based cluster. The workers follow them.
 const SHARED: [Role; 4] = [Role::LockServer, Role::Stock, Role::Payment, Role::Shipping];
 
 /// The drift bound ρ of monotonic clocks when leases are used, in parts per million.
@@ -51,7 +51,7 @@ pub struct Orders {
     entry: Entry,
 }
 
-/// A saga.
+/// Orders as a saga.
 pub fn saga() -> Trial<Saga, Orders> {
     let about = "orders as sagas: each is paid, sold and shipped, or fully compensated";
     let marks = &[
@@ -72,7 +72,7 @@ pub fn saga() -> Trial<Saga, Orders> {
     Trial::new("orders_saga", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
-/// Leases, fences, and a row for each step.
+/// Orders under a lease lock, with fencing tokens and a deduplication row for each step.
 pub fn locked() -> Trial<OrdersLock, Orders> {
     let about = "orders with a lock, fencing and deduplication: each is processed once";
     let marks = &[
@@ -93,7 +93,7 @@ pub fn locked() -> Trial<OrdersLock, Orders> {
     Trial::new("orders_lock", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
-/// Try, confirm, cancel.
+/// Orders with try-confirm-cancel (TCC).
 pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
     let about = "orders by try-confirm-cancel: all reservations are confirmed or all cancelled";
     let marks = &[
@@ -278,7 +278,7 @@ where
         }
     }
 
-    /// Orders that have not ended.
+    /// Returns the unfinished orders.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let views = scene.ids().filter_map(|node| scene.state(node)).map(Observe::view);
         let open = views.flat_map(|view| view.open);
@@ -301,7 +301,7 @@ where
     }
 }
 
-/// An order that has begun and not ended.
+/// Returns the number of an unfinished order, if there is one.
 fn open<N>(run: &Run<N>) -> Option<u32>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<View = View>,
@@ -352,7 +352,7 @@ fn order(number: u32) -> Order {
     Order { number, customer, item, quantity: 1 + number % 5 }
 }
 
-/// Stock of an item, or a customer's coins.
+/// An account at a service: the stock of one item, or one customer's coins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Account(Role, u16);
 
@@ -365,7 +365,7 @@ impl fmt::Debug for Account {
     }
 }
 
-/// What one order has taken at one service.
+/// One order's claim on stock or coins, identified by the step and the order's number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Claim(Step, u32);
 
@@ -375,11 +375,11 @@ impl fmt::Debug for Claim {
     }
 }
 
-/// One service's accounts, as its log says.
+/// One service's accounts, reconstructed from its log.
 struct Book {
     opening: i64,
     left: Ledger<Account>,
-    /// The number of moves already checked.
+    /// The number of logged steps and compensations already checked.
     moves: usize,
 }
 

@@ -25,7 +25,7 @@ const ORDERS: u16 = 8;
 const ITEMS: u16 = 2;
 const CUSTOMERS: u16 = 3;
 
-/// How many there are of each item, and how many coins each customer has.
+/// The initial stock of each item, and each customer's initial coins.
 const OPENING: i64 = 6;
 
 /// The participants, by their numbers in operations.
@@ -46,7 +46,7 @@ type Books = Map<(u16, Key), i64>;
 #[derive(Clone, Copy)]
 pub struct Orders;
 
-/// Two-phase commit.
+/// Orders over two-phase commit.
 pub fn orders_2pc() -> Trial<TwoPhaseCommit, Orders> {
     let about = "orders by two-phase commit: sold, paid and shipped at once, or not at all";
     Trial::new("orders_2pc", about, shape(), Orders)
@@ -58,7 +58,7 @@ pub fn forgetful() -> Trial<TwoPhaseCommitD, Orders> {
     Trial::exhibit("naive::orders_2pc", about, shape(), Orders)
 }
 
-/// Returns the shape without permanent node failures.
+/// Returns the scenario's settings, which exclude permanent node failures.
 fn shape() -> Shape {
     Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() }
 }

@@ -1,5 +1,5 @@
-//! Paxos Commit, with the workload and checks of two-phase commit, plus permanent failures that
-//! must not block anyone: F of the 2F+1 acceptors, the coordinator and any participant.
+//! Paxos Commit, with the workload and checks of two-phase commit. In addition, F of the 2F+1
+//! acceptors, the coordinator and any participant may fail permanently without blocking the rest.
 
 use crate::commit;
 use crate::trial::Trial;

@@ -71,14 +71,15 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, noise, ..Shape::default() }
 }
 
-/// The coordinator, then brokers, then workers, each with the partition that it consumes.
+/// Builds a cluster: the coordinator, the brokers, then one worker for each partition number in
+/// `workers`.
 fn cluster(first: &Config, brokers: u16, workers: impl IntoIterator<Item = u8>) -> Vec<Config> {
     let workers = workers.into_iter().map(|partition| Role::Worker { partition });
     let roles = [Role::Coordinator].into_iter().chain((0..brokers).map(|_| Role::Broker));
     roles.chain(workers).map(|role| Config { role, brokers, ..first.clone() }).collect()
 }
 
-/// The partition that each worker consumes.
+/// Returns the partition that each worker consumes.
 fn workers(nodes: &[Config]) -> Vec<u8> {
     let partition = |config: &Config| match config.role {
         Role::Worker { partition } => Some(partition),
@@ -140,7 +141,7 @@ where
         )
     }
 
-    /// Every partition of the inputs has a worker.
+    /// Redirects an `Add` to an input partition that has a worker.
     fn fit(&self, op: &mut Op, nodes: &[Config]) {
         if let Op::Add { partition, .. } = op {
             *partition = (*partition).min(inputs(nodes).saturating_sub(1));
@@ -240,7 +241,7 @@ where
     }
 }
 
-/// Whether a worker is left that consumes a partition.
+/// Returns whether `partition` has a consuming worker that has not failed permanently.
 fn is_served<N: Node<Config = Config>>(run: &Run<N>, partition: Partition) -> bool {
     let role = Role::Worker { partition: partition.index };
     let workers = run.ids().filter(|node| run.config(*node).is_some_and(|own| own.role == role));
@@ -258,7 +259,7 @@ struct Observed {
     /// input and output partitions.
     outputs: Delivery<Output, (Partition, Partition)>,
     logs: Map<Partition, Log>,
-    /// Whether the transaction of an id and an epoch was committed.
+    /// Whether each finished transaction committed, by transactional id and epoch.
     ended: Map<(u8, u32), bool>,
     /// The input of each `Add`.
     added: Map<u32, u32>,
@@ -297,7 +298,8 @@ impl Default for Observed {
 }
 
 impl Observed {
-    /// Reads the final state of a run. The invariant has already reported any violation.
+    /// Builds the state from a finished run. Ignores violations, which were reported during the
+    /// run.
     fn of<N>(run: &Run<N>) -> Self
     where
         N: Node<Op = Op, Ret = Ret> + Observe<Durable = Vec<Appended>>,

@@ -30,7 +30,7 @@ const DATABASE: NodeId = NodeId(0);
 #[derive(Clone, Copy)]
 pub struct ProductPages;
 
-/// Leases, tombstones, invalidation from the commit log.
+/// A cache with leases, tombstones, and invalidation from the commit log.
 pub fn product_page() -> Trial<VersionedCache, ProductPages> {
     let about = "a cache beside a database: leases, tombstones, invalidation from the commit log";
     let marks = &[
@@ -208,7 +208,7 @@ where
     scene.ids().filter(is_cache).filter_map(view)
 }
 
-/// Checks that all requests have finished, and that every surviving cache has been invalidated.
+/// Checks that all requests have finished, and that no surviving cache has a pending invalidation.
 fn nothing_is_open<N>(run: &Run<N>) -> Verdict
 where
     N: Node<Config = Config> + Observe<View = View>,

@@ -190,7 +190,7 @@ where
         Verdict::Holds
     }
 
-    /// Messages that have been delivered again.
+    /// Returns the queued messages that have been delivered more than once.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let again = scene.state(BROKER).map(|broker| broker.view().again).unwrap_or_default();
         again.into_iter().map(|id| Pending::new("redelivery", id)).collect()
@@ -224,7 +224,7 @@ impl fmt::Debug for Call {
 
 /// The invariant's state: the requests, effects and responses checked so far.
 struct Observed {
-    /// A delivery is a line on a statement.
+    /// The delivery checker. A job counts as delivered once it is credited to its account.
     jobs: Delivery<Call, ()>,
     asked: Map<Call, Job>,
     lines: Map<u16, Vec<Call>>,

@@ -50,7 +50,7 @@ impl Profile {
             Self::Restricted | Self::Amnesia => all,
             // No crashes or pauses: clock jumps alone break it.
             Self::Jumps => Faults::of(&messages).and(Faults::of(&[FaultKind::WallJump])),
-            // Nobody crashes, and no wall clock is wrong.
+            // No crashes or wall-clock faults: pauses and delays alone can lose an update.
             Self::Effects => {
                 Faults::of(&messages).and(Faults::of(&[FaultKind::Pause, FaultKind::SlowLink]))
             }
@@ -252,7 +252,8 @@ where
         linearizable(&Keyed::new(Mutex), &history_of(&holds(run)))
     }
 
-    /// Keys that nobody will release.
+    /// Returns the unexpired keys whose holder no longer has a request, and so will not release
+    /// them.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let wants = |holder| match scene.state(holder).map(Observe::view) {
             Some(View::Holder(pending)) => pending > 0,
@@ -312,11 +313,11 @@ fn has_time<Op>(case: &world::Case<Op, Config>) -> bool {
         && config.back_off > on_any_clock(slowest * 8)
 }
 
-/// A hold in global time: `[begin, end)`.
+/// A period for which one holder had the lock, in global time: `[begin, end)`.
 struct Hold {
     object: Object,
     token: Token,
-    /// When it was asked for.
+    /// When the lock was requested.
     asked: u64,
     begin: u64,
     end: u64,
@@ -346,7 +347,7 @@ where
                 let (from, until) = (global(from), global(until));
                 let last = holds.iter_mut().rev().find(|hold| hold.token == *token);
                 match last {
-                    // An extension in time.
+                    // The lock was extended before it expired.
                     Some(hold) if from < hold.end => hold.end = hold.end.max(until),
                     _ => {
                         let asked = history.events[operation.invoked].at;

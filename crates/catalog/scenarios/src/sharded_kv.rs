@@ -26,7 +26,7 @@ const AUTHORITY: NodeId = NodeId(0);
 const RANGES: u16 = 2;
 const KEYS: u8 = 4;
 
-/// Reads, writes and moves through routers.
+/// The workload: reads, writes and range moves through routers.
 #[derive(Clone, Copy)]
 pub struct KeyValue;
 
@@ -56,7 +56,8 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
 
-/// The authority, then servers, which share the ranges, then routers.
+/// Builds a cluster: the authority, the servers, then the routers. Ranges are assigned to the
+/// servers round-robin.
 fn cluster(servers: u16, routers: u16, resend: Duration) -> Vec<Config> {
     let owners: Vec<NodeId> = (0..RANGES).map(|range| NodeId(1 + range % servers)).collect();
     let config = |role| Config { role, authority: AUTHORITY, owners: owners.clone(), resend };
@@ -65,7 +66,7 @@ fn cluster(servers: u16, routers: u16, resend: Duration) -> Vec<Config> {
     [Role::Authority].into_iter().chain(servers).chain(routers).map(config).collect()
 }
 
-/// How many servers and routers there are.
+/// Returns the number of servers and of routers.
 fn sizes(nodes: &[Config]) -> (u16, u16) {
     let count = |role| nodes.iter().filter(|config| config.role == role).count() as u16;
     (count(Role::Server), count(Role::Router))
@@ -95,7 +96,7 @@ where
         })
     }
 
-    /// Makes every move target a server.
+    /// Makes sure that the destination of a move is a server.
     fn fit(&self, op: &mut Op, nodes: &[Config]) {
         if let Op::Move { to, .. } = op {
             to.0 = to.0.clamp(1, sizes(nodes).0);

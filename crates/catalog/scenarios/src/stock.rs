@@ -24,7 +24,7 @@ use world::Scene;
 
 const STORE: NodeId = NodeId(0);
 
-/// Sales and restockings through workers, over one store.
+/// The workload: sales and restocks through workers, at one store.
 #[derive(Clone, Copy)]
 pub struct Stock;
 
@@ -185,7 +185,7 @@ where
         })
     }
 
-    /// Rows that are locked for operations that no worker runs any more.
+    /// Returns the row locks whose operation is no longer running at any worker.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let views: Vec<View> =
             scene.ids().filter_map(|node| scene.state(node)).map(Observe::view).collect();

@@ -68,13 +68,13 @@ pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
     Trial::exhibit("naive::three_phase_commit_asynchronous", about, shape, setup)
 }
 
-/// Broken: confirms only after executing.
+/// Broken: participants execute before the final round, each based only on its own vote.
 pub fn version_a() -> Trial<ThreePhaseCommitA, FreeVotes> {
     let about = "no decision: each participant acts on its own answer in every round";
     FreeVotes::exhibit("naive::three_phase_commit_a", about)
 }
 
-/// Broken: the third phase rolls back the second.
+/// Broken: the third phase rolls back what the second has committed.
 pub fn version_b() -> Trial<ThreePhaseCommitB, FreeVotes> {
     let about = "when all are ready, commits and then rolls back";
     FreeVotes::exhibit("naive::three_phase_commit_b", about)

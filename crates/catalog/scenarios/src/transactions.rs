@@ -52,11 +52,11 @@ const STRONG_SNAPSHOT: Level =
 /// The application that the transactions implement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Workload {
-    /// Lists that are appended to.
+    /// Appends to lists.
     Lists,
-    /// Registers that are written.
+    /// Writes to registers.
     Registers,
-    /// Accounts: transfers, and the sum of all.
+    /// Transfers between accounts, and reads of the total.
     Bank,
     /// Directories and files.
     FileSystem,
@@ -128,7 +128,7 @@ pub fn write_skew() -> Trial<Percolator, Transactions> {
     Trial::exhibit("naive::snapshot_isolation", about, shape(), setup)
 }
 
-/// Directories and files, in rows on many servers.
+/// File system metadata, stored in rows across several servers.
 pub fn file_system() -> Trial<Percolator, Transactions> {
     let about = "a file system's metadata over transactions: rename, link, unlink, readdir";
     Trial::new("file_system", about, shape(), Transactions::serializable(Workload::FileSystem))
@@ -141,7 +141,7 @@ pub fn cross_renames() -> Trial<Percolator, Transactions> {
     Trial::exhibit("naive::file_system_snapshot", about, shape(), setup)
 }
 
-/// Patients' records, which only grow, and the rule that a doctor is on call.
+/// Append-only patient records, and the rule that at least one doctor is on call.
 pub fn patients() -> Trial<Percolator, Transactions> {
     let about = "patients' records over transactions, and a doctor who stays on call";
     Trial::new("patients", about, shape(), Transactions::serializable(Workload::Patients))
@@ -184,7 +184,7 @@ fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, marks, ..Shape::default() }
 }
 
-/// The oracle, then tablets, then workers.
+/// Builds a cluster: the timestamp oracle, the tablets, then the workers.
 fn cluster(tablets: u16, workers: u16, timing: &Config) -> Vec<Config> {
     let nodes: Vec<NodeId> = (1..=tablets).map(NodeId).collect();
     let config = |role| Config { role, oracle: ORACLE, tablets: nodes.clone(), ..timing.clone() };
@@ -193,7 +193,7 @@ fn cluster(tablets: u16, workers: u16, timing: &Config) -> Vec<Config> {
     [Role::Oracle].into_iter().chain(tablets).chain(workers).map(config).collect()
 }
 
-/// How many tablets and workers there are.
+/// Returns the number of tablets and of workers.
 fn sizes(nodes: &[Config]) -> (u16, u16) {
     let count = |role| nodes.iter().filter(|config| config.role == role).count() as u16;
     (count(Role::Tablet), count(Role::Worker))
@@ -226,7 +226,7 @@ impl Workload {
         Op { steps: (0..=dice.below(4)).map(|_| step(dice)).collect() }
     }
 
-    /// Returns whether the workload can draw `op`, or an operation that shrinks to it.
+    /// Returns whether `op` is valid for this workload, either as drawn or after shrinking.
     fn has(self, op: &Op) -> bool {
         let known = op.steps.iter().all(|step| step.key.0 < KEYS);
         match self {
@@ -374,7 +374,7 @@ where
         })
     }
 
-    /// Locks of operations that no worker runs any more.
+    /// Returns the locks whose operation is no longer running at any worker.
     fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
         let views: Vec<View> =
             scene.ids().filter_map(|node| scene.state(node)).map(Observe::view).collect();
@@ -498,8 +498,8 @@ where
     History { events }
 }
 
-/// Checks that every sum, and the final state, has the full total, and that no balance went
-/// negative.
+/// Checks that every read of all accounts, and the final state, add up to the initial total, and
+/// that no balance went negative.
 fn sums<N>(run: &Run<N>, versions: &Map<Key, Vec<Vec<i64>>>) -> Judged
 where
     N: Node<Op = Op, Ret = Ret>,

@@ -1,5 +1,5 @@
-//! Two-phase commit with presumed abort or presumed commit: free votes on up to four participants,
-//! checked for AC1 to AC5.
+//! Two-phase commit with presumed abort or presumed commit, on up to four participants that may
+//! each vote No. Checks the atomic commitment properties AC1 to AC5.
 
 use crate::commit::{self, Commit, Roles};
 use crate::trial::{Trial, common_methods};
@@ -14,16 +14,16 @@ use protocols::naive::{
 use protocols::two_phase_commit::TwoPhaseCommit;
 use world::Case;
 
-/// Keys of each participant.
+/// The number of keys at each participant.
 const KEYS: u16 = 16;
 
-/// What each key starts with.
+/// The initial balance of each key.
 const OPENING: i64 = 10;
 
-/// Operations with free votes over one coordinator and its participants.
+/// The workload: transactions through one coordinator, on which any participant may vote No.
 #[derive(Clone, Copy)]
 pub struct FreeVotes {
-    /// How many acceptors there are.
+    /// Draws the number of Paxos Commit acceptors.
     pub(crate) acceptors: fn(&mut Dice) -> u16,
     /// Draws the timeouts. `keeps` says whether a case meets their assumptions.
     pub(crate) timing: fn(&mut Dice) -> Config,
@@ -31,7 +31,7 @@ pub struct FreeVotes {
 }
 
 impl FreeVotes {
-    /// No acceptors, and any timing.
+    /// The default setup: no acceptors, and no timing assumptions.
     pub(crate) const PLAIN: Self =
         Self { acceptors: |_| 0, timing: commit::timing, keeps: |_| true };
 
@@ -42,14 +42,14 @@ impl FreeVotes {
     }
 }
 
-/// Presumed abort.
+/// Two-phase commit with presumed abort.
 pub fn two_phase_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
     let about = "two-phase commit, presumed abort: all participants or none, and nothing in doubt";
     let shape = Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() };
     Trial::new("two_phase_commit", about, shape, FreeVotes::PLAIN)
 }
 
-/// Presumed commit.
+/// Two-phase commit with presumed commit.
 pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: commit::FAULTS,
@@ -70,7 +70,7 @@ pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
     Trial::new("presumed_commit", about, shape, FreeVotes { timing, ..FreeVotes::PLAIN })
 }
 
-/// Broken: there is no decision.
+/// Broken: each participant decides for itself.
 pub fn version_a() -> Trial<TwoPhaseCommitA, FreeVotes> {
     let about = "no decision: each participant is asked twice and decides";
     FreeVotes::exhibit("naive::two_phase_commit_a", about)
@@ -105,7 +105,7 @@ fn op(dice: &mut Dice) -> Op {
     let count = 1 + dice.below(4);
     let item = |dice: &mut Dice| Item {
         at: dice.below(4) as u16,
-        // A hot key now and then: conflicts are refused, and most transactions should meet none.
+        // Use the hot key rarely: a conflict aborts a transaction, and most should have none.
         key: Key(if dice.below(8) == 0 { 0 } else { dice.below(KEYS.into()) as u16 }),
         action: match dice.below(20) {
             0 => Action::Veto,

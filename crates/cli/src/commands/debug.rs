@@ -43,7 +43,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut command = Command::new(&debugger);
     let is_lldb = debugger.contains("lldb");
     if header.engine.as_deref() == Some(services::ENGINE) {
-        // The simulated kernel catches system calls with this signal.
+        // The simulated kernel catches system calls with SIGSYS, so the debugger must pass it on.
         command.args(match is_lldb {
             true => ["-O", "process handle --stop false --notify false --pass true SIGSYS"],
             false => ["-iex", "handle SIGSYS nostop noprint pass"],
@@ -111,7 +111,7 @@ fn build_program(package: &Path, others: &[String]) -> Result<PathBuf, Failure> 
     let name = program.file_stem().unwrap_or_default();
     let mut others = others.to_vec();
     if cfg!(feature = "built-in") {
-        // The catalog's generic code is compiled in its registry.
+        // The built-in scenarios are generic, and their code is instantiated in `registry`.
         others.extend(["protocols", "scenarios", "registry"].map(str::to_owned));
     }
     let mut command = Command::new("cargo");

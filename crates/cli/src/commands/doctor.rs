@@ -1,4 +1,5 @@
-//! `tribunal doctor`: finds code that a service's trial cannot simulate, and says what to do.
+//! `tribunal doctor`: finds code that cannot be simulated in a service's trial (a fault-injection
+//! test), and suggests fixes.
 //!
 //! It checks the package's own `sources` and the `packages` that it depends on.
 

@@ -106,7 +106,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     Ok(code)
 }
 
-/// Returns the default cases per scenario. Exhibits stop at their first failure and do not count.
+/// Returns the default number of cases per scenario. Broken protocols (exhibits) stop at their
+/// first failure, so they do not count toward the total.
 fn default_seeds(chosen: &[&dyn AnyScenario]) -> u64 {
     let holding = chosen.iter().filter(|scenario| scenario.shape().expected == Expected::Holds);
     DEFAULT_SEEDS.min(ALL_SEEDS / holding.count().max(1) as u64)
@@ -255,7 +256,8 @@ fn worse(one: u8, other: u8) -> u8 {
     if one == exit::VIOLATED || other == exit::HOLDS { one } else { other }
 }
 
-/// Returns a campaign's exit code. If no scenario was named, an expected verdict is a success.
+/// Returns a campaign's exit code. If the user named no scenario, any expected verdict is a
+/// success.
 fn exit_code(report: &Report, named: bool) -> u8 {
     match report.verdict() {
         _ if !named && is_expected(report) => exit::HOLDS,
@@ -267,7 +269,8 @@ fn exit_code(report: &Report, named: bool) -> u8 {
     }
 }
 
-/// Returns a shard's exit code. A missed mark or bug does not count: another shard may reach it.
+/// Returns a shard's exit code. Missing a coverage mark or an expected bug is no error, because
+/// another shard may reach it.
 fn shard_exit_code(report: &Report, named: bool) -> u8 {
     match report.verdict() {
         Verdict::Violated(_) if named || !is_expected(report) => exit::VIOLATED,
@@ -323,7 +326,8 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
     }
 }
 
-/// Runs a campaign or one shard of it, or merges the shards' results. Only a shard has a `Share`.
+/// Runs a campaign or one shard of it, or merges the shards' results. For a shard, also returns its
+/// partial result, the `Share`.
 fn run_campaign(
     scenario: &dyn AnyScenario,
     arguments: &Arguments,
@@ -349,12 +353,12 @@ fn run_campaign(
     })
 }
 
-/// What a campaign has found.
+/// A campaign's findings, and the context needed to shrink and save them.
 struct Found<'a> {
     report: &'a Report,
     narrow: &'a Narrow,
     drafts: &'a Drafts,
-    /// The failure of a single seed, which must not run again.
+    /// With `--seed`, the failure of that one run. It is kept so that the case does not run again.
     exhibit: Option<Exhibit>,
 }
 
@@ -412,7 +416,7 @@ fn report_failures(
             let render = if brief { text::brief_failure } else { text::failure };
             print_line(render(&exhibit, saved.as_deref().ok()))?;
         }
-        // Print the repro itself if it was not saved, or only on a CI machine's temporary disk.
+        // Print the repro's text if saving failed, or if the file will be lost with the CI machine.
         let lost = saved.is_err() || repro::in_ci() && !is_expected(report);
         if !json && lost {
             print_line(&exhibit.repro)?;

@@ -84,8 +84,8 @@ const STORE: Template = Template {
     files: files!("own-store": "Cargo.toml" "README.md" "src/lib.rs" "tests/crashes.rs"),
 };
 
-/// The workflows of every new package. Their sources are not in a hidden directory, which
-/// `cargo package` would leave out.
+/// The CI workflows of every new package. The templates are kept out of `.github`, because
+/// `cargo package` omits hidden directories.
 const WORKFLOWS: Files = &[
     (".github/workflows/test.yml", embed!("workflows", "test.yml")),
     (".github/workflows/nightly.yml", embed!("workflows", "nightly.yml")),
@@ -128,7 +128,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     Ok(exit::HOLDS)
 }
 
-/// Points a template's manifest at `tribunal`. In a registry, Tribunal's crates have a prefix.
+/// Points a template's manifest at the source `tribunal`. In a registry, the crates' names start
+/// with `tribunal-`.
 fn manifest(template: &str, tribunal: &Source) -> String {
     let source = tribunal.to_string();
     let text =

@@ -31,7 +31,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     for scenario in registry {
         let shape = scenario.shape();
         let expected = match shape.expected {
-            // It assumes bounded message delays, which only the heap engine guarantees.
+            // The scenario assumes bounded message delays, which only the heap engine guarantees.
             Expected::Holds if shape.synchronous => "bounded",
             Expected::Holds => "holds",
             Expected::Violated => "exhibit",

@@ -147,7 +147,7 @@ fn measure_row(
     let random = arguments.strategies.iter().position(|one| *one == Strategy::Random);
     let speed = |(nth, strategy): (usize, &Strategy)| {
         let (own, random) = (&all[nth], &all[random.filter(|random| *random != nth)?]);
-        // If both ran exactly the same cases, their times differ only by noise.
+        // If this strategy ran the same cases as random search, any time difference is noise.
         let same = own.found.len() == own.campaigns as usize
             && own.found.iter().all(|cases| strategy.drawn_at_random(*cases) == *cases);
         if same { own.speed_up(own) } else { own.speed_up(random) }
@@ -163,7 +163,8 @@ fn measure_row(
     Row { name, about: about.to_owned(), results: all.into_iter().zip(speeds).collect() }
 }
 
-/// Returns the requested mutants of a scenario. The default is its own, or else the generic ones.
+/// Returns the requested mutants of a scenario. The default is the scenario's own mutants, or the
+/// generic ones if it has none.
 fn select_bugs(scenario: &dyn AnyScenario, requested: &[String]) -> Vec<Mutant> {
     let own = scenario.mutants().into_iter().map(|(id, _)| Mutant::Own(id.to_owned()));
     let own: Vec<Mutant> = own.collect();

@@ -97,7 +97,7 @@ fn load_with(registry: &Registry, path: &Path, once: bool) -> Result<Replay, Fai
     }
 }
 
-/// Turns a replay whose runs differed into an error.
+/// Returns the replay, or a nondeterminism error if its repeated runs differed.
 pub(crate) fn deterministic(replay: Replay, path: &Path) -> Result<Replay, Failure> {
     match replay.stands(path) {
         Err(message) if replay.is_nondeterministic() => {
@@ -112,7 +112,7 @@ pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
     let name = |node: node::NodeId| names.get(node.index()).map_or("", String::as_str);
     let peer = match (event.peer, event.what) {
         (None, _) => String::new(),
-        // A fault's peer is the node that a message never reached.
+        // For a fault, `peer` is the intended receiver of the affected message.
         (Some(peer), Happening::Send | Happening::Reply | Happening::Fault) => {
             format!(" to {}", name(peer))
         }
@@ -151,7 +151,7 @@ fn log(replay: &Replay, until: Option<usize>) {
     let subscriber = tracing_subscriber::registry().with(log_filter()).with(lines);
     tracing::subscriber::with_default(subscriber, || {
         let limit = until.map_or(usize::MAX, |event| event.saturating_add(1));
-        // The story has the log lines of the code under test.
+        // Skip the log lines of the code under test: the story already shows them.
         for event in replay.events.iter().take(limit).filter(|event| !event.is_log()) {
             let at = story::time(event.at);
             let node = replay.names.get(event.node.index()).map_or("", String::as_str);

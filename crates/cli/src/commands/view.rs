@@ -149,7 +149,7 @@ fn render_case(registry: &Registry, arguments: &Arguments, path: &Path) -> Resul
         title: story::title(&name, mutant.as_deref()),
         verdict: &replay.outcome.verdict,
         command: repros::command(&["replay"], path),
-        // If the run has changed, the seed may not lead to it any more.
+        // Omit the seed if the run has changed, because it may no longer produce this case.
         facts: [("saved", path.display().to_string())]
             .into_iter()
             .chain(origin_facts(&text).filter(|_| replay.note().is_none()))

@@ -21,7 +21,8 @@ pub(crate) struct Results {
 pub(crate) struct OutputFile {
     path: PathBuf,
     file: File,
-    /// The temporary name of `file`. A destination such as `/dev/stderr` is written directly.
+    /// The temporary path of `file`. `None` for a destination such as `/dev/stderr`, which is
+    /// written directly.
     temporary: Option<TempPath>,
 }
 
@@ -56,7 +57,7 @@ impl Results {
         self.error.get_or_insert(failure);
     }
 
-    /// Commits the file, and returns the first deferred error, if any.
+    /// Moves the file to its final path, and returns the first deferred error, if any.
     pub(crate) fn close(self) -> Result<(), Failure> {
         let committed = self.file.map_or(Ok(()), |out| out.commit());
         self.error.map_or(committed, Err)
@@ -69,7 +70,7 @@ impl OutputFile {
         Ok(Self { path: path.to_owned(), file, temporary })
     }
 
-    /// Writes the whole file and commits it.
+    /// Writes `text` as the whole file, and moves the file to its final path.
     pub(crate) fn write(mut self, text: &str) -> Result<(), Failure> {
         self.file.write_all(text.as_bytes()).map_err(|error| failure(&self.path, &error))?;
         self.commit()
@@ -95,7 +96,7 @@ fn open(path: &Path) -> io::Result<(File, Option<TempPath>)> {
     let destination = std::path::absolute(follow_link(path))?;
     let directory = destination.parent().unwrap_or(&destination);
     fs::create_dir_all(directory)?;
-    // Unlike a temporary file, this one gets the usual permissions.
+    // Create the file here, so that it gets default permissions rather than `tempfile`'s.
     let create = |path: &Path| File::create_new(path);
     let (file, name) = tempfile::Builder::new().make_in(directory, create)?.into_parts();
     if let Some(old) = old {

@@ -18,7 +18,7 @@ pub(crate) struct Table {
     faults: bool,
     /// Whether to show the cases/s column.
     speed: bool,
-    /// Rows are grouped under headings that say which verdict is expected.
+    /// Whether rows are grouped under headings that say which verdict is expected.
     grouped: bool,
 }
 
@@ -208,8 +208,8 @@ fn format_list(head: &str, items: &[String]) -> String {
     text
 }
 
-/// Returns the command that finds a failure again from its seed. `None` if it has no seed, or is
-/// a service's, which only its test can run.
+/// Returns the command that reproduces a failure from its seed. Returns `None` if there is no seed,
+/// or if the scenario is a service, which only its own test can run.
 pub(crate) fn rerun_command(exhibit: &Exhibit) -> Option<String> {
     let flags = repro::origin(&exhibit.repro)?;
     let mut words = vec!["explore", &exhibit.scenario];

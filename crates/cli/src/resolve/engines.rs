@@ -42,7 +42,8 @@ pub(crate) fn is_non_heap(name: &str) -> bool {
 /// Starts the named engine, or returns the one from [`set_default`] if there is no name. `None`
 /// stands for the heap engine.
 ///
-/// A worker that must be built contains the scenarios in `only`, or all if that is empty.
+/// If the engine's worker program must be built, it includes the scenarios in `only`, or all
+/// scenarios if `only` is empty.
 pub(crate) fn open(
     name: Option<&str>,
     only: &[&dyn AnyScenario],
@@ -67,7 +68,8 @@ pub(crate) fn for_case(
     text: &str,
 ) -> Result<Option<Arc<dyn Engine>>, Failure> {
     let (name, mutant) = (header.engine.as_deref(), repros::mutant(text));
-    // Only the heap engine runs a protocol's own mutants. Another need not start just to refuse.
+    // Only the heap engine runs protocol-specific mutants. Do not start another engine just to have
+    // it refuse the case.
     if matches!(mutant, Some(Mutant::Own(_)))
         && let Some((name, _, kinds)) =
             non_heap().into_iter().find(|(other, ..)| Some(*other) == name)
@@ -89,7 +91,7 @@ pub(crate) fn prepare(
     engine: Option<&str>,
 ) -> Result<(), Failure> {
     if let Some(Mutant::Own(id)) = mutant {
-        // Other engines refuse a protocol's own bugs, so there is nothing to build.
+        // Other engines refuse protocol-specific mutants, so there is nothing to build.
         if engine.is_some_and(is_non_heap) {
             return Ok(());
         }
@@ -162,7 +164,7 @@ fn start(name: &str, only: &[&dyn AnyScenario]) -> Result<Option<Arc<dyn Engine>
     Ok(Some(Arc::new(engine.map_err(|error| Failure::internal(error.to_string()))?)))
 }
 
-/// Builds a user's program again with `--cfg madsim`, unless it has that flag already.
+/// Rebuilds a user's program with `--cfg madsim`, unless it was already built with that flag.
 fn own_madsim_worker() -> Result<std::path::PathBuf, Failure> {
     if cfg!(madsim) {
         return this_program();

@@ -1,4 +1,4 @@
-//! Finds what an argument names, and builds what this program lacks to run it.
+//! Resolves arguments to scenarios, saved cases and engines, and builds missing parts on demand.
 
 pub(crate) mod engines;
 pub(crate) mod rebuild;

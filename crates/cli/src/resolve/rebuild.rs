@@ -1,4 +1,4 @@
-//! Builds slow parts only when a command needs them.
+//! Builds slow-to-compile parts only when a command needs them.
 //!
 //! Planted bugs, real processes and the clients of real servers take minutes to compile. A command
 //! that needs one builds a program that has it, for the named scenarios only, and runs that program
@@ -91,7 +91,7 @@ pub(crate) fn exec(command: &mut Command) -> Failure {
     exec_as_itself(command)
 }
 
-/// Like [`exec`], but under the command's own name, which rustup's proxies need.
+/// Like [`exec`], but leaves `argv[0]` unchanged, because rustup's proxies dispatch on it.
 pub(crate) fn exec_as_itself(command: &mut Command) -> Failure {
     #[cfg(unix)]
     let error = std::os::unix::process::CommandExt::exec(command);

@@ -22,14 +22,14 @@ pub(crate) fn root(chosen: Option<&Path>) -> PathBuf {
         .map_or_else(|| PathBuf::from(if in_ci() { TEMPORARY } else { COMMITTED }), Path::to_owned)
 }
 
-/// Returns a saved case's id if `replay` would find it by that, and otherwise its path.
+/// Returns a saved case's id if `replay` can find the case by id, and otherwise its path.
 pub(crate) fn name(saved: &Path) -> String {
     let id = saved.file_stem().unwrap_or_default().to_string_lossy();
     let is_found = resolve(&id).is_ok_and(|found| found == saved || is_same(&found, saved));
     if is_found { id.into_owned() } else { saved.display().to_string() }
 }
 
-/// Formats a command on a saved case.
+/// Formats a command line that takes a saved case as its last argument.
 pub(crate) fn command(words: &[&str], saved: &Path) -> String {
     paste::line(&[words, &[name(saved).as_str()]].concat())
 }
@@ -66,7 +66,7 @@ pub(crate) fn scenario<'a>(
     })
 }
 
-/// Warns about the saved cases of a user's package that `cargo test` does not run.
+/// Warns if a user's package has saved cases that `cargo test` does not run.
 pub(crate) fn warn_about_unclaimed(registry: &Registry) {
     let here = std::env::current_dir().unwrap_or_default();
     let root = Path::new(COMMITTED);

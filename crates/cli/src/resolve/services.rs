@@ -13,7 +13,8 @@ use worker::build::{Error, cargo};
 /// The engine's name in a service's repro.
 pub(crate) const ENGINE: &str = "service";
 
-/// Replaces this process with the test program, if `repro` names a case of an unknown service.
+/// Replaces this process with the package's test program, if `repro` names a saved case of a
+/// service that is not in `registry`.
 pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> {
     // The command itself reports a missing or malformed file.
     let Ok(path) = repros::resolve(repro) else { return Ok(()) };
@@ -38,7 +39,8 @@ pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> 
         .env("TRIBUNAL_ROLE", "command")
         .env("TRIBUNAL_ARGUMENTS", arguments.to_string())
         .env_remove("CARGO_MANIFEST_DIR")
-        // This discards libtest's lines. The test then prints to its standard input.
+        // Discard libtest's output. The real standard output is passed as standard input, and the
+        // test writes to that descriptor instead.
         .stdin(std::io::stdout())
         .stdout(Stdio::null());
     Err(rebuild::exec(&mut command))

@@ -17,8 +17,8 @@ pub(crate) struct StoreCase {
 }
 
 impl StoreCase {
-    /// Returns the case that `repro` names, if it is a store's. The command itself reports a
-    /// missing or malformed file.
+    /// Returns the case that `repro` names, if it belongs to a store. A missing or malformed file
+    /// is left for the caller to report.
     pub(crate) fn find(repro: &str) -> Option<Self> {
         let path = repros::resolve(repro).ok()?;
         let header = repro::header(&path, &repro::read(&path).ok()?).ok()?;
@@ -26,7 +26,7 @@ impl StoreCase {
             .then_some(Self { path, scenario: header.case.scenario })
     }
 
-    /// Returns the error for a command or flag that stores lack.
+    /// Returns the error for a command or flag that is not supported for stores.
     pub(crate) fn unsupported(&self, what: &str) -> Failure {
         Failure::usage(format!(
             "{}: {what} is not available for a store's case; use `replay`, `view` or `export`",
@@ -34,7 +34,8 @@ impl StoreCase {
         ))
     }
 
-    /// Has the test program run `verb`, prints its output, and returns its exit code.
+    /// Runs the command `verb` in the package's test program, prints its output, and returns its
+    /// exit code.
     pub(crate) fn run(&self, verb: &str, out: Option<&Path>) -> Result<u8, Failure> {
         let package = &services::package_of(&self.path, &self.scenario)?;
         let (target, test) = self.scenario.split_once("::").unwrap_or((&self.scenario, ""));

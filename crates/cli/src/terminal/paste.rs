@@ -19,8 +19,8 @@ pub(crate) fn line(words: &[&str]) -> String {
     [program()].into_iter().chain(words).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the cargo flags that select this program's features. Call this at startup too: a build
-/// with other features may later replace the program's file.
+/// Returns the cargo flags that select this program's features. Call it at startup to cache them,
+/// because a build with other features may later overwrite the executable.
 pub(crate) fn features() -> &'static [String] {
     static FLAGS: LazyLock<Vec<String>> =
         LazyLock::new(|| if cfg!(feature = "built-in") { Vec::new() } else { feature_flags() });
@@ -34,12 +34,12 @@ fn program() -> String {
     let nearest = here.ancestors().find(|directory| directory.join("Cargo.toml").is_file());
     let package = std::env::var_os("CARGO_MANIFEST_DIR");
     let is_ours = |package: &Path, nearest: &Path| {
-        // Tribunal's own workspace runs this command line, whichever package it is called from.
+        // In Tribunal's own workspace, `cargo run` at the root also starts this program.
         package == nearest || cfg!(feature = "built-in") && package.starts_with(nearest)
     };
     match (package, nearest) {
         (Some(package), Some(nearest)) if is_ours(Path::new(&package), nearest) => {
-            // Name this program's profile, so that nothing is built again.
+            // Use the profile that this program was built with, so that cargo need not rebuild it.
             let program = std::env::current_exe().unwrap_or_default();
             let is_debug =
                 program.ancestors().take(3).any(|directory| directory.ends_with("debug"))

@@ -1,5 +1,5 @@
 //! All output to the terminal. Control characters are escaped, because the text may come from a
-//! file or a scenario. Errors of standard output are reported instead of causing a panic.
+//! file or a scenario. A failed write to standard output is an error, not a panic.
 
 use crate::exit::Failure;
 use std::io::{self, Write as _};

@@ -81,7 +81,7 @@ pub(crate) fn track_campaign<T>(
     done
 }
 
-/// Saves and prints the findings after the first `announced`. Returns the new total.
+/// Saves and prints the new findings, skipping the first `announced`. Returns the new total.
 fn announce(
     name: &str,
     progress: &Progress,
@@ -157,7 +157,8 @@ fn update(
     }
 }
 
-/// Runs `work` while another thread calls `on_tick` every [`TICK`], with the count so far.
+/// Runs `work` while another thread calls `on_tick` every [`TICK`], with the number of ticks so
+/// far.
 pub(crate) fn with_ticker<T>(mut on_tick: impl FnMut(u64) + Send, work: impl FnOnce() -> T) -> T {
     let done = AtomicBool::new(false);
     std::thread::scope(|scope| {

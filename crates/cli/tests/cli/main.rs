@@ -260,7 +260,8 @@ fn replay_has_three_outcomes() {
     let again = ran(&["replay", shown(saved)]).exits(1);
     assert!(again.out.contains(", as saved\n  replay   reproduces\n"), "{}", again.out);
 
-    // The correct protocol under the same calls, with no fault that could miss its event.
+    // Run the same calls on the correct protocol. Remove the faults, whose trigger events may not
+    // happen there.
     let right = changed("right", |table| {
         case(table).insert("scenario".into(), "register".into());
         case(table).remove("faults");
@@ -311,7 +312,7 @@ fn control_characters_never_reach_the_terminal() {
     }
 }
 
-/// Refitting a fixed case whose fault no longer matches an event keeps it fixed, and it passes.
+/// A saved case that passes, but whose fault no longer matches any event, passes after refitting.
 #[test]
 fn refit_places_a_drifted_fault_again() {
     let text = fs::read_to_string(GOLDEN).expect("the golden case");

@@ -137,7 +137,7 @@ fn the_files_for_clusters_divide_a_campaign() {
         start(Command::new("sh").args(["-c", &script]).env("JOB_COMPLETION_INDEX", index));
     }
     assert_eq!(merged(7), Some(700));
-    // The Job's failure policy sees every exit code but that of a finding.
+    // The Job's script turns exit code 1 (a violation) into 0, and passes the others through.
     for (code, seen) in [(1, 0), (2, 2), (64, 64), (70, 70), (74, 74), (75, 75)] {
         let script = format!("tribunal() {{ return {code}; }}\n{script}");
         run(Command::new("sh").args(["-c", &script]).env("JOB_COMPLETION_INDEX", "0")).exits(seen);

@@ -1,4 +1,4 @@
-//! Every command treats the same mistake in the same way, and no flag misleads.
+//! Usage errors: every command reports the same mistake in the same way, and no flag is misleading.
 
 use crate::common::{Ran, run, scratch_dir};
 use crate::{EXHIBIT, files, found, ran, shown, tribunal};

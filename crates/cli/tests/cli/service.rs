@@ -21,7 +21,8 @@ fn init(package: &Path) -> Ran {
     run(&mut command(env!("CARGO_BIN_EXE_tribunal"), &init))
 }
 
-/// The `tribunal` crate runs the example's tests. `doctor` must find nothing in it.
+/// `init --service` copies the example, in which `doctor` must find nothing. The `tribunal` crate
+/// runs the example's tests.
 #[test]
 fn what_init_writes_is_the_example_and_healthy() {
     let example = root().join("examples/own-service");

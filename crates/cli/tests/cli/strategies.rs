@@ -1,4 +1,4 @@
-//! A campaign with one strategy claims no more than it has shown.
+//! Tests of `--strategy`: a verdict covers only what the strategy tested, and failures reproduce.
 
 use crate::common::{Ran, run, scratch_dir};
 use crate::tribunal;
@@ -18,7 +18,7 @@ fn a_strategy_that_cannot_place_the_faults_proves_nothing() {
     assert!(printed.contains("no case had a fault"), "{printed}");
 }
 
-/// The headline's command finds the same failure in a new process, for every strategy.
+/// For every strategy, the printed `rerun` command finds the same failure in a new process.
 #[test]
 fn the_printed_command_reproduces_the_failure() {
     let dir = scratch_dir("strategy-seed");

@@ -26,7 +26,8 @@ fn commands(text: &str, verbs: &[String]) -> Vec<String> {
     let inline = spans(text).filter_map(|span| {
         let words: Vec<&str> = span.split(' ').skip_while(|word| word.contains('=')).collect();
         match words[..] {
-            // These only name a command. `list` and `doctor` are complete as they are.
+            // A bare `tribunal VERB` is only a mention, except for `list` and `doctor`, which need
+            // no arguments.
             ["tribunal", verb] if is_verb(verb) && !["list", "doctor"].contains(&verb) => None,
             [.., "--"] | [_, "=" | "/", ..] => None,
             ["cargo" | "tribunal", _, ..] => Some(span),
@@ -59,7 +60,7 @@ fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
         (_, "--engine", "NAME" | "ENGINE") => "heap",
         (_, "--mutant" | "--mutants", "ID") => "drop_force",
         (_, "--config", "FILE") => "DIR/cluster.toml",
-        // Never a directory outside the test's own.
+        // Always use a directory inside the test's own.
         (_, "--data", _) => "DIR",
         ("check", _, "FILE") => "history.edn",
         ("merge", _, "FILE") => "whole.jsonl",
@@ -104,7 +105,7 @@ fn cheap<'a>(typed: &[&'a str]) -> Vec<&'a str> {
     words
 }
 
-/// The directory in which one document's commands run, and the cluster that it serves.
+/// A simulated reader of one document: their working directory, and any cluster they started.
 struct Reader {
     dir: PathBuf,
     server: Option<Server>,
@@ -176,10 +177,10 @@ impl Reader {
         let expected = match words {
             [.., "--help"] => 0,
             ["serve", .., "--no-start"] => 0,
-            // The documents name this command more than once, and it never overwrites keys.
+            // The documents repeat this command, and it refuses to overwrite existing keys.
             ["keys", ..] if self.dir.join("DIR/keys").exists() => 74,
             ["serve", ..] => return self.serve(words),
-            // The store names the workload.
+            // A Maelstrom result directory names its workload, so no model is needed.
             ["check", "store/latest"] => 0,
             // Without a model, `check` lists the models that fit.
             ["check", _] => 64,
@@ -208,7 +209,7 @@ fn every_command_runs() {
     let verbs = verbs();
     let (mut wrong, mut unused) = (Vec::new(), verbs.clone());
     for (index, (path, text)) in documents().iter().enumerate() {
-        // One level down, because `init` writes beside the reader's clone.
+        // Use a subdirectory, because the documents have `init` write beside the clone.
         let mut reader = Reader { dir: scratch.join(format!("{index}/clone")), server: None };
         for line in commands(text, &verbs) {
             let Some(words) = arguments(path, &line) else { continue };

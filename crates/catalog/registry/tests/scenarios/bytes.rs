@@ -1,5 +1,5 @@
-//! A fuzzer's bytes as cases: every input is a valid case, equal inputs are equal cases, and the
-//! decoder reaches the faults that matter.
+//! Tests decoding a fuzzer's bytes into cases: every input gives a valid case, equal inputs give
+//! equal cases, and the decoder can produce the important faults.
 
 use explorer::{AnyScenario, Narrow, Replayed};
 use node::mix;
@@ -100,7 +100,8 @@ fn a_replay_ends_where_it_is_told_to() {
     let text = repro.to_string();
     let replay = register.replay_within(Path::new("long.toml"), &text, 10).expect("a repro");
     assert_eq!(replay.outcome.steps, 10);
-    // Time was advancing, so this is no livelock, and no final check may run.
+    // Time was still advancing at the step limit, so this is not a livelock. The run is incomplete,
+    // so the final checks must not run either.
     let verdict = replay.outcome.verdict.to_string();
     assert!(verdict.starts_with("UNKNOWN") && verdict.contains("10 steps"), "{verdict}");
 }

@@ -52,7 +52,7 @@ pub(crate) fn forces(record: &explorer::Record, node: usize) -> usize {
     record.events.iter().filter(forced).count()
 }
 
-/// Messages from Prepare on, forces of the coordinator, and forces of each participant.
+/// A transaction's cost: its messages from `Prepare` on, and the forced log writes at each node.
 #[derive(PartialEq, Eq, Debug)]
 struct Cost {
     messages: usize,
@@ -226,8 +226,8 @@ fn verdict(case: &Case<Op, Config>) -> String {
     judge(&two_phase_commit(), case).verdict.to_string()
 }
 
-/// Sending the decision before its force breaks agreement after one coordinator crash, but never
-/// without a fault.
+/// Sending the decision before forcing it to the log breaks agreement after one coordinator crash,
+/// but never without a fault.
 #[test]
 fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     let crash = Kind::Restart { node: COORDINATOR };
@@ -240,7 +240,8 @@ fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     assert!(!found.contains(&"commit / AC1 agreement".to_owned()), "{found:?}");
 }
 
-/// Sending Yes before its force breaks agreement only with both a participant crash and a timeout.
+/// Sending Yes before forcing it to the log breaks agreement only if a participant crashes and a
+/// timeout also fires.
 #[test]
 fn a2_yes_sent_before_it_is_forced_needs_a_crash_and_a_timeout() {
     let mutant = "send_before_force(Prepared)";

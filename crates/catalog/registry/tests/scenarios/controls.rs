@@ -1,4 +1,4 @@
-//! Negative controls: planted bugs that do no harm, and must stay green.
+//! Negative controls: planted bugs that are harmless, so campaigns must still pass.
 //!
 //! Handling a message twice is equivalent to a `duplicate` fault whose copy arrives immediately.
 //! The protocols tolerate that: votes, acks and responses are keyed by sender or round, stores

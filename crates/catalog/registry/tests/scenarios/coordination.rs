@@ -68,7 +68,8 @@ fn what_calm_operations_cost() {
 
 small_campaigns!(coordination());
 
-/// A follower has not learned the decision yet. The case is not shrunk here, since that is slow.
+/// The read goes to a follower that has not learned the decision yet. The case is not shrunk here,
+/// since that is slow.
 #[test]
 fn a_decision_that_is_read_without_a_sync_is_missed() {
     let found = signatures(&campaign(&without_sync(), 1_000, Narrow::default()));

@@ -36,7 +36,7 @@ fn pays(ops: &[(Duration, Op)], rounds: u32, origins: &[Origin], expected: &[(&s
     assert_eq!(paid(record.events.iter().filter(of)), costs(expected));
 }
 
-/// The first timestamp also forces a reservation of 100 units.
+/// The first write also forces a record that reserves a range of timestamps.
 #[test]
 fn a_write_costs_1_force_and_a_read_nothing() {
     let ops = [(ms(10), WRITE), (ms(20), WRITE), (ms(30), EDIT), (ms(40), READ)];

@@ -1,5 +1,5 @@
-//! Tests the generator: faults are placed where they can have an effect, and in some cases only a
-//! subset of the nodes heals.
+//! Tests the case generator: faults are placed where they can have an effect, and in some cases
+//! some nodes stay down after faults heal.
 
 use explorer::{AnyScenario, Budget, Narrow, Progress, campaign_of, seed_of};
 use world::Seed;
@@ -41,7 +41,8 @@ fn in_a_share_of_cases_only_a_core_heals() {
     assert!((50..250).contains(&share), "{share} of 1000 cases");
 }
 
-/// A server that is partitioned together with some clients can be asked to serve stale data.
+/// Partitions must also split the clients, so that an isolated server gets the chance to serve
+/// stale data.
 #[test]
 fn a_cut_divides_the_clients_in_half_of_the_cases() {
     let (mut with, mut cuts) = (0, 0);
@@ -57,7 +58,8 @@ fn a_cut_divides_the_clients_in_half_of_the_cases() {
     assert!((25..75).contains(&(100 * with / cuts)), "{with} of {cuts} cuts");
 }
 
-/// Returns the case with the last node given the first one's role, if nodes have roles.
+/// Returns the case after changing the last node's role to the first node's. Returns `None` if
+/// nodes have no roles, or the two are equal.
 fn miscast(mut case: toml::Table) -> Option<toml::Table> {
     let nodes = case.get_mut("nodes")?.as_array_mut()?;
     let part = nodes.first()?.get("role")?.clone();

@@ -71,7 +71,7 @@ fn what_a_calm_increment_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// A paused holder's hold ends when its lease expires, not when it resumes.
+/// A hold ends when the lease expires, not when the paused holder resumes.
 #[test]
 fn a_pause_longer_than_the_lease_is_no_violation() {
     let case = case(&[ms(0), ms(50)], vec![pause_before_the_write(ms(400))]);

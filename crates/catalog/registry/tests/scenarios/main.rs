@@ -1,6 +1,7 @@
 //! Scenario tests: costs without faults, small campaigns, and bugs that must be found.
 
-/// Defines the tests that correct scenarios hold, also when a handler runs twice.
+/// Defines two tests for correct scenarios: a small campaign holds, and still holds when messages
+/// are handled twice.
 macro_rules! small_campaigns {
     ($($scenario:expr),+) => {
         #[test]
@@ -92,7 +93,8 @@ fn jittery_case<Op, Config>(
     }
 }
 
-/// Returns one call of client 0 to `to` per operation, at `first` and then every `interval`.
+/// Returns a call for each operation, from client 0 to node `to`, at `first` and then every
+/// `interval`.
 fn calls<Op: Clone>(to: NodeId, first: Duration, interval: Duration, ops: &[Op]) -> Vec<Call<Op>> {
     let call = |(id, op)| Call { id, at: first + interval * id, client: 0, to, op };
     (0..).zip(ops.iter().cloned()).map(call).collect()
@@ -129,7 +131,8 @@ fn holds(scenario: &dyn AnyScenario) {
     campaign(scenario, 2_000, Narrow::default()).assert_holds();
 }
 
-/// Asserts that a scenario holds with at most three faults, where progress checks apply more often.
+/// Asserts that a scenario holds with at most three faults per case. With few faults, the progress
+/// checks apply more often.
 #[track_caller]
 fn holds_with_few(scenario: &dyn AnyScenario) {
     let few = Narrow { max_faults: Some(3), ..Narrow::default() };
@@ -187,8 +190,8 @@ fn signatures(report: &Report) -> Vec<String> {
     report.findings.iter().map(|finding| finding.anomaly.signature()).collect()
 }
 
-/// Asserts that a naive protocol shows each of `errors` within `within` cases, and shrinks to at
-/// most `small` operations and faults.
+/// Asserts that a naive protocol fails with each signature in `errors` in at most `within` cases,
+/// and that each failure shrinks to at most `small`, given as (operations, faults).
 #[track_caller]
 fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize, usize)) {
     let mut report = campaign(exhibit, within / 20, Narrow::default());

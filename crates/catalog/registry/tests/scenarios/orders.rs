@@ -49,7 +49,8 @@ fn paid<S: Scenario>(
     assert_eq!(effects(&record.events), expected);
 }
 
-/// Returns the effects of one call and its response, after the orchestrator's force of `before`.
+/// Returns the effects of one call and its response, preceded by the orchestrator forcing the
+/// record `before`, unless that is empty.
 fn call(
     to: NodeId,
     before: &'static str,
@@ -137,8 +138,8 @@ fn release() -> Vec<(NodeId, Happening, &'static str)> {
     vec![(WORKER, Happening::Send, "Lock"), (ORCHESTRATOR, Happening::Persist, "Lock")]
 }
 
-/// The acquire, the read, three writes and three steps take 2 messages and 1 force each. The
-/// release takes 1 message and is not forced.
+/// The acquire, the read, the three writes and the three steps each take 2 messages and 1 force.
+/// The release takes 1 message and is not forced.
 #[test]
 fn an_order_under_a_lock_costs_17_messages_and_8_forces() {
     let expected = [
@@ -172,7 +173,7 @@ fn a_refused_charge_under_a_lock_costs_15_messages_and_7_forces() {
 
 const BRANCHES: [NodeId; 3] = [STOCK, PAYMENT, SHIPPING];
 
-/// Returns the coordinator's force of `record`, followed by its call to every branch.
+/// Returns the effects of the coordinator forcing `record` and then calling every branch.
 fn told(record: &'static str) -> Vec<(NodeId, Happening, &'static str)> {
     let calls = BRANCHES.map(|_| (ORCHESTRATOR, Happening::Send, "Call"));
     [vec![(ORCHESTRATOR, Happening::Force, record)], calls.to_vec()].concat()

@@ -101,8 +101,8 @@ fn the_bank_holds_over_it() {
     holds(&bank::agreed());
 }
 
-/// The coordinator and one other node fail permanently, before any of their first ten effects. The
-/// survivors still finish, unlike in two-phase commit.
+/// The coordinator and one other node fail permanently, each just before one of its first ten
+/// effects, in every combination. The survivors still finish, unlike in two-phase commit.
 #[test]
 fn nobody_waits_for_the_coordinator_and_another_one_wherever_they_are_lost() {
     let all_yes = calm(&[Action::Add(1); 2], 3);

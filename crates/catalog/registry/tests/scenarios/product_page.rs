@@ -59,7 +59,7 @@ fn a_hit_costs_2_messages() {
     costs(&[READ, WRITE, READ, READ], &hit);
 }
 
-/// The record of the acknowledged invalidation is not forced.
+/// The database logs the cache's acknowledgement of the invalidation without forcing it.
 #[test]
 fn a_write_costs_4_messages_and_1_force() {
     let write = [

@@ -64,8 +64,8 @@ fn what_a_calm_increment_costs() {
     }
 }
 
-/// An extension adds 2N messages. It is due halfway through the 172 ms hold, so 150 ms of work
-/// needs one.
+/// An extension adds 2N messages. It is due halfway through the lock's 172 ms of validity, so
+/// 150 ms of work needs one.
 #[test]
 fn what_an_extension_costs() {
     let mut case = case(3, &[ms(0)]);

@@ -1,4 +1,4 @@
-//! The cost of shrinking: long or endless candidates are judged by a prefix of their run.
+//! Tests that shrinking stays cheap: a long or endless candidate case is run only in part.
 
 use checkers::Verdict;
 use explorer::{Narrow, Run, Scenario, Shape, case_of_seed, judge, seed_of, shrink};

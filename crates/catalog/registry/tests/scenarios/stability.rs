@@ -1,4 +1,5 @@
-//! Removing one operation leaves the others unchanged, because every random choice has an address.
+//! Removing one operation leaves the others unchanged, because each random choice is keyed by what
+//! it decides, not drawn from one shared sequence.
 
 use explorer::{CaseFor, Narrow, Scenario, case_of_seed, seed_of};
 use history::Outcome;

@@ -66,8 +66,8 @@ fn it_holds_in_synchrony() {
     holds(&three_phase_commit());
 }
 
-/// Runs a commit of three participants with a fault at each of two nodes, for every pair of nodes
-/// and effects.
+/// Runs a three-participant commit with faults at two nodes, for every pair of nodes and every pair
+/// of trigger effects. Returns the count of each verdict, and the marks reached.
 fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<String>) {
     let all_yes = calm(&[Action::Add(1); 3]);
     let strike = |node: u16, nth| {
@@ -75,7 +75,8 @@ fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<Stri
         (Place::Effect { edge: Edge::Before, node, effect, origin: None, nth }, kind(node))
     };
     let (mut ends, mut marks) = (Map::new(), Set::new());
-    // The coordinator has about 20 effects, and a participant that runs termination has a few more.
+    // The coordinator has about 20 effects, and a participant that runs the termination protocol
+    // has a few more.
     let (nodes, most) = (0..4, 24);
     for one in nodes.clone() {
         for other in nodes.clone().filter(|other| *other > one) {
@@ -102,7 +103,8 @@ fn it_holds_whichever_two_nodes_are_lost_wherever() {
     }
 }
 
-/// Outside the synchronous profile, any two nodes may restart, during or after the transaction.
+/// Any two nodes may restart during or after the transaction, although the synchronous profile
+/// never generates restarts.
 #[test]
 fn it_holds_whichever_two_nodes_start_again_wherever() {
     for down in [1, 150, 400, 1_000].map(Duration::from_millis) {

@@ -32,8 +32,8 @@ fn op(steps: &[(u8, Action)]) -> Op {
     Op { steps: steps.iter().map(|&(key, action)| Step { key: Key(key), action }).collect() }
 }
 
-/// Writing w keys and reading r others takes 5w + 2r + 10 messages and w + 2 forces. Only reading r
-/// keys takes 2r + 2 messages. The oracle forces once per block of timestamps.
+/// A transaction that writes w keys and reads r others takes 5w + 2r + 10 messages and w + 2
+/// forces. A read-only one takes 2r + 2 messages. The oracle forces once per block of timestamps.
 #[test]
 fn what_calm_transactions_cost() {
     let write = op(&[(0, Action::Append), (1, Action::Append), (2, Action::Read)]);
@@ -110,15 +110,15 @@ fn snapshot_isolation_is_not_serializable() {
     breaks(&write_skew(), 100, &["isolation / G2-item"], (2, 0));
 }
 
-/// Two renames that are each valid together form a cycle, or a directory is removed while an entry
-/// is added to it.
+/// Two individually valid renames combine into a cycle, or a directory is removed while an entry is
+/// added to it.
 #[test]
 fn snapshot_isolation_keeps_no_tree() {
     breaks(&cross_renames(), 1_000, &["file system / cycle", "file system / orphan"], (2, 0));
 }
 
-/// Doctors go off call, each relying on another to stay. Two calls can be enough, but the shrinker
-/// does not merge operations, since the result might be one that the strategy cannot draw.
+/// Doctors go off call, each relying on another to stay. Two operations can be enough, but the
+/// shrinker does not merge operations, since the result might be one that cannot be generated.
 #[test]
 fn snapshot_isolation_leaves_nobody_on_call() {
     breaks(&both_leave(), 100, &["patients / nobody on call"], (3, 0));

@@ -108,7 +108,7 @@ impl Judge {
         for decided in &durable.decided {
             self.decided(scene, decided, party)?;
         }
-        // Where one operation commits alone, it is this transaction's.
+        // If these records have exactly one commit and one applied operation, they belong together.
         let alone = match (&durable.committed[..], &durable.applied[..]) {
             ([_], [(request, _)]) => Some(Call(*request)),
             _ => None,
@@ -126,8 +126,8 @@ impl Judge {
         })
     }
 
-    /// Checks a coordinator's commit decision. A writer's unlogged abort also contradicts it, since
-    /// that writer has released its locks.
+    /// Checks a coordinator's commit decision. A writing participant that has aborted only in
+    /// memory also contradicts it, since that participant has released its locks.
     fn decided<N: Commit>(
         &mut self,
         scene: &dyn Scene<N>,
@@ -146,7 +146,7 @@ impl Judge {
         self.rules.decided(tx, call, party)
     }
 
-    /// Checks a participant's commit, also against the coordinator's unlogged aborts.
+    /// Checks a participant's commit, including that the coordinator has not aborted in memory.
     fn committed<N: Commit>(
         &mut self,
         scene: &dyn Scene<N>,
@@ -169,15 +169,15 @@ impl Judge {
         self.rules.committed(tx, call, party)
     }
 
-    /// Returns whether a participant's commit stands in for the decision. Under Paxos Commit and
-    /// presumed commit, the coordinator's log need not have it.
+    /// Returns whether a participant's commit counts as the commit decision. Under Paxos Commit and
+    /// presumed commit, the coordinator need not have logged the decision.
     fn shows_a_decision<N: Commit>(&self, scene: &dyn Scene<N>, party: usize) -> bool {
         let config = scene.config(NodeId(party as u16));
         !self.roles.acceptors.is_empty()
             || config.is_some_and(|config| config.presume == Presume::Commit)
     }
 
-    /// Tells the checker if a node's volatile state has `tx` as aborted.
+    /// Reports an abort to the checker if node `party` has aborted `tx` in its volatile state.
     fn ask<N: Commit>(&mut self, scene: &dyn Scene<N>, tx: TxId, party: usize) -> Judged {
         let state = scene.state(NodeId(party as u16));
         let decisions = state.map(|state| state.view().decisions).unwrap_or_default();

@@ -40,7 +40,8 @@ pub fn settled<N: Commit>(run: &Run<N>) -> Verdict {
     )
 }
 
-/// Checks AC1 on the final volatile state. Call it first, since a split outcome cannot settle.
+/// Checks AC1 (agreement) on the final volatile state. Call it before the AC5 check, which a
+/// disagreement would also fail.
 pub fn agreed<N: Commit>(run: &Run<N>) -> Verdict {
     let mut rules = Rules::new(Roles::of(&run.case.nodes).parts(run.case.nodes.len()));
     let believed = run.ids().filter_map(|node| Some((node, run.state(node)?.view().decisions)));
@@ -97,8 +98,8 @@ impl End<'_> {
         applied.binary_search_by_key(&call.0, |(id, _)| *id).is_ok()
     }
 
-    /// Returns whether `call` is applied, or certain to be. Under presumed commit COMMIT is lazy,
-    /// so a logged PREPARE that is no longer in doubt counts as committed.
+    /// Returns whether `call` is applied, or certain to be. Under presumed commit the COMMIT record
+    /// is not forced, so a logged PREPARE that is no longer in doubt counts as committed.
     fn is_certain(&self, at: u16, call: Call) -> bool {
         let node = self.roles.participants[usize::from(at)];
         let presumed = self.case.nodes[node.index()].presume == Presume::Commit;
@@ -113,8 +114,9 @@ impl End<'_> {
             || promised.any(|prepared| prepared.request == call.0 && ended(prepared.tx))
     }
 
-    /// Checks that a successful operation is durable at every writer, a failed one at none, and any
-    /// other at all or none. A permanently failed writer counts only if it has committed.
+    /// Checks that a successful operation is durable at every participant that it writes to, a
+    /// failed one at none, and any other at all or none. A permanently failed participant counts
+    /// only if it has committed.
     fn check_responses(&self) -> Judged {
         for operation in &self.operations {
             let Some(call) = self.call(operation) else { continue };
@@ -152,7 +154,8 @@ impl End<'_> {
         Ok(())
     }
 
-    /// Checks AC4 for operations in a fault-free case that overlap no other and have enough time.
+    /// Checks AC4 (no trivial aborts) in a fault-free case, for operations that overlap no other
+    /// and have enough time to finish.
     fn no_trivial_abort<N: Commit>(&self, run: &Run<N>) -> Judged {
         let case = self.case;
         if !case.faults.is_empty() || !case.network.fates().is_empty() {

@@ -7,12 +7,12 @@ use node::{Node, NodeId};
 use protocols::lease_lock::{Config, Object, Op, Ret};
 use std::time::Duration;
 
-/// A hold in global time: `[begin, end)`.
+/// A period for which one owner held the lock, in global time: `[begin, end)`.
 pub(super) struct Hold {
     pub(super) object: Object,
     pub(super) owner: NodeId,
     pub(super) fence: u64,
-    /// When its owner began to ask for it.
+    /// When the owner first requested the lock.
     pub(super) asked: u64,
     pub(super) begin: u64,
     pub(super) end: u64,

@@ -6,8 +6,8 @@ use protocols::lease_lock::{Lease, View, Waiter};
 
 /// The waiting requests, and the owners that have been granted the lock ahead of each.
 ///
-/// Each other owner may pass a waiting request at most once, because it rejoins the queue at the
-/// back. Checking on log changes is enough: every grant and restart is one.
+/// Each other owner may overtake a waiting request at most once, because it rejoins the queue at
+/// the back. Checking only when the log changes is enough: every grant and restart changes it.
 #[derive(Default)]
 pub(super) struct Line {
     passed: Map<Waiter, Vec<NodeId>>,

@@ -25,17 +25,17 @@ pub struct Audit<C> {
 /// One server's durable and volatile state.
 #[derive(Clone, Default)]
 struct Server {
-    /// The number of records already checked, and of log rewrites by then.
+    /// The number of log records already checked, and how often the log had been rewritten by then.
     seen: usize,
     rewrites: u32,
     term: Term,
     voted_for: Option<NodeId>,
     base: Position,
-    /// The configuration as of the base.
+    /// The configuration at `base`, the last entry that the snapshot covers.
     members: Members,
     /// The terms of the entries after the base.
     terms: Vec<Term>,
-    /// How many committed entries it holds.
+    /// The index of the last committed entry in the server's log.
     held: Index,
     view: View,
 }
@@ -141,7 +141,7 @@ impl<C: Clone + Eq> Audit<C> {
         Verdict::Holds
     }
 
-    /// A server's term never goes back, and it votes once in a term.
+    /// Checks that a server's term never decreases, and that it votes at most once per term.
     fn vote(id: NodeId, server: &mut Server, term: Term, vote: Option<NodeId>) -> Verdict {
         let before = (server.term, server.voted_for);
         (server.term, server.voted_for) = (term, vote);
@@ -160,7 +160,8 @@ impl<C: Clone + Eq> Audit<C> {
         }
     }
 
-    /// Log matching: an entry of one position is the same everywhere, and so is the one before it.
+    /// Checks log matching: entries with the same index and term have the same payload, and their
+    /// predecessors have the same term.
     fn matches(&mut self, id: NodeId, at: Position, before: Term, payload: Payload<C>) -> Verdict {
         let place = at.index as usize - 1;
         if self.entries.len() <= place {
@@ -184,7 +185,7 @@ impl<C: Clone + Eq> Audit<C> {
 
     /// Checks a change in a server's volatile state.
     fn check_view(&mut self, id: NodeId, view: View) -> Verdict {
-        // The only member votes and leads within one step.
+        // A sole member elects itself within one step, before its new term is durable.
         let alone = view.members == Members::default().with(id);
         if alone && view.leads && view.term > self.servers[id.index()].term {
             return Verdict::Holds;
@@ -203,7 +204,7 @@ impl<C: Clone + Eq> Audit<C> {
         verdict
     }
 
-    /// Election safety and leader completeness.
+    /// Checks election safety and leader completeness.
     fn leads(&mut self, id: NodeId, term: Term) -> Verdict {
         let known = *self.leaders.entry(term).or_insert(id);
         if known != id {
@@ -297,9 +298,9 @@ impl<C: Clone + Eq> Audit<C> {
         servers.filter(|id| self.servers[id.index()].holds(at)).collect()
     }
 
-    /// Checks that a server keeps the entries committed in its term or earlier, and that its
-    /// snapshot has only committed ones. In an older term it may still follow a leader that lacks
-    /// them.
+    /// Checks that a server keeps the entries committed in its current term or earlier, and that
+    /// its snapshot has only committed entries. Entries committed in later terms are exempt,
+    /// because the server may still follow an old leader that lacks them.
     fn keeps(&mut self, id: NodeId) -> Verdict {
         let Server { base, members, term: now, .. } = self.servers[id.index()];
         // A server can commit and compact in one step, then crash before the commit is visible.

@@ -117,7 +117,8 @@ where
         prop_oneof![9 => command, u32::from(self.setup.changes) => change]
     }
 
-    /// The first configuration is the first servers; the others wait to be added.
+    /// Draws a cluster. The lowest-numbered servers are the initial members, and the others can be
+    /// added later.
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         let sizes = if self.setup.changes {
             &[(3u16, 3u16), (3, 3), (3, 4), (2, 3), (4, 5), (5, 5)][..]
@@ -185,7 +186,7 @@ where
     }
 }
 
-/// The history of the machine's commands alone.
+/// Returns the history of the state machine's commands, without membership changes.
 fn commands<C: Clone, A: Clone>(history: &History<Op<C>, Ret<A>>) -> History<C, A> {
     let asked = |op: &Op<C>| match op {
         Op::Command(command) => Some(command.clone()),
@@ -198,8 +199,8 @@ fn commands<C: Clone, A: Clone>(history: &History<Op<C>, Ret<A>>) -> History<C, 
     history.project(asked, answered)
 }
 
-/// Returns whether every configuration that any server uses, failed ones included, has a live
-/// majority.
+/// Returns whether every configuration in use has a live majority. The configurations of failed
+/// servers count too.
 fn can_progress<N, C>(run: &Run<N>) -> bool
 where
     N: Node<Config = Config> + Observe<Durable = Durable<C>, View = View>,

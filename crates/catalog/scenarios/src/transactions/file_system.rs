@@ -35,7 +35,7 @@ pub(super) fn op(dice: &mut Dice) -> Op {
     Op { steps: vec![Step { key, action }] }
 }
 
-/// Returns whether this workload can draw `op`, or an operation that shrinks to it.
+/// Returns whether `op` is valid for this workload, either as drawn or after shrinking.
 pub(super) fn has(op: &Op) -> bool {
     let inodes = 1..INODES;
     op.steps.iter().all(|step| step.key.0 < ENTRIES)
@@ -50,7 +50,7 @@ pub(super) fn has(op: &Op) -> bool {
         }
 }
 
-/// The number in each row.
+/// The value of each row: an entry's inode, a directory's parent, or a file's link count.
 type Rows = [i64; ROWS as usize];
 
 fn numbers(lists: &Lists) -> Rows {

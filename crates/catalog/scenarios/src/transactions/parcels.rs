@@ -27,7 +27,7 @@ pub(super) fn op(dice: &mut Dice, looks: bool) -> Op {
     Op { steps: vec![Step { key, action }] }
 }
 
-/// Returns whether this workload can draw `op`, or an operation that shrinks to it.
+/// Returns whether `op` is valid for this workload, either as drawn or after shrinking.
 pub(super) fn has(op: &Op, looks: bool) -> bool {
     match op.steps[..] {
         [Step { key, action: Action::Transfer(to) }] => {

@@ -8,7 +8,7 @@ use node::Dice;
 use protocols::transactions::patients::{RECORDS, ROWS, doctors, is_on_call};
 use protocols::transactions::{Action, Key, Lists, Op, Step, element};
 
-/// Up to three steps, each about a record or a doctor.
+/// Draws an operation of up to three steps, each on a record or a doctor.
 pub(super) fn op(dice: &mut Dice) -> Op {
     let step = |dice: &mut Dice| {
         let key = Key(dice.below(ROWS.into()) as u8);
@@ -23,7 +23,7 @@ pub(super) fn op(dice: &mut Dice) -> Op {
     Op { steps: (0..=dice.below(3)).map(|_| step(dice)).collect() }
 }
 
-/// Returns whether this workload can draw `op`, or an operation that shrinks to it.
+/// Returns whether `op` is valid for this workload, either as drawn or after shrinking.
 pub(super) fn has(op: &Op) -> bool {
     op.steps.iter().all(|step| match step.action {
         Action::Read => step.key.0 < ROWS,

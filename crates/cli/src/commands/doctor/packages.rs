@@ -74,17 +74,19 @@ pub(super) fn look(manifest: &Path) -> Result<Vec<Finding>, Failure> {
     Ok(findings)
 }
 
-/// Returns whether a host has Syscall User Dispatch, from its architecture and kernel release.
+/// Returns whether a host supports Linux's Syscall User Dispatch, judging by its architecture and
+/// kernel release.
 ///
-/// The `kernel` crate asks the host itself, and a trial's report shows its answer. This program
-/// cannot link that crate, which would replace its C library's functions.
+/// The `kernel` crate probes the host instead, and a trial's report shows the result. This program
+/// cannot link that crate, because it overrides functions of the C library.
 fn has_syscall_dispatch(architecture: &str, release: &str) -> bool {
     let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map(|it| it.parse().ok());
     let version: Option<(u32, u32)> = numbers.next().flatten().zip(numbers.next().flatten());
     architecture == "x86_64" && version.is_none_or(|version| version >= (5, 11))
 }
 
-/// Maps each run-time dependency of `root` to a package that needs it, without Tribunal's own.
+/// Maps each run-time dependency of `root` to a package that needs it. Does not follow the
+/// dependencies of `tribunal`.
 fn dependencies<'a>(
     metadata: &'a Metadata,
     root: &'a PackageId,

@@ -5,7 +5,7 @@ use crate::exit::Failure;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// A name, whether it breaks a trial, and the advice.
+/// An API name to search for, whether using it breaks a trial, and the advice.
 type Name = (&'static str, bool, &'static str);
 
 const PROCESS: &str = "a closure cannot start a process, so the verdict is unknown: start the \
@@ -38,7 +38,7 @@ const NAMES: [Name; 15] = [
     ("lazy_static!", false, STATIC),
 ];
 
-/// Parts of the types through which a `static` can change.
+/// Substrings of type names that indicate interior mutability in a `static`.
 const MUTABLE: [&str; 4] = ["Atomic", "Mutex", "RwLock", "Once"];
 
 /// Checks the sources of a package, including its tests.
@@ -95,7 +95,7 @@ fn code(line: &str) -> &str {
     line.split_once("//").map_or(line, |(code, _)| code)
 }
 
-/// Returns whether a line has a name, and not as part of a longer one.
+/// Returns whether `line` contains `name`, other than as part of a longer identifier.
 fn has(line: &str, name: &str) -> bool {
     let word = |c: char| c.is_alphanumeric() || c == '_';
     line.match_indices(name)

@@ -102,8 +102,9 @@ pub(super) struct RecordedArguments {
 }
 
 impl Arguments {
-    /// Returns the directory for repros. By default, those of planted bugs stay out of the source
-    /// tree. So does a single seed's, which is not shrunk and would block a smaller one.
+    /// Returns the directory for repros. By default, two kinds stay out of the source tree: those
+    /// of planted bugs, and unshrunk ones from `--seed`, which would keep a smaller case from being
+    /// saved.
     pub(super) fn repro_root(&self) -> PathBuf {
         let is_temporary = self.mutant.is_some() || self.seed.is_some() && !self.shrink;
         match (&self.output.repros, is_temporary) {

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 /// The campaigns of one strategy against one bug.
 pub(super) struct Measured {
-    /// The cases that each successful campaign needed to find the bug, in ascending order.
+    /// The number of cases that each successful campaign ran to find the bug, in ascending order.
     pub(super) found: Vec<u64>,
     pub(super) campaigns: u32,
     /// The CPU time of all campaigns together.
     pub(super) time: Duration,
     /// The verdict that each campaign should reach.
     pub(super) expected: Expected,
-    /// Whether every campaign ran to its end and held.
+    /// Whether every campaign ran to its end without finding a violation.
     pub(super) holds: bool,
 }
 
-/// A strategy's speed-up over random search, in CPU time per find.
+/// A strategy's speed-up over random search, in the CPU time needed to find the bug.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum SpeedUp {
     Times(f64),
@@ -37,18 +37,20 @@ impl SpeedUp {
 }
 
 impl Measured {
-    /// Returns the median number of cases to a find, or `None` if most campaigns found nothing.
+    /// Returns the median number of cases needed to find the bug, or `None` if most campaigns
+    /// missed it.
     pub(super) fn median(&self) -> Option<u64> {
         self.found.get((self.campaigns as usize - 1) / 2).copied()
     }
 
-    /// Returns the CPU seconds per find, including the time of campaigns that found nothing.
+    /// Returns the CPU seconds of all campaigns, divided by the number that found the bug.
     fn cost(&self) -> Option<f64> {
         (!self.found.is_empty())
             .then(|| self.time.as_secs_f64().max(1e-6) / self.found.len() as f64)
     }
 
-    /// Compares this result with random search. Returns `None` if neither had a bug to report.
+    /// Compares this result with random search. Returns `None` if there is no bug, or neither found
+    /// it.
     pub(super) fn speed_up(&self, random: &Self) -> Option<SpeedUp> {
         match (self.cost(), random.cost()) {
             _ if self.expected == Expected::Holds => None,
@@ -87,8 +89,8 @@ impl Measured {
     }
 }
 
-/// Compares a strategy with random search over all bugs, naming every one on which it does worse.
-/// Returns `None` if no bug was found.
+/// Compares a strategy with random search over all bugs, and names each bug on which the strategy
+/// does worse. Returns `None` if no bug was found.
 pub(super) fn summary(strategy: &str, bugs: &[(&str, SpeedUp)]) -> Option<String> {
     let logs = bugs.iter().filter_map(|(_, speed)| match speed {
         SpeedUp::Times(times) => Some(times.ln()),

@@ -1,4 +1,4 @@
-//! Checks that a cluster's directory is complete, and belongs to the cluster that is asked for.
+//! Checks that a cluster's directory is complete, and matches the requested scenario and seed.
 
 use super::FILE;
 use crate::exit::Failure;
@@ -73,8 +73,8 @@ impl Cluster {
     }
 
     /// Fails if a cluster that has run before has lost a file. A node that restarted with an empty
-    /// log would break the promises that it made to the others. With `only`, the other nodes' logs
-    /// may be on other machines.
+    /// log would break its promises to the others. If `only` is set, checks just that node's log,
+    /// because the others may be on other machines.
     pub(super) fn check_files(&self, only: Option<NodeId>) -> Result<(), Failure> {
         if !self.sibling(COMPLETE).exists() {
             return Ok(());

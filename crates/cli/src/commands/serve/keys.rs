@@ -1,4 +1,4 @@
-//! Writes a cluster's keys, and names them in its configuration.
+//! Writes a cluster's TLS keys, and adds their directory to its configuration.
 
 use crate::exit::{self, Failure};
 use crate::terminal::print::print_line;
@@ -9,10 +9,11 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
-/// The directory of the keys, beside the configuration, unless that names another.
+/// The default directory for the keys, relative to the configuration file.
 const KEYS: &str = "keys";
 
-/// Writes the keys of the cluster in `file`, which contains `text` and may have a key `tls`.
+/// Writes the keys of the cluster configured in `file`. `text` is the file's content, and `tls` is
+/// the key directory that it names, if any.
 pub(crate) fn write(
     scenario: &dyn AnyScenario,
     file: &Path,

@@ -37,13 +37,13 @@ pub(super) struct Follower {
 }
 
 impl Follower {
-    /// Starts at this offset. A file that cannot be read is not followed.
+    /// Follows `path` from `offset` on. A file that cannot be read is ignored.
     pub(super) fn new(path: &Path, offset: usize) -> Self {
         let seek = |mut file: File| file.seek(SeekFrom::Start(offset as u64)).map(|_| file);
         Self { file: File::open(path).and_then(seek).ok().map(BufReader::new), line: Vec::new() }
     }
 
-    /// Copies the new lines to standard error, each behind the node's role.
+    /// Copies the new lines to standard error, each prefixed with the node's role.
     pub(super) fn forward(&mut self, role: &str) {
         let Some(file) = &mut self.file else { return };
         while file.read_until(b'\n', &mut self.line).is_ok() && self.line.ends_with(b"\n") {

@@ -124,7 +124,7 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             }
             follower.forward(role);
         }
-        // A node listens before it has decoded its records, which may fail.
+        // Listening is not enough: a node decodes its log afterwards, and that may fail.
         if !is_up && cluster.is_up_since(&before) {
             is_up = true;
             cluster.mark_complete()?;
@@ -151,7 +151,7 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
 /// The file that collects a node's standard error across restarts.
 struct StderrLog {
     file: PathBuf,
-    /// The file's length when this process started.
+    /// The file's length when the node's current process started.
     before: usize,
 }
 
@@ -161,7 +161,7 @@ impl StderrLog {
         Self { file, before }
     }
 
-    /// Returns the last lines that this process wrote.
+    /// Returns the last lines that the node's current process wrote.
     fn tail(&self) -> String {
         let bytes = std::fs::read(&self.file).unwrap_or_default();
         let text = String::from_utf8_lossy(bytes.get(self.before..).unwrap_or_default());

@@ -12,7 +12,7 @@ pub(super) struct Link {
     pub(super) lost: bool,
 }
 
-/// Returns every message that is received or dropped, in that order.
+/// Returns the messages that were received or dropped, ordered by when that happened.
 ///
 /// A message is identified by its sender, receiver, origin and sequence number. Clients have no
 /// send or receive events, so their ends of a link are the call's invocation and completion.

@@ -1,4 +1,4 @@
-//! Exports a run as a Mermaid sequence diagram that is small enough for an issue.
+//! Exports a run as a Mermaid sequence diagram that is small enough for a GitHub issue.
 
 use super::links::links;
 use explorer::page::Run;
@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use world::{Happening, Origin, TraceEvent};
 
-/// Larger diagrams are unreadable, and GitHub does not render very large ones.
+/// The maximum number of arrows. Larger diagrams are unreadable, and GitHub does not render very
+/// large ones.
 const MAX_ARROWS: usize = 60;
 /// The maximum length of a label, in characters.
 const MAX_LABEL: usize = 80;

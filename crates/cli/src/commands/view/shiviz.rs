@@ -6,7 +6,8 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// The regex with which ShiViz parses the log, then an empty line: no delimiter between runs.
+/// The log's header: the regex that ShiViz parses events with, then an empty line, which means that
+/// there is no delimiter between runs.
 const HEADER: &str = "(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)\n\n";
 
 pub(super) fn log(run: &Run<'_>) -> String {
