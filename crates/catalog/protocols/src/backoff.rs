@@ -5,7 +5,7 @@ use std::time::Duration;
 
 const MAX_DOUBLINGS: u32 = 10;
 
-/// Returns `base` doubled `times` times, up to a factor of 1,024.
+/// Returns `base` multiplied by 2 to the power of `times`. The factor is capped at 1,024.
 pub fn doubled(base: Duration, times: u32) -> Duration {
     base * (1 << times.min(MAX_DOUBLINGS))
 }

@@ -5,13 +5,15 @@
 //! [`Veto`](Action::Veto) makes its participant vote No. In the bank workload, a transfer is two
 //! `Add`s on accounts at different participants, and `read_all` is a `Read` of every account.
 //!
-//! The five properties are checked on every node's [`Durable`] state and the coordinator's
-//! [`View`]:
+//! Atomic commitment has five properties, which are checked against every node's [`Durable`] state
+//! and the coordinator's [`View`]:
 //!
-//! - AC1 agreement: no participant commits while another, or the coordinator's decision, aborts.
+//! - AC1 agreement: no participant commits a transaction that another participant or the
+//!   coordinator has aborted.
 //! - AC2 validity: commit only if every participant voted Yes or ReadOnly.
 //! - AC3 stability: a durable outcome never changes.
-//! - AC4 no trivial aborts: all Yes, no conflict and no fault means commit.
+//! - AC4 no trivial aborts: a transaction commits if all participants vote Yes and there is no
+//!   conflict or fault.
 //! - AC5 termination: once faults heal, every participant decides.
 
 use macros::Deserialize;
@@ -45,7 +47,7 @@ id! {
 /// An action on one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Action {
-    /// Change the balance; refused when it would fall below 0.
+    /// Add this amount to the balance. Refused if the balance would fall below 0.
     Add(i64),
     /// Read the balance, under a lock.
     Read,
@@ -118,11 +120,11 @@ fn sorted(numbers: impl Iterator<Item = u16>) -> Vec<u16> {
     numbers
 }
 
-/// The new balances and the values read by one participant's work.
+/// The result of one participant's actions: the new balances, and the values that were read.
 pub type Executed = (Vec<(Key, i64)>, Vec<i64>);
 
-/// Evaluates one participant's work without applying it. Returns `None` on a locked key, a negative
-/// balance or a veto.
+/// Evaluates one participant's actions without applying them. Returns `None` on a locked key, a
+/// negative balance or a veto.
 pub fn execute(
     work: &[(Key, Action)],
     balances: &Map<Key, i64>,
@@ -155,7 +157,8 @@ pub struct Reading {
     pub balance: i64,
 }
 
-/// The response to an operation that took effect. Any other operation fails.
+/// The response to an operation that took effect. An operation that does not take effect gets a
+/// failure instead of a `Ret`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
     /// The operation committed.
@@ -177,7 +180,7 @@ pub enum Outcome {
 /// A node's configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, serde::Deserialize)]
 pub struct Config {
-    /// Coordinator: how long it waits, from the request to the last vote, before it aborts.
+    /// Coordinator: how long after receiving a request it aborts if a vote is still missing.
     #[serde(with = "humantime_serde")]
     pub vote_timeout: Duration,
     /// Participant: how long it keeps executed work while waiting for Prepare.
@@ -187,10 +190,11 @@ pub struct Config {
     /// double, up to 8 times this value.
     #[serde(with = "humantime_serde")]
     pub inquiry_interval: Duration,
-    /// Coordinator: how often it repeats a commit until it is acknowledged.
+    /// Coordinator: the interval at which it resends an unacknowledged commit.
     #[serde(with = "humantime_serde")]
     pub resend_interval: Duration,
-    /// Participant in doubt: whether it asks the other participants too (cooperative termination).
+    /// Participant: whether, to learn a transaction's outcome, it asks the other participants as
+    /// well as the coordinator (cooperative termination).
     pub ask_peers: bool,
     /// The number of finished transactions that triggers log compaction; at least 1. Each
     /// compaction costs one extra sync.
@@ -205,7 +209,8 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// A participant without accounts, with timers for message delays of a few milliseconds.
+    /// Returns the configuration of a participant with no accounts. Its timeouts suit message
+    /// delays of a few milliseconds.
     fn default() -> Self {
         Self {
             vote_timeout: Duration::from_millis(200),
@@ -265,7 +270,8 @@ pub enum Role {
 /// The state recorded in a node's log. All lists are sorted and free of duplicates.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// Coordinator: the logged COMMIT decisions, including finished ones until compaction.
+    /// Coordinator: the logged COMMIT decisions. A finished transaction stays in this list until
+    /// the log is compacted.
     pub decided: Vec<Decided>,
     /// Participant: the in-doubt transactions, logged as PREPARE with no outcome yet.
     pub prepared: Vec<Prepared>,
@@ -326,7 +332,8 @@ pub struct View {
     pub decisions: Vec<(TxId, Outcome)>,
     /// Coordinator: the transactions whose outcome has not been acknowledged by everyone.
     pub unacked: Vec<TxId>,
-    /// Participant: the transactions that have executed and hold locks, before the vote.
+    /// Participant: the transactions that it has executed and holds locks for, but has not voted on
+    /// yet.
     pub working: Vec<TxId>,
     /// Participant: the transactions that it voted Yes on and whose outcome it does not know.
     pub in_doubt: Vec<TxId>,

@@ -1,10 +1,10 @@
 //! Correct protocols and, in [`naive`], deliberately broken versions of them.
 //!
 //! Each protocol follows its paper, lists its rules in its module documentation, and knows nothing
-//! about simulation. Its directory is named after its scenario. There, `shared.rs` defines the
-//! types that clients, checks and naive versions also use: operations, results, configuration, and
-//! the state that invariants can inspect. Types shared by several protocols are in [`commit`],
-//! [`orders`], [`replicated`], [`stock`] and [`transactions`].
+//! about simulation. Its directory is named after the scenario that tests it. In that directory,
+//! `shared.rs` defines the types that clients, checks and naive versions also use: operations,
+//! results, configuration, and the state that invariants can inspect. Types shared by several
+//! protocols are in [`commit`], [`orders`], [`replicated`], [`stock`] and [`transactions`].
 
 #![expect(missing_docs, reason = "a protocol's rules explain the fields of its messages")]
 

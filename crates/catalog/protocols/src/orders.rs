@@ -104,7 +104,7 @@ impl Step {
     }
 
     /// Returns the account that this step debits (an item's stock or a customer's coins), and the
-    /// amount.
+    /// amount. Returns `None` if the step debits nothing.
     pub fn takes(self, order: &Order) -> Option<(u16, i64)> {
         let quantity = order.quantity.into();
         match self {
@@ -125,13 +125,14 @@ pub struct Config {
     pub payment: NodeId,
     /// The shipping service.
     pub shipping: NodeId,
-    /// The initial stock of each item or balance of each customer, depending on the role.
+    /// At the stock service, the initial stock of each item. At the payment service, the initial
+    /// balance of each customer.
     pub opening: u32,
     /// How long the orchestrator waits for a response before it resends.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// How long an order may stay unpaid before it is aborted. With locks, how long it may stay
-    /// idle before it is handed to a worker.
+    /// How long an order may stay unpaid before it is aborted. If `locks` is set, this is instead
+    /// how long an unfinished order may stay idle before it is handed to a worker.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
     /// Set if workers process orders under locks.
@@ -193,14 +194,16 @@ pub enum End {
 pub struct Durable {
     /// Service: the steps done and undone.
     pub moves: Vec<Move>,
-    /// Orchestrator, or shipping when locks are used: the outcome of each order.
+    /// The outcome of each order. The orchestrator logs these, or the shipping service does when
+    /// locks are used.
     pub ends: Vec<(u32, End)>,
 }
 
 /// The volatile state of a running node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {
-    /// Orchestrator, workers, and shipping when locks are used: the unfinished orders.
+    /// The unfinished orders. The orchestrator tracks these, or the workers and the shipping
+    /// service do when locks are used.
     pub open: Vec<u32>,
     /// Stock and payment: the amount taken from each account.
     pub taken: Map<u16, i64>,

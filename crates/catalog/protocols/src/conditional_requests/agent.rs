@@ -21,7 +21,8 @@ enum Phase {
     Reading,
     /// Computing the update.
     Thinking(Copy),
-    /// Waiting for the response to a write. Holds the number of entries in the written record.
+    /// Waiting for the response to a write. The value is the number of entries in the written
+    /// record.
     Writing(u32),
     /// Backing off after a conflict.
     Pausing,
@@ -32,7 +33,7 @@ struct Task {
     op: Op,
     exchange: Exchange,
     phase: Phase,
-    /// The number of conflicts so far. `unanswered` counts timeouts.
+    /// The number of conflicts so far. Timeouts are counted separately, in `unanswered`.
     conflicts: u32,
     unanswered: u32,
 }
@@ -155,7 +156,8 @@ impl Agent {
         }
     }
 
-    /// Puts the updated record, on the condition that it is unchanged or still absent.
+    /// Sends a PUT with the updated record. The PUT succeeds only if the origin's record has not
+    /// changed since the read or, for a new record, still does not exist.
     fn write(&mut self, request: RequestId, copy: Copy, cx: &mut Context) {
         let Some(Task { op: Op::Add { dose, .. }, .. }) = self.tasks.get(&request) else { return };
         let mut entries = copy.entries;

@@ -1,5 +1,5 @@
-//! RFC 9110, section 13: whether a request's conditions hold. Parsing and comparing entity tags is
-//! left to the `headers` crate.
+//! Evaluation of a request's preconditions, as specified in RFC 9110, section 13. Parsing and
+//! comparing entity tags is left to the `headers` crate.
 
 use super::{Method, Request};
 use headers::{ETag, Header, HeaderValue, IfMatch, IfNoneMatch};

@@ -1,5 +1,5 @@
 //! HTTP conditional requests: a writer names the version that it read, and the write is rejected if
-//! that has changed.
+//! the record has changed since.
 //!
 //! One *origin* server stores the records. Stateless *agents* read and update them for clients. The
 //! rules are from RFC 9110 (sections 8.8.3 and 13) and RFC 6585 (428). Conditions and tags are sent
@@ -11,21 +11,23 @@
 //! - **9.1** On `GET` with `If-None-Match`: 304 if the tag matches by weak comparison, otherwise
 //!   200 with the record and its tag, or 404.
 //! - **9.2** On `PUT`: `If-Match` must match by strong comparison, or be `*` with an existing
-//!   record. `If-None-Match: *` requires that there is none. Otherwise 412.
-//! - **9.3** The check and the write are atomic, and the record is forced before the response.
+//!   record. `If-None-Match: *` requires that the record does not exist. A failed condition gets
+//!   412.
+//! - **9.3** The check and the write are atomic, and the record is forced (written to the log and
+//!   synced) before the response.
 //! - **9.4** A `PUT` without a condition gets 428.
 //! - **9.5** If-Match is evaluated before If-None-Match.
-//! - **9.6** A write that would get 412 succeeds if the record already has its content: it is a
-//!   duplicate.
+//! - **9.6** A write that would get 412 succeeds if the record already has the content being
+//!   written, since such a write is a duplicate.
 //!
 //! # Agent
 //!
 //! - On a request: `GET` the record, with the tag of any cached copy. On 304, use that copy.
 //! - To add an entry: finish if the record already has this request's entry. Otherwise `PUT` the
-//!   extended record with `If-Match`, or with `If-None-Match: *` if it is new.
+//!   extended record with `If-Match`, or with `If-None-Match: *` if the record is new.
 //! - On 412 or a timeout: read again, with exponential backoff. **A rejected write may still have
-//!   been applied** by an earlier copy that changed the tag. Only reading the record shows whether
-//!   it was.
+//!   been applied**: an earlier copy of the same write may have succeeded and changed the tag. The
+//!   agent can only find out by reading the record.
 //! - After too many conflicts, fail if a final read does not show the entry. Earlier writes cannot
 //!   be applied later, since their tags are out of date.
 //!
@@ -37,17 +39,18 @@
 //!
 //! - There are no date conditions, since a record can change twice within a second. An
 //!   unconditional PUT is rejected even for a new record.
-//! - Each entry carries its request id. That, not the tag, makes appends idempotent.
-//! - There are no connections, so requests are numbered per incarnation to match responses to them.
+//! - Each entry carries its request id. This id, not the tag, makes appends idempotent.
+//! - There are no connections, so an agent numbers its requests in order to match them with
+//!   responses. The numbers are unique within one incarnation.
 //!
 //! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash and power loss: each record is
-//! linearizable. Entries are appended at most once and never lost, and a failed one is never
-//! appended.
+//! linearizable. Entries are appended at most once and never lost, and the entry of a failed
+//! request is never appended.
 //!
-//! It cannot deduplicate an effect that carries no request id (see `idempotency`), keep an
-//! invariant across records, bound latency under contention, or serve while the origin is down.
+//! The protocol cannot deduplicate an effect that carries no request id (see `idempotency`), keep
+//! an invariant across records, bound latency under contention, or serve while the origin is down.
 
 mod agent;
 mod conditions;

@@ -50,7 +50,7 @@ impl Op {
 /// The response to a client.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Ret {
-    /// The doses in the record.
+    /// The dose of each entry in the record, in order.
     Entries(Vec<u32>),
     /// The entry was appended.
     Added {

@@ -36,7 +36,8 @@ fn some(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-/// Builds a request with these two conditions. An empty string omits the header.
+/// Builds a request with the given `If-Match` and `If-None-Match` headers. An empty string omits
+/// the header.
 fn request(method: Method, if_match: &str, if_none_match: &str) -> Request {
     Request {
         exchange: exchange(1, 1),
@@ -52,7 +53,7 @@ fn response(nth: u32, status: u16, tag: &str, entries: Option<Vec<Entry>>) -> Re
     Response { exchange: exchange(1, nth), status, tag: some(tag), entries }
 }
 
-/// Creates a node whose effects omit marks.
+/// Creates a test node that leaves coverage marks out of the effects it returns.
 fn machine(role: Role) -> Machine<ConditionalRequests> {
     let mut machine = Machine::new(AGENT, config(role));
     machine.ignore = &[EffectKind::Mark];
@@ -74,7 +75,7 @@ fn status(origin: &mut Machine<ConditionalRequests>, request: Request) -> (u16, 
     }
 }
 
-/// RFC 9110, 13.1.1, 13.1.2 and 13.2.2; RFC 6585, 3.
+/// Preconditions follow RFC 9110 (sections 13.1.1, 13.1.2 and 13.2.2) and RFC 6585 (section 3).
 #[test]
 fn conditions_hold_as_the_standard_says() {
     use Method::{Get, Put};

@@ -1,8 +1,8 @@
 //! A coordination service modelled on ZooKeeper (Hunt, Konar, Junqueira and Reed, 2010), with
 //! workers that use it to lock items and decide transactions.
 //!
-//! *Servers* replicate a tree of znodes with [`Raft`]. *Workers* use the servers to handle client
-//! requests, one at a time. The *store* holds the items being locked.
+//! *Servers* replicate a tree of znodes (ZooKeeper's data nodes) with [`Raft`]. *Workers* use the
+//! servers to handle client requests, one at a time. The *store* holds the items being locked.
 //!
 //! # Server
 //!
@@ -11,14 +11,16 @@
 //!   least as new as what the client has seen.
 //! - A watch is set atomically with the read, and fires once, when the znode is deleted.
 //! - The leader expires a silent session **through the log**, deleting its ephemeral znodes in the
-//!   same change. An expired session cannot create more.
+//!   same change. An expired session cannot create any more znodes.
 //!
 //! # Worker
 //!
 //! - **5.10** To lock an item, create an ephemeral sequential znode.
-//! - **5.11** List the item's znodes. The lowest holds the lock. Every other worker watches its
-//!   predecessor and lists again when that is deleted, so a release wakes one worker.
-//! - **5.13** If its own znode is missing, the session has expired: start over.
+//! - **5.11** List the item's znodes. The worker with the lowest-numbered znode holds the lock.
+//!   Every other worker watches the znode just before its own and lists again when that znode is
+//!   deleted, so a release wakes one worker.
+//! - **5.13** If the worker's own znode is missing from the list, its session has expired: start
+//!   over.
 //! - **5.15** Delete the znode after use, retrying until confirmed.
 //! - **5.16** The znode's zxid is the fencing token. The store records the token of every read and
 //!   write, and rejects older ones.
@@ -30,18 +32,20 @@
 //!
 //! # Costs
 //!
-//! Besides one log entry per change: an uncontended lock takes 10 messages and 2 forces at the
-//! store, and waiting adds 5 messages. A decision takes 2 messages. Reading one takes 4, plus a
-//! round among the servers.
+//! Each change takes one Raft log entry. In addition, an uncontended lock takes 10 messages, plus 2
+//! forces (synced log writes) at the store, and waiting adds 5 messages. A decision takes 2
+//! messages. Reading one takes 4, plus a round among the servers.
 //!
 //! # Deviations
 //!
 //! - The tree holds only locks and decisions, and each client has one watch.
 //! - A lock znode is numbered by its zxid, not by a counter in its parent.
-//! - Clients send changes directly to the leader, and pings to all servers. In ZooKeeper their
-//!   server forwards both.
-//! - **5.12** The log deduplicates each client's last command, so a znode needs no unique name.
-//! - **5.14** A disconnected worker keeps its lock, and relies on fencing.
+//! - Clients send changes directly to the leader, and pings to all servers. In ZooKeeper a client
+//!   sends both to one server, which forwards them.
+//! - **5.12** The log deduplicates each client's last command, so a retried create cannot make a
+//!   second znode, and znodes need no unique names to detect that.
+//! - **5.14** A disconnected worker carries on as if it still held its lock, and relies on the
+//!   store to reject its token once a newer holder has used the item.
 //!
 //! # Guarantees
 //!
@@ -50,8 +54,8 @@
 //! outcome, which every later read returns. Once faults heal, nobody waits forever while a majority
 //! is up.
 //!
-//! It cannot tell a holder at once that its session has expired, undo a dead holder's partial work,
-//! or return the latest state without asking the leader.
+//! The service cannot tell a holder at once that its session has expired, undo a dead holder's
+//! partial work, or return the latest state without asking the leader.
 
 mod server;
 pub mod shared;
@@ -147,7 +151,8 @@ pub enum Timer {
     Audit,
     /// Worker: the current request has timed out.
     Answer,
-    /// Worker: the work between the read and the write is done. Holds the worker's request number.
+    /// Worker: the work between the read and the write is done. The value is the worker's request
+    /// number.
     Done(u32),
     /// Worker: the next session heartbeat.
     Ping,
@@ -185,7 +190,7 @@ fn embedded(cx: &mut Context, run: impl FnOnce(&mut Cx<Raft<Tree>>)) {
         }
         Effect::CancelTimer(one) => Some(Effect::CancelTimer(Timer::Ensemble(one))),
         Effect::Mark(label) => Some(Effect::Mark(label)),
-        // A server's own commands need no reply.
+        // Commands that the server proposed itself (session expiries) need no reply.
         Effect::Reply(RequestId { client, call: nth }, answer) if client != me => match answer {
             node::Answer::Ok(replicated::Ret::Answer(answer)) => {
                 Some(Effect::Send(client, Msg::Answered { nth, answer }))

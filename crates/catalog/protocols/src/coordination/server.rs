@@ -79,8 +79,8 @@ impl Server {
         self.step(cx, |raft, cx| raft.on_request(request, replicated::Op::Command(command), cx));
     }
 
-    /// Handles a read, which is answered once the tree has reached zxid `seen`. Each client has one
-    /// open read, so older ones are ignored.
+    /// Handles a read, which is answered once the tree has reached zxid `seen`. A client has only
+    /// one read outstanding, so a read older than its latest is ignored.
     pub(super) fn on_look(
         &mut self,
         client: NodeId,
@@ -100,7 +100,8 @@ impl Server {
         self.serve(client, cx);
     }
 
-    /// Answers a client's pending read, or fires its watch, if it can.
+    /// Answers a client's pending read if the tree has caught up, or fires the client's watch if
+    /// the watched znode is gone.
     fn serve(&mut self, client: NodeId, cx: &mut Context) {
         let Some(Connection { nth, state }) = self.connections.get_mut(&client) else { return };
         let (tree, nth) = (self.raft.machine(), *nth);
@@ -144,7 +145,7 @@ impl Server {
         }
     }
 
-    /// Expires silent sessions through the log, if this server leads.
+    /// If this server is the leader, proposes closing each session whose heartbeats have timed out.
     pub(super) fn on_audit(&mut self, cx: &mut Context) {
         cx.set_background_timer(self.patience / 4, Timer::Audit);
         let now = cx.now();

@@ -17,7 +17,7 @@ pub type Zxid = u64;
 /// A client request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Op {
-    /// Under the item's lock, reads it from the store and writes a new value.
+    /// Locks the item, reads its value from the store and writes a new value.
     Swap { item: u8, value: u32 },
     /// Proposes a transaction's outcome. The first proposal wins.
     Decide {
@@ -66,7 +66,7 @@ pub struct Config {
     /// How long a worker waits for a response before it resends.
     #[serde(with = "humantime_serde")]
     pub resend: Duration,
-    /// How long a worker holds an item before it writes it.
+    /// How long a worker waits, while holding the lock, between reading an item and writing it.
     #[serde(with = "humantime_serde")]
     pub work: Duration,
     /// Whether lock znodes are ephemeral, that is, deleted when their session ends.

@@ -7,7 +7,8 @@ use node::{Map, NodeId, RequestId};
 #[derive(Debug, Default)]
 pub struct Store {
     items: Map<u8, Item>,
-    /// Each client's last write: its call number and response.
+    /// Each client's last write: the request's call number, and the previous value that was
+    /// returned for it.
     last: Map<NodeId, (u32, u32)>,
 }
 

@@ -25,7 +25,7 @@ fn config(role: Role) -> Config {
     Config { role, store, session, resend, work, ephemeral: true, sync: true, ensemble }
 }
 
-/// Creates a cluster of one server, which is the leader, the store and two workers.
+/// Creates a cluster of four nodes: one server (the leader), the store and two workers.
 fn cluster() -> Cluster<ZooKeeper> {
     let roles = [Role::Server, Role::Store, Role::Worker, Role::Worker];
     let mut cluster = Cluster::new(roles.map(config));
@@ -103,7 +103,8 @@ fn a_transaction_has_one_outcome() {
     assert_eq!(told(&cluster, WORKERS[0]), [Ret::Undecided, decided, decided, decided]);
 }
 
-/// Closing a session deletes its ephemeral znodes in the same change, and prevents new ones.
+/// Closing a session deletes its ephemeral znodes in the same change, and prevents the session from
+/// creating more.
 #[test]
 fn nothing_outlives_a_session() {
     let mut tree = Tree::default();

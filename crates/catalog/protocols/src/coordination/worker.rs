@@ -69,7 +69,7 @@ impl Worker {
         }
     }
 
-    /// Starts the worker. Workers initially read from different servers.
+    /// Starts the worker, and picks the server to read from by node id, to spread out the reads.
     pub(super) fn on_start(&mut self, cx: &mut Context) {
         self.nth = number(cx.incarnation(), 0);
         self.server = cx.me().index() % self.config.ensemble.members.len().max(1);
@@ -157,7 +157,8 @@ impl Worker {
         cx.send(self.config.store, Msg::Access { request, access });
     }
 
-    /// Retries at another server after a timeout.
+    /// Resends the current request after a timeout. If a server failed to answer, tries the next
+    /// server.
     pub(super) fn on_silence(&mut self, cx: &mut Context) {
         match self.phase {
             Phase::Listing | Phase::Checking(_) | Phase::Looking => self.server += 1,
@@ -283,7 +284,8 @@ impl Worker {
         }
     }
 
-    /// Handles the store's confirmation of the write, or of an earlier copy of the request.
+    /// Handles the store's confirmation that the client's request has been applied, either just now
+    /// or by an earlier attempt.
     fn on_written(&mut self, before: Option<u32>, cx: &mut Context) {
         if let Some(before) = before {
             self.finish(Ret::Swapped { before }, cx);
@@ -309,7 +311,8 @@ impl Worker {
         self.begin(cx);
     }
 
-    /// Pings all servers, and switches to another if the one that it reads from stops answering.
+    /// Pings all servers, and switches to another server for reads if the current one has stopped
+    /// answering.
     pub(super) fn on_ping_time(&mut self, cx: &mut Context) {
         let Some(session) = self.session else { return };
         for member in &self.config.ensemble.members {
@@ -323,7 +326,8 @@ impl Worker {
         }
     }
 
-    /// Handles a ping reply, which carries the last request that the server knows of.
+    /// Handles a ping reply, in which `nth` is the last read that the server received from this
+    /// worker. A mismatch means that the server does not have the worker's watch.
     fn on_pong(&mut self, server: NodeId, nth: u32, cx: &mut Context) {
         if server == self.member(self.server) {
             self.silent = 0;
@@ -333,7 +337,8 @@ impl Worker {
         }
     }
 
-    /// Sets the watch again, since a lost connection drops it.
+    /// Lists the znodes again in order to set a new watch, if the worker was waiting on one. A
+    /// watch is lost when its server restarts or the worker switches servers.
     fn watch_again(&mut self, cx: &mut Context) {
         self.silent = 0;
         if let Phase::Waiting(_) = self.phase {
@@ -342,7 +347,7 @@ impl Worker {
         }
     }
 
-    /// Returns the state of its lock, or `None` if it has no znode.
+    /// Returns the state of this worker's lock, or `None` if the worker has no lock znode.
     fn lock(&self) -> Option<Lock> {
         match self.phase {
             Phase::Listing | Phase::Checking(_) | Phase::Deleting => Some(Lock::Open),

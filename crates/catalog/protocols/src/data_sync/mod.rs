@@ -4,40 +4,43 @@
 //! Sources: A. Demers et al., *Epidemic algorithms for replicated database maintenance*, 1987
 //! (anti-entropy); G. DeCandia et al., *Dynamo*, 2007 (siblings); N. Preguiça, C. Baquero, P.
 //! Almeida, V. Fonte and R. Gonçalves, *Efficient causality tracking in distributed storage systems
-//! with dotted version vectors*, 2012; the same et al., *Concise server-wide causality management
-//! for eventually consistent data stores*, 2015 (one vector per replica).
+//! with dotted version vectors*, 2012; and *Concise server-wide causality management for eventually
+//! consistent data stores*, 2015 (one vector per replica).
 //!
 //! # State
 //!
 //! - A write is identified by a *dot*: its replica and a gapless counter. Its *context* is a
 //!   version vector of the writes that it replaces. Concurrent versions are all kept, as
 //!   *siblings*.
-//! - The writes that a replica has *seen* are a version vector, closed under contexts. For each
-//!   record it keeps the versions that have not been replaced.
+//! - A replica tracks the writes that it has *seen* in a version vector. If the vector includes a
+//!   write, it also includes that write's context. For each record, the replica keeps the versions
+//!   that have not been replaced.
 //!
 //! # Rules
 //!
 //! - On a read: return the siblings in timestamp order, which is the same on all replicas.
-//! - On a write: take the next dot with an empty context, **force** it and reply. On an edit:
-//!   remember what has been seen, and later write with that as the context.
+//! - On a write: give it the next dot and an empty context, **force** it (log and sync it) and
+//!   reply. On an edit (a read followed by a write): remember the version vector at the time of the
+//!   read, and use it as the write's context.
 //! - Periodically send `Digest`, the local version vector, to each other replica in turn.
 //! - On `Digest`: if the sender lacks something, send `Delta` with the missing versions and the
 //!   local vector. Otherwise, if this replica lacks something, send `Digest` back.
-//! - On `Delta`: merge it, and **force** it before sending anything. A delta omits what the digest
-//!   covered, so nothing that a digest reported may ever be lost. If the sender lacks something,
-//!   send `Delta` back.
+//! - On `Delta`: merge it, and **force** it before sending anything. Peers do not send the writes
+//!   that a replica has reported seeing, so the replica must never lose them. If the sender lacks
+//!   something, send `Delta` back.
 //!
 //! # Timestamps
 //!
 //! Every write, send and receive is stamped by a hybrid logical clock, so causes precede effects
-//! whatever the wall clocks say. An upper bound on the stamps is **forced** before any is sent. A
-//! message stamped more than 500 units ahead of the local wall clock is dropped.
+//! whatever the wall clocks say. An upper bound on the stamps is **forced** before any stamp is
+//! sent. A message stamped more than 500 time units (`Config::unit`) ahead of the local wall clock
+//! is dropped.
 //!
 //! # Costs
 //!
 //! A read is free, a write takes 1 force, and an idle round 1 message. Propagating writes takes 1
-//! force, and 2 messages if the receiver starts the round or 3 if the writer does. Reserving stamps
-//! takes 1 force per 100 units.
+//! force. It also takes 2 messages if the receiver starts the round, or 3 if the writer does.
+//! Reserving stamps takes 1 force per 100 units.
 //!
 //! # Deviations
 //!
@@ -50,13 +53,14 @@
 //!
 //! Under any loss, duplication, reordering, pause, crash, power loss and wall-clock fault: an
 //! acknowledged write is kept until it is replaced by a write that saw it. Replicas forget nothing,
-//! reads return written values, and stamps satisfy the clock condition. Once faults heal, replicas
-//! converge, unless one's stamps are over 500 units ahead of another's wall clock. That can follow
-//! from clock skew or from rapid restarts, since each incarnation starts above the last one's
-//! reservation.
+//! reads return written values, and stamps satisfy Lamport's clock condition (a cause has a lower
+//! stamp than its effect). Once faults heal, replicas converge, unless one replica's stamps are
+//! over 500 units ahead of another's wall clock. That can follow from clock skew or from rapid
+//! restarts, since each incarnation starts its stamps above the upper bound that the previous one
+//! forced.
 //!
-//! It cannot save a write whose replica is lost before it syncs, prevent concurrent writes, choose
-//! between siblings, or deduplicate a request sent to two replicas.
+//! The protocol cannot save a write whose replica is lost before passing it on, prevent concurrent
+//! writes, choose between siblings, or deduplicate a request sent to two replicas.
 
 pub mod shared;
 mod store;
@@ -98,7 +102,7 @@ pub enum Msg {
 pub enum Record {
     /// A new upper bound on this replica's timestamps.
     Reserved(u64),
-    /// A client's write, and the siblings that it had read.
+    /// A client's write, and the siblings that the client had read before writing.
     Written { operation: RequestId, read: Vec<Dot>, version: Version },
     /// Versions merged from another replica at local time `at`.
     Merged { at: Duration, seen: Seen, versions: Vec<Version> },
@@ -245,7 +249,8 @@ impl Node for AntiEntropy {
 }
 
 impl AntiEntropy {
-    /// Updates the view at the start of a handler, when all earlier effects are complete.
+    /// Updates `view`. This runs at the start of each handler, when the log writes of all earlier
+    /// handlers are complete.
     fn begin(&mut self) {
         self.view.seen = self.store.seen.clone();
         self.view.stamps += self.stamped.len() as u64;
@@ -329,7 +334,8 @@ impl AntiEntropy {
         true
     }
 
-    /// Records a timestamp, first forcing a new upper bound if needed.
+    /// Records a timestamp. If the clock has reserved a new upper bound, first syncs that to the
+    /// log.
     fn stamped(&mut self, stamped: Stamped, cx: &mut Context) {
         if self.clock.reserved() > self.reserved {
             self.reserved = self.clock.reserved();

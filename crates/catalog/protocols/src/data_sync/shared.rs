@@ -152,7 +152,8 @@ pub struct Durable {
     pub writes: Vec<Written>,
     /// The siblings of each record.
     pub siblings: Map<Key, Vec<Sibling>>,
-    /// When other replicas' writes were merged, by the local monotonic clock.
+    /// Each merge of another replica's writes: the time on the local monotonic clock, and that
+    /// replica's version vector.
     pub merged: Vec<(Duration, Seen)>,
 }
 

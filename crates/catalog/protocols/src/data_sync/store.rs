@@ -4,7 +4,7 @@ use super::{Context, Record, Version};
 use crate::data_sync::{Dot, Durable, Key, Seen, Sibling, Written};
 use node::{Map, NodeId, RequestId};
 
-/// The latest versions among a causally closed set of writes.
+/// The writes that a replica has seen, and the versions that none of those writes has replaced.
 #[derive(Debug, Default)]
 pub(super) struct Store {
     versions: Map<Key, Vec<Version>>,
@@ -65,7 +65,8 @@ impl Store {
         all.filter(|version| !seen.has(version.dot)).cloned().collect()
     }
 
-    /// Emits the coverage marks for a write with this context.
+    /// Records coverage marks if a write with this `context` replaces several siblings, or leaves a
+    /// concurrent one in place.
     pub(super) fn mark(&self, key: Key, context: &Seen, cx: &mut Context) {
         let replaced = self.at(key).iter().filter(|old| context.has(old.dot)).count();
         if replaced > 1 {

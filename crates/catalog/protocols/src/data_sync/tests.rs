@@ -29,7 +29,7 @@ fn seen(dots: &[Dot]) -> Seen {
     seen
 }
 
-/// Creates a replica whose effects omit marks.
+/// Creates a test replica that leaves coverage marks out of the effects it returns.
 fn replica(me: NodeId) -> Machine<AntiEntropy> {
     let mut replica = Machine::new(me, config());
     assert_eq!(replica.done, [ROUND]);
@@ -134,7 +134,8 @@ fn an_edit_replaces_what_its_editor_has_read() {
 }
 
 /// A replica answers a `Digest` with a `Delta` if the peer is missing versions, or with its own
-/// `Digest` if only it is behind. It merges a `Delta`, and sends one back if the peer is behind.
+/// `Digest` if the peer is missing nothing but has newer versions. It merges a `Delta`, and sends
+/// one back if the peer is behind.
 #[test]
 fn replicas_tell_each_other_what_they_have_missed() {
     let (mut ann, mut bob) = (replica(ANN), replica(BOB));

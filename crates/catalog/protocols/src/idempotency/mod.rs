@@ -11,13 +11,15 @@
 //! - **8.2** On `Begin`: insert or read the row atomically.
 //! - **8.3** Answer `Mismatch` to a different fingerprint, `InProgress` while the row is running,
 //!   and the stored reply once it is done.
-//! - **8.4** A local effect, `Done` and the reply are written in one record.
-//! - **8.5** An external effect uses recovery points: `Started` is forced before a worker may act,
-//!   and `Done` after. When a row's lease expires, another worker takes over with a higher *fence*
-//!   and twice the lease. `Finish` with an older fence is ignored.
+//! - **8.4** For a local payment (one without a card), the credit, the `Done` state and the reply
+//!   are written in one record.
+//! - **8.5** A card payment has an external effect, so it is logged in two steps: `Started` is
+//!   forced (logged and synced) before a worker may charge the card, and `Done` afterwards. When a
+//!   row's lease expires, another worker takes over with a higher *fence* (fencing token) and a
+//!   lease twice as long. `Finish` with an older fence is ignored.
 //! - **8.7** A finished row is deleted after its TTL, along with its tenant's finished rows with
-//!   lower numbers. A watermark remains: requests for keys up to it get `Expired`, though payments
-//!   already running still finish.
+//!   lower key numbers. The highest deleted number remains as a *watermark*: requests for keys up
+//!   to the watermark get `Expired`, though payments already running still finish.
 //!
 //! # Worker
 //!
@@ -45,7 +47,7 @@
 //! - The fingerprint is the request itself.
 //! - Each tenant's key numbers increase, so that a watermark can stand for all deleted keys. With
 //!   random keys, a retry after the TTL would unavoidably pay twice.
-//! - Leases restart when the store does.
+//! - When the store restarts, every lease starts again from its full duration.
 //!
 //! # Guarantees
 //!
@@ -53,8 +55,8 @@
 //! credit and one charge, of the amount first requested. `Paid` is returned only after both are
 //! durable, always with the same receipt. Every started payment finishes.
 //!
-//! It cannot protect an effect in a system that takes no key, report the outcome of an expired key,
-//! or serve while the store is down.
+//! The protocol cannot protect an effect in a system that takes no key, report the outcome of an
+//! expired key, or serve while the store is down.
 
 mod provider;
 pub mod shared;
@@ -96,7 +98,7 @@ pub enum Msg {
     Finished { op: Op, ret: Ret },
     /// Store to worker: another worker has taken over.
     Superseded { key: Key, fence: u32 },
-    /// Worker to provider: charge, under a key derived from the intent.
+    /// Worker to provider: charge, under a key that is the same for every attempt at this payment.
     Charge { derived: Key, amount: u32 },
     /// Provider to worker.
     Settled { derived: Key, outcome: Outcome },
@@ -109,11 +111,11 @@ pub enum Msg {
 pub enum Record {
     /// Store: a payment was started, or taken over by another worker.
     Started { op: Op, fence: u32 },
-    /// Store: the effect, the key and the reply, in one record.
+    /// Store: a payment has finished. This one record holds its key, its credit and its reply.
     Done { op: Op, ret: Ret },
     /// Store: the tenant's keys up to and including `through` have expired.
     Expired { through: Key },
-    /// Store, in a snapshot: a line of an account's statement.
+    /// Store, in a snapshot: a credit to an account, from a payment whose row has been deleted.
     Credited { key: Key, amount: u32 },
     /// Provider: a card was charged.
     Charged { derived: Key, amount: u32 },

@@ -57,7 +57,8 @@ pub enum Ret {
     Mismatch,
     /// 409: the payment is in progress; retry later.
     InProgress,
-    /// 410: this key, or a later one, has expired. Nothing was started.
+    /// 410: this key, or a higher-numbered key of the same tenant, has expired. Nothing was
+    /// started.
     Expired,
 }
 
@@ -71,8 +72,8 @@ pub struct Config {
     pub provider: NodeId,
     /// The workers, which receive client requests.
     pub workers: Vec<NodeId>,
-    /// How long a payment's first worker has before another takes over. It doubles with each
-    /// takeover.
+    /// How long a payment's first worker has to finish it before another worker takes over. The
+    /// time doubles with each takeover.
     #[serde(with = "humantime_serde")]
     pub lease: Duration,
     /// How long a finished key is remembered.

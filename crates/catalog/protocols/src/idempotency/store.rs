@@ -1,4 +1,4 @@
-//! The store: accounts, and a row for each key, in one log.
+//! The store, which keeps the accounts and one row per idempotency key in the same log.
 
 use super::{Context, Msg, Outcome, Record, Timer};
 use crate::backoff::doubled;
@@ -9,7 +9,8 @@ use std::time::Duration;
 /// The state of a key's row.
 #[derive(Clone, Copy, Debug)]
 enum State {
-    /// In progress. `by` is the request that started it, if known to this incarnation.
+    /// In progress. `by` is the request that started it, or `None` after a takeover or a restart of
+    /// the store.
     Running { fence: u32, by: Option<RequestId> },
     /// Finished at `since`, with this stored reply.
     Done { ret: Ret, since: Duration },
@@ -131,7 +132,8 @@ impl Store {
         }
     }
 
-    /// Writes the effect, the key and the reply in one record.
+    /// Finishes a payment and returns its reply. The key, the reply and any credit are logged
+    /// atomically, as one record.
     fn finish(&mut self, op: Op, outcome: Outcome, cx: &mut Context) -> Ret {
         let lines = self.statements.get(&op.key.tenant).map_or(0, Vec::len);
         let ret = match outcome {
@@ -207,8 +209,8 @@ impl Store {
         self.rows.len() < before
     }
 
-    /// Returns the whole state as a compacted log. A successful payment appears once, in statement
-    /// order: as `Done` if its row still exists, otherwise as `Credited`.
+    /// Returns the whole state as a compacted log. A successful payment appears once, in the order
+    /// of its account's credits: as `Done` if its row still exists, otherwise as `Credited`.
     fn records(&self) -> Vec<Record> {
         let mut records = Vec::new();
         for (tenant, number) in &self.expired {

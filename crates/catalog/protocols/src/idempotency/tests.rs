@@ -49,7 +49,7 @@ fn answer(call: u32, ret: Ret) -> Vec<Msg> {
     vec![Msg::Answer { request: request(call), ret }]
 }
 
-/// The effect, the idempotency key and the response are forced as one record before the reply.
+/// The credit, the idempotency key and the response are forced as one record before the reply.
 #[test]
 fn a_local_payment_is_one_record() {
     let mut store = machine(Role::Store);

@@ -21,12 +21,12 @@ struct Attempt {
     req: ReqId,
     /// The end of the lease, on the holder's monotonic clock.
     until: Duration,
-    /// The grant's fence, or 0 before the grant.
+    /// The grant's fencing token, or 0 before the grant.
     fence: u64,
     /// The number of the latest read-write pair under this grant.
     nth: u32,
     phase: Phase,
-    /// The step that has been invoked in the history and not yet completed.
+    /// The acquire, read or write that the history records as begun but not yet completed.
     step: Option<StepId>,
 }
 

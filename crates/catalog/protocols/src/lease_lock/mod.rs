@@ -3,7 +3,8 @@
 //! # Lock server
 //!
 //! - **5.1** On `Acquire`: answer `Granted{fence}`, or queue the request while the lock is held.
-//! - **5.2** `fence` is a durable counter, and the whole grant is forced before `Granted` is sent.
+//! - **5.2** `fence` is a durable counter, and the whole grant is forced (logged and synced) before
+//!   `Granted` is sent.
 //! - **5.3** A duplicate `Acquire` gets the same grant while its lease lasts, and otherwise no
 //!   answer. Request ids are `(incarnation, seq)`, and the server remembers each owner's highest.
 //! - **5.4** On `Release`: if the owner and the fence match, end the lease without forcing the
@@ -16,31 +17,33 @@
 //! On `Increment(object)` from a client: acquire, read, work, write, release, reply.
 //!
 //! - **5.7** A lease is valid for `ttl · (1 − ρ)/(1 + ρ)` after the holder first sent the request,
-//!   on its own monotonic clock. Resending does not extend this bound, and a grant that arrives
-//!   after it is not used. At the bound the holder stops, releases, and starts over with a new
-//!   request id.
+//!   on its own monotonic clock, where ρ bounds the clock drift. Resending does not extend this
+//!   bound, and a grant that arrives after it is not used. At the bound the holder stops, releases,
+//!   and starts over with a new request id.
 //!
 //! # Store
 //!
-//! - **5.8** It keeps each object's highest token in the same record as the data, and rejects lower
-//!   ones. Writes under one token are numbered, so a duplicate is not applied again.
-//! - **5.9** A read for update also registers its token, forced before the response.
+//! - **5.8** The store keeps each object's highest token (the `fence` of a grant) in the same
+//!   record as the data, and rejects lower ones. Writes under one token are numbered, so a
+//!   duplicate is not applied again.
+//! - **5.9** A read for update also raises the object's highest token, which is forced before the
+//!   response.
 //!
 //! Messages are resent until answered, except `Release`: an unreleased lease simply expires.
 //!
 //! # Client retries
 //!
-//! A request is applied at most once, at any holder and across restarts. The store keeps each
-//! client's last request id and written value with the data, and a holder reads them under its
-//! fence before writing. A retry of an applied request gets the same value, or no response if a
-//! later request from that client has been applied.
+//! A request is applied at most once, even if it is retried at another holder or after a restart.
+//! The store keeps each client's last request id and written value with the data, and a holder
+//! reads them under its fence before writing. A retry of an applied request gets the same value, or
+//! no response if a later request from that client has been applied.
 //!
 //! The holder replies after the store has acknowledged the write. It never fails a request: after a
 //! rejection or an expiry it retries under a new lease.
 //!
 //! # Costs
 //!
-//! Acquire, read and write each take 2 messages and 1 force. Release takes 1 message and a lazy
+//! Acquire, read and write each take 2 messages and 1 force. Release takes 1 message and 1 unforced
 //! record.
 //!
 //! # Deviations
@@ -49,17 +52,19 @@
 //!   uses up the lease, so holders can livelock unless the lease is long enough for every holder to
 //!   spend `work` plus six message delays.
 //! - A holder serves up to `batch` requests for one object under one grant.
-//! - A holder releases an unwanted grant from its own incarnation. One from an earlier incarnation
-//!   is left to expire, since its hold may not have ended.
+//! - A holder releases a grant that it no longer needs only if it requested the grant in its
+//!   current incarnation. A grant from before a restart is left to expire, since the earlier
+//!   incarnation may have used it and then counts as holding the lock until the lease ends.
 //! - A queued request that is not repeated within its TTL is dropped.
 //!
 //! # Guarantees
 //!
-//! With clock rates within 1 ± ρ, holds of one object are disjoint. Fences increase, and no update
-//! is lost or repeated, under any loss, duplication, reordering, pause, crash and power loss.
+//! With clock rates within 1 ± ρ, no two holders hold the same object's lock at once. Fences
+//! increase, and no update is lost or repeated, under any loss, duplication, reordering, pause,
+//! crash and power loss.
 //!
-//! It cannot stop a paused holder from sending a late write (the store rejects it), or serve while
-//! the lock server or the store is down.
+//! The protocol cannot stop a paused holder from sending a late write (the store rejects it), or
+//! serve while the lock server or the store is down.
 
 mod holder;
 mod server;
@@ -102,7 +107,8 @@ pub struct Grant {
     ttl: Duration,
 }
 
-/// A message between nodes. `token` is a fence, and `nth` numbers the read-write pairs under it.
+/// A message between nodes. `token` is the fencing token (`fence`) of a grant, and `nth` numbers
+/// the read-write pairs made under that grant.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
     /// Holder to lock server.
@@ -118,7 +124,7 @@ pub enum Msg {
     /// Holder to store.
     Write { object: Object, token: u64, nth: u32, request: RequestId, value: u64 },
     /// Store to holder: the request has been applied and wrote `value`. As a response to `Write`,
-    /// it means that this write applied it.
+    /// it means that this very write applied the request.
     Done { token: u64, nth: u32, value: u64 },
     /// Store to holder: rejected, because a higher token has been seen. The operation never takes
     /// effect.
@@ -134,9 +140,9 @@ pub enum Record {
     Grant(Grant),
     /// Lock server: a lease was released or expired.
     Ended { object: Object, fence: u64 },
-    /// Store: a read registered its token.
+    /// Store: a read raised the object's highest token.
     Token { object: Object, token: u64 },
-    /// Store: data, token and request, in one record.
+    /// Store: a write. The value, its token and the client's request id are logged atomically.
     Write { object: Object, token: u64, nth: u32, request: RequestId, value: u64 },
     /// Store, in a snapshot: an object's complete state.
     Object(Object, Cell),

@@ -11,7 +11,7 @@ pub struct LockServer {
     /// The highest fence ever granted.
     fence: u64,
     leases: Map<Object, Grant>,
-    /// Each owner's last grant, which snapshots keep to restore `fence` and `seen`.
+    /// Each owner's last grant, kept in snapshots so that `fence` and `seen` can be restored.
     last: Map<NodeId, Grant>,
     /// Each owner's highest request id.
     seen: Map<NodeId, ReqId>,
@@ -163,7 +163,7 @@ impl LockServer {
     }
 
     fn end(&mut self, object: Object, fence: u64, cx: &mut Context) {
-        // Lazy: losing this record only extends the lease after a restart.
+        // Not synced: losing this record only extends the lease after a restart.
         cx.persist(Record::Ended { object, fence });
         self.logged += 1;
         self.leases.remove(&object);

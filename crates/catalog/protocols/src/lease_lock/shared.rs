@@ -15,15 +15,15 @@
 //! | `Read { object, fence }` | `Ok(Value(v))` | the store registered `fence`, the object was `v` |
 //! | | `Ok(Done(v))` | the request had been applied earlier, and wrote `v` |
 //! | `Write { object, fence, value }` | `Ok(Done(v))` | applied, once; `v` is `value` |
-//! | both | `Fail` | refused: a higher fence is known; this write never takes effect |
+//! | `Read` or `Write` | `Fail` | refused: a higher fence is known; it never takes effect |
 //! | | `Info` | unknown: lease expiry or a crash came first; the write may still be applied |
 //! | `Release { object, fence }` | `Ok(Released)`, `Info` | its *invocation* ends the hold |
 //!
-//! A *hold* is the half-open interval from `from` to the earlier of `until` and the invocation of a
-//! `Release` with its fence. `from` and `until` are readings of the holder's monotonic clock, which
-//! keeps running at its own rate through pauses and crashes, so they must be converted to global
-//! time. The invocation of `Release` is an event, so it already has a global time. This
-//! reconstructs every hold exactly:
+//! A *hold* is the half-open interval during which a holder has the lock. It begins at `from`. It
+//! ends at `until`, or earlier if the holder invokes `Release` with the same fence. `from` and
+//! `until` are readings of the holder's monotonic clock, which keeps running at its own rate
+//! through pauses and crashes, so they must be converted to global time. The invocation of
+//! `Release` is an event, so it already has a global time. This reconstructs every hold exactly:
 //!
 //! - **A pause** changes nothing: a paused holder's hold ends at `until`, not when it runs again.
 //! - **A crash before the completion of `Acquire`** leaves the step unknown, and no hold: the
@@ -193,9 +193,10 @@ pub struct Applied {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Stored {
     pub value: u64,
-    /// The highest token registered for it.
+    /// The highest fencing token of any read or write of the object.
     pub maxtoken: u64,
-    /// The number of writes applied. Each adds one, so `value` differs once an update is lost.
+    /// The number of writes applied. Each write adds one to `value`, so the two are equal unless an
+    /// update was lost.
     pub count: u64,
     /// The most recent writes, in order. At least 32 are kept, so that the checks miss none.
     pub writes: Vec<Applied>,
@@ -212,7 +213,7 @@ pub struct Durable {
     pub objects: Map<Object, Stored>,
 }
 
-/// A hold of a lock, as seen by its holder.
+/// A lock that a holder believes it holds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Hold {
     pub object: Object,

@@ -8,7 +8,7 @@ pub struct Cell {
     value: u64,
     /// The highest token seen.
     maxtoken: u64,
-    /// The number of the last write under `maxtoken`; 0 if there is none.
+    /// The sequence number of the last write made with token `maxtoken`, or 0 if there is none.
     written: u32,
     /// How many writes were applied.
     count: u64,
@@ -18,8 +18,9 @@ pub struct Cell {
     recent: Vec<Applied>,
 }
 
-/// The number of writes that a snapshot keeps. Checkers see the log only between steps, and a store
-/// that resumes from a pause can take several snapshots in one step.
+/// The number of recent writes that a snapshot keeps, so that the checkers miss none. They see the
+/// log only between simulation steps, and a store that resumes from a pause can take several
+/// snapshots in one step.
 const CARRIED: usize = 32;
 
 /// An applied request, with its fencing token and the value that it wrote.
@@ -31,7 +32,8 @@ struct Receipt {
 }
 
 impl Cell {
-    /// Returns the response to a read: the request's outcome if it was applied, else `otherwise`.
+    /// Returns the response to a read: `Done` if `request` has been applied, `Stale` if a later
+    /// request from the same client has, and `otherwise` in all other cases.
     fn answer(&self, request: RequestId, token: u64, nth: u32, otherwise: Msg) -> Msg {
         match self.done.get(&request.client) {
             Some(done) if done.call == request.call => Msg::Done { token, nth, value: done.value },
@@ -41,7 +43,7 @@ impl Cell {
     }
 
     /// Returns the response to a stale or duplicate write. It is `Done` only if this exact write
-    /// was applied earlier, not another holder's write for the same request.
+    /// was applied earlier. Another holder's write for the same request does not count.
     fn verdict(&self, request: RequestId, token: u64, nth: u32) -> Msg {
         match self.done.get(&request.client) {
             Some(done) if done.call > request.call => Msg::Stale { token, nth },

@@ -332,7 +332,7 @@ fn costs(calm: &Cluster<LeaseLock>) -> (usize, usize) {
 fn costs_of_a_calm_increment() {
     let mut calm = calm();
     assert_eq!(run(&mut calm, A, &[request(9, 0)]), [incremented(request(9, 0), 1)]);
-    // Messages and forces: acquire 2 and 1, read 2 and 1, write 2 and 1, release 1 and 0.
+    // Acquire, read and write each take 2 messages and 1 force. Release takes 1 message.
     assert_eq!(costs(&calm), (7, 3));
     assert!(LeaseLock::durable(&calm[SERVER].log).leases.is_empty());
 }

@@ -1,29 +1,31 @@
 //! Exclusive login: each account has one session, whose epoch is a fencing token.
 //!
 //! A lock cannot stop a replaced device from acting late, because its message may already be in
-//! flight. The resource can stop it, by storing the highest epoch with its data. So the newest
-//! login wins at once, and the previous session is fenced off as soon as the new one acts.
+//! flight. Only the *resource*, the server that applies the actions, can stop such a message. It
+//! stores the highest epoch with its data and refuses lower ones. So the newest login wins at once,
+//! and the previous session is fenced off as soon as the new one acts.
 //!
 //! # Session server
 //!
-//! - **L1** On `Login`: force a new epoch and its device, then send `Granted`. This ends the
-//!   previous session.
+//! - **L1** On `Login`: force (log and sync) a record of the device and its new epoch, then send
+//!   `Granted`. This ends the previous session.
 //! - **L2** A duplicate `Login` from the same device incarnation gets the same epoch. From another
 //!   device or incarnation it is a new login.
 //! - **L3** On `Logout`: if the epoch is current, force the end of the session. Reply either way.
-//! - **L4** Resend `Out` to a replaced device until it confirms, also after restarts.
+//! - **L4** Send `Out` to a device whose session was replaced, and resend it until the device
+//!   confirms, even across restarts.
 //!
 //! # Device
 //!
 //! - **L5** A session begins with `Granted`. It ends, with all earlier ones, on `Out`, a refused
-//!   action or a logout. The device remembers this, because `Granted` may arrive late. After a
-//!   restart it ignores grants to earlier incarnations.
-//! - **L6** An action carries the epoch of the current session, and fails without one.
+//!   action or a logout. The device remembers which sessions have ended, so that a late `Granted`
+//!   cannot revive one. After a restart the device ignores grants to earlier incarnations.
+//! - **L6** An action carries the epoch of the current session, and fails if there is no session.
 //!
 //! # Resource
 //!
-//! - **L7** On `Act`: refuse it if a higher epoch has acted. Otherwise force the action and its
-//!   epoch in **one** record, and answer `Done`.
+//! - **L7** On `Act`: refuse it if an action with a higher epoch has been applied. Otherwise force
+//!   the action and its epoch in **one** record, and answer `Done`.
 //! - **L8** Remember each client's last action. A duplicate is answered without being repeated,
 //!   whatever its epoch, and older ones get no response.
 //!
@@ -32,17 +34,18 @@
 //! # Costs
 //!
 //! A login, an action and a logout each take 2 messages and 1 force. Replacing a session adds 2
-//! messages and a lazy record. A refused action takes no force.
+//! messages and 1 unforced record. A refused action takes no force.
 //!
 //! # Guarantees
 //!
 //! Under any loss, duplication, reordering, pause, crash, power loss and clock fault: the resource
-//! applies actions in epoch order, once each, and never a failed one. No epoch is granted twice.
-//! Eventually only the newest session's device considers itself logged in.
+//! applies actions in epoch order and once each. It never applies an action that was reported as
+//! failed. No epoch is granted twice. Eventually only the newest session's device considers itself
+//! logged in.
 //!
-//! It cannot stop an old session's action before the new one has acted, or a late one after a
-//! logout. A device considers itself logged in until it is told otherwise. Nothing is served while
-//! the server or the resource is down.
+//! The protocol cannot stop an old session's action until the new session has acted. Nor can it
+//! stop an action that arrives after a logout. A device considers itself logged in until it is told
+//! otherwise. Nothing is served while the server or the resource is down.
 
 mod device;
 mod resource;

@@ -14,7 +14,8 @@ pub struct Acts {
     recent: Vec<Acted>,
 }
 
-/// The number of actions that a snapshot keeps, since the checks may see the log only occasionally.
+/// The number of recent actions that a snapshot keeps. The checks see the log only occasionally,
+/// and would otherwise miss actions that were compacted away in between.
 const CARRIED: usize = 32;
 
 impl Acts {

@@ -1,4 +1,4 @@
-//! The types that clients and checkers of exclusive logins share.
+//! Exclusive login: the types shared by its protocols, clients and checks.
 //!
 //! A cluster has one session server, one resource, and a few devices. A client asks its device to
 //! log in to an account, to act on it, and to log out. A device keeps its sessions in memory, as a

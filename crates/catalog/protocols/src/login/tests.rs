@@ -126,7 +126,8 @@ fn l5_a_session_that_has_ended_never_begins() {
     assert_eq!(sessions(&device), [], "a copy of the login, behind the logout");
 }
 
-/// A restarted device no longer knows which sessions ended, so it ignores earlier grants.
+/// A restarted device no longer knows which sessions ended, so it ignores grants for logins that it
+/// sent before the restart.
 #[test]
 fn l5_a_later_life_hears_no_granted_to_an_earlier_one() {
     let mut device = with_session();

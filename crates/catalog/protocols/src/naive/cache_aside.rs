@@ -5,8 +5,8 @@
 //!
 //! A reader that misses between the delete and the write loads the old page and caches it, so the
 //! cache stays stale forever. No fault is needed. The second delete only helps if the reader is
-//! faster than the delay, and nothing bounds how slow a reader can be. A writer that crashes
-//! deletes nothing, and a client can fail to read its own write.
+//! faster than the delay, and nothing bounds how slow a reader can be. A writer that crashes during
+//! the delay never sends the second delete. A client can also miss its own write on its next read.
 //!
 //! # Rules
 //!

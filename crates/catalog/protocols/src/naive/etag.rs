@@ -7,8 +7,8 @@
 //! first one's update, with no fault needed. A retried write can overwrite a later one too.
 //!
 //! `If-Match` prevents that. But a duplicate of a write that *did* succeed is also rejected,
-//! because it changed the tag itself. A client that takes 412 to mean "not applied" and starts over
-//! applies its update twice.
+//! because the original write changed the tag. A client that takes 412 to mean "not applied" and
+//! starts over applies its update twice.
 //!
 //! # Rules
 //!

@@ -1,5 +1,5 @@
 //! An idempotency key that is inserted before the effect, under a unique index. Only one copy of a
-//! request gets in, so the effect happens at most once.
+//! request can insert the key, so the effect happens at most once.
 //!
 //! # The bug
 //!

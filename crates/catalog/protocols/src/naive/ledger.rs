@@ -1,4 +1,5 @@
-//! The storage and bookkeeping shared by the naive commit protocols. Their bugs are not in here.
+//! The storage and bookkeeping shared by the naive commit protocols. Each protocol's bug is in its
+//! own module, not in this one.
 
 use super::commit::{
     Action, Config, Decided, Durable, Executed, Key, Op, Outcome, Prepared, Reading, Ret, Role,
@@ -168,7 +169,8 @@ impl Store {
         Self { balances, locks: Map::new(), prepared: Map::new() }
     }
 
-    /// Replays the log and retakes its locks. On first boot, returns the record to force.
+    /// Replays the log, and takes the locks of prepared transactions again. On first boot, returns
+    /// the record to force.
     pub(super) fn start(&mut self, log: &[Record]) -> Option<Record> {
         for record in log {
             match record {
@@ -205,8 +207,8 @@ impl Store {
         Record::Committed { tx, request, writes }
     }
 
-    /// Locks the keys, and returns the record to force and the values read, or `None` if the work
-    /// cannot run.
+    /// Locks the keys, and returns the record to force together with the values read. Returns
+    /// `None` if the work cannot run.
     pub(super) fn prepare(
         &mut self,
         tx: TxId,
@@ -272,8 +274,8 @@ impl TxTable {
         Self { participants, next: 0, running: Map::new(), decisions: Map::new() }
     }
 
-    /// Starts a transaction and returns each participant's work. If the request is invalid or
-    /// misdirected, replies to the client and returns `None`.
+    /// Starts a transaction and returns each participant's work. If the request is invalid or this
+    /// node is not a coordinator, replies to the client and returns `None`.
     fn begin<N: Node<Ret = Ret>>(
         &mut self,
         request: RequestId,

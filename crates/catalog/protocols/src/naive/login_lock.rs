@@ -13,9 +13,9 @@
 //! # The bug
 //!
 //! Holding the lock when an action is *sent* says nothing about when it *arrives*. A delayed
-//! message, or a device that pauses after checking the clock, acts for A after B has logged in and
-//! acted. The resource never checks the session. (Sessions are numbered here only so that the
-//! checks can tell them apart.)
+//! message, or a device that pauses after checking the clock, can apply device A's action after
+//! device B has logged in and acted. The resource never checks the session. (Sessions are numbered
+//! here only so that the checks can tell them apart.)
 
 use crate::login::{Account, Acted, Config, Durable, Op, Ret, Role, Session, View};
 use macros::Deserialize;

@@ -4,8 +4,8 @@
 //!
 //! This is the ABA problem. A worker reads a stock of 3; another sells one and a third restocks
 //! one. The stock is 3 again, so the write succeeds and erases the sale in between: two sales get
-//! the same number. No fault is needed. A duplicate of an applied write also succeeds once the
-//! value returns.
+//! the same number. No fault is needed. A duplicate of an applied write also succeeds if the stock
+//! has returned to the value that the write expects.
 //!
 //! # Rules
 //!

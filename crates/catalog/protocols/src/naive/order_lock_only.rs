@@ -5,7 +5,7 @@
 //! The lease expires in the middle of an order. The next worker finds the order unfinished and,
 //! since no service records the steps done for it, repeats them all: stock is reserved twice and
 //! the customer pays twice. The first worker is still running, and services cannot tell the two
-//! apart. With a short lease, no fault is needed.
+//! workers apart. With a short lease, no fault is needed.
 //!
 //! # Rules
 //!

@@ -4,8 +4,8 @@
 //! # The bug
 //!
 //! A popped request exists only in its worker's memory, so a crash or a lost message drops it. The
-//! queues themselves are volatile too. And a client takes the head of the result queue whoever it
-//! is for, so two clients can get each other's results.
+//! queues themselves are volatile too. And a client gets the first result in the queue, even if it
+//! belongs to another client, so two clients can get each other's results.
 //!
 //! # Rules
 //!

@@ -133,7 +133,8 @@ impl RegisterWithoutWriteBack {
         self.ask(request.client, cx);
     }
 
-    /// Sends the current round to every replica that has not answered, and sets the resend timer.
+    /// Sends the current round's request to every replica that has not answered, and sets the
+    /// resend timer.
     fn ask(&mut self, client: NodeId, cx: &mut Cx<Self>) {
         let Some(run) = self.running.get(&client) else { return };
         let round = run.round;

@@ -2,9 +2,9 @@
 //!
 //! # The bug
 //!
-//! A coordinator crash loses the list of steps to undo, and a step whose response is lost never
-//! gets on it. Services do not deduplicate, so a resubmitted order runs twice, and so does a
-//! duplicated undo.
+//! A coordinator crash loses the list of steps to undo, and a step whose response is lost is never
+//! added to that list. Services do not deduplicate, so a resubmitted order runs twice, and so does
+//! a duplicated undo.
 //!
 //! # Rules
 //!

@@ -8,9 +8,10 @@
 //!
 //! # Rules
 //!
-//! - On a move: notify the owner, and remember the new one.
+//! - On a move: notify the current owner, and remember the new owner.
 //! - A server told to give up a range forces a record of that, then sends the range's data.
-//! - A server that receives a range it does not have forces it and serves it.
+//! - A server that receives a range that it does not have forces the range's data to its log, then
+//!   serves the range.
 //! - A server asked for a range it does not have redirects to the last known owner.
 
 use crate::sharded_kv::Shard;

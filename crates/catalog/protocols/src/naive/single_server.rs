@@ -27,7 +27,7 @@ impl<M: Machine> Node for SingleServer<M> {
     type Record = ();
     type Timer = ();
 
-    /// The first member is the server.
+    /// Creates a node. The first member in `config` acts as the server.
     fn new(me: NodeId, config: &Config) -> Self {
         let server = config.members.first().copied().unwrap_or(me);
         Self { me, server, machine: M::default(), answered: Map::new() }

@@ -5,12 +5,12 @@
 //! A replica whose clock is behind acknowledges a write and then drops it in favour of the value it
 //! was meant to replace. A Lamport counter fixes that, but without a node id it is not a total
 //! order: two replicas that write with the same count each keep their own value forever. With
-//! either, one of two concurrent writes is acknowledged and silently lost.
+//! either ordering, one of two concurrent writes is acknowledged and silently lost.
 //!
 //! # Rules
 //!
-//! - On a write: stamp it with the wall clock, or the highest count plus one. Force it, keep it
-//!   **if it is later** than the stored value, and acknowledge.
+//! - On a write: stamp it with the wall clock or, in the Lamport variant, with the highest count
+//!   seen plus one. Force it, keep it **if it is later** than the stored value, and acknowledge.
 //! - Periodically `Push` everything to each other replica in turn. On `Push`: keep the later
 //!   values.
 
@@ -47,7 +47,7 @@ pub enum Timer {
     Round,
 }
 
-/// A replica. `WALL` selects the wall clock.
+/// A replica. It orders writes by wall clock if `WALL` is true, and otherwise by Lamport counter.
 #[derive(Debug)]
 pub struct SyncLastWriter<const WALL: bool> {
     me: NodeId,
@@ -154,7 +154,8 @@ impl<const WALL: bool> Observe for SyncLastWriter<WALL> {
     type Durable = Durable;
     type View = View;
 
-    /// Treats each write as superseding the value that its replica held.
+    /// Computes the durable state from a log. Each write is reported as having read, and so being
+    /// allowed to replace, the value that its replica held.
     fn durable(log: &[Record]) -> Durable {
         let (mut table, mut durable) = (Table::default(), Durable::default());
         for record in log {

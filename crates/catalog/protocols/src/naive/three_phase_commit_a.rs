@@ -3,12 +3,14 @@
 //! # The bug
 //!
 //! - The extra round comes after execution. There is no pre-commit state, so a participant executes
-//!   without knowing that all can, and survivors of a crash know nothing.
+//!   without knowing that all the others can, and after a crash the survivors cannot work out the
+//!   outcome.
 //! - In every round each participant acts on its own answer, so one No splits the outcome.
 //! - A participant that has executed may fail the last check and abort what it has committed.
 //!
-//! Without faults, one veto violates AC1 and AC2, and a transfer that the balance covers once but
-//! not twice violates AC3.
+//! Without faults, one veto violates agreement (AC1) and validity (AC2). A transfer of more than
+//! half the balance violates stability (AC3), because it fails the last check after it has
+//! executed.
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};

@@ -6,8 +6,8 @@
 //!   what it has just committed.
 //! - If a participant is not ready, no decision is sent, and the others stay prepared forever.
 //!
-//! Without faults, it violates AC3 when all vote Yes, and orphans a prepared transaction on one
-//! veto.
+//! Without faults, the protocol violates stability (AC3) when all vote Yes, and one veto leaves a
+//! transaction prepared forever.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};
@@ -17,7 +17,7 @@ use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Coordinator: are you ready for this?
+    /// Coordinator: can you commit this work?
     Prepare { tx: TxId, request: RequestId, work: Work },
     /// Participant: the values read if it is ready, otherwise `None`.
     Ready { tx: TxId, values: Option<Vec<i64>> },

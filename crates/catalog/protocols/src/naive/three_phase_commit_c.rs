@@ -3,13 +3,14 @@
 //!
 //! # The bug
 //!
-//! - The second phase already commits, so a missing confirmation reports a committed transaction as
-//!   failed.
+//! - The second phase already commits, so if a confirmation is missing, the coordinator reports a
+//!   committed transaction as failed.
 //! - After a No, no decision is sent. A duplicate of the request then commits everywhere, including
 //!   at participants that said No.
 //!
-//! One veto orphans a prepared transaction, and a duplicate of that request violates AC2. With one
-//! late or lost confirmation, the client is told that a committed transaction failed.
+//! One veto leaves a transaction prepared with no decision, and a duplicate of that request
+//! violates validity (AC2). With one late or lost confirmation, the client is told that a committed
+//! transaction failed.
 
 use super::commit::{Op, Outcome, TxId};
 use super::ledger::{Record, Running, Site, Version, Work};
@@ -19,7 +20,7 @@ use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Coordinator: are you ready for this?
+    /// Coordinator: can you commit this work?
     PrePrepare { tx: TxId, request: RequestId, work: Work },
     /// Participant: the values read if it is ready, otherwise `None`.
     Ready { tx: TxId, values: Option<Vec<i64>> },

@@ -4,8 +4,8 @@
 //!
 //! A service with no record of an order cannot recognize a duplicate. A repeated try reserves twice
 //! and leaks one reservation; a repeated confirm sells twice. A cancel that overtakes its try, or
-//! reaches a service that refused, releases what was never reserved, and the late try is never
-//! undone. A coordinator crash forgets which services were called.
+//! reaches a service that refused, releases what was never reserved. The overtaken try is then
+//! never undone. A coordinator crash forgets which services were called.
 //!
 //! # Rules
 //!

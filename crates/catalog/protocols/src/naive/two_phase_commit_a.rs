@@ -7,7 +7,7 @@
 //! - There is no prepared state, so an abort cannot undo anything.
 //! - Nothing is locked between the rounds, so two conflicting transactions can both pass the check.
 //!
-//! Without faults, one veto violates AC1 and AC2.
+//! Without faults, one veto violates agreement (AC1) and validity (AC2).
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};

@@ -6,8 +6,8 @@
 //! decides afterwards. If the results disagree, Cancel comes too late to undo anything. Confirm
 //! decides nothing.
 //!
-//! Without faults, one veto or one empty account violates AC1, and effects are durable before any
-//! decision. AC1 is also violated if a participant crashes after another has executed.
+//! Without faults, one veto or one empty account violates agreement (AC1), and effects are durable
+//! before any decision. AC1 is also violated if a participant crashes after another has executed.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};

@@ -6,7 +6,8 @@
 //!   answers "Committed".
 //! - A participant that refuses tells nobody.
 //!
-//! Without faults, it violates AC1 and AC2: P commits although Q never prepared.
+//! Without faults, the protocol violates agreement (AC1) and validity (AC2): one participant
+//! commits although another never prepared.
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};

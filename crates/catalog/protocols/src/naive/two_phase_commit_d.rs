@@ -4,12 +4,12 @@
 //!
 //! - On a No, the coordinator never notifies the prepared participants, which keep their locks
 //!   forever.
-//! - The decision is not logged, so a crash while sending it leaves A committed, B prepared, and
-//!   nobody to ask.
+//! - The decision is not logged, so a crash while sending it leaves one participant committed and
+//!   another prepared, with no way to learn the outcome.
 //! - A client's retry starts a second transaction, which commits again.
 //!
-//! Without faults, one veto orphans a prepared transaction. A duplicate request is applied twice,
-//! and a crash while sending Commit violates AC1.
+//! Without faults, one veto leaves a transaction prepared forever. A duplicate request is applied
+//! twice, and a crash while sending Commit violates agreement (AC1).
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Site, Version, Work};
@@ -19,7 +19,7 @@ use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// Coordinator: are you ready for this?
+    /// Coordinator: can you commit this work?
     Prepare { tx: TxId, request: RequestId, work: Work },
     /// Participant: the values read if it is ready, otherwise `None`.
     Ready { tx: TxId, values: Option<Vec<i64>> },

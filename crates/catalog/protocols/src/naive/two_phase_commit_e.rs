@@ -6,7 +6,8 @@
 //! - Participants never learn the decision. They stay prepared and keep their locks, while the
 //!   client is told that the transaction committed.
 //!
-//! Without faults, nothing ever finishes or is applied, and one veto violates AC1 and AC2.
+//! Even without faults, no transaction ever finishes or is applied, and one veto violates agreement
+//! (AC1) and validity (AC2).
 
 use super::commit::{Outcome, TxId};
 use super::ledger::{Record, Site, Version, Work};

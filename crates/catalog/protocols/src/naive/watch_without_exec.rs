@@ -28,7 +28,7 @@ pub enum Msg {
 #[derive(Debug)]
 pub struct WatchWithoutExec {
     config: Config,
-    /// Store: the queued write of each connection, one per request.
+    /// Store: the queued write of each connection. Each request has its own connection.
     queued: Map<RequestId, Row>,
 }
 

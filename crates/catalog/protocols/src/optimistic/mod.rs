@@ -8,16 +8,18 @@
 //! - **6.1** On `Row`: compute the result, then `Update … WHERE item = ? AND version = ?`.
 //! - **6.2** On `Conflict`: back off exponentially and repeat the *whole* read, compute and write.
 //!   Fail after too many conflicts.
-//! - **6.3** On a timeout the outcome is unknown: read again by operation id before writing, and
-//!   double the timeout so that a slow network cannot fail every attempt.
+//! - **6.3** On a timeout the outcome is unknown: before writing again, read to find out whether
+//!   the operation was applied. Also double the timeout so that a slow network cannot fail every
+//!   attempt.
 //! - On `Done`: reply with its result.
 //!
 //! # Store
 //!
 //! - On `Read`: return the row and its version, or `Done` if the operation was already applied.
-//! - **6.5** On `Update`: if the version (not the value) matches, force the row, the next version,
-//!   the operation's id and its result in one record, and answer `Done`. A finished operation gets
-//!   the same `Done`; any other gets `Conflict`.
+//! - **6.5** On `Update`: if the version (not the value) matches, force (log and sync) one record
+//!   with the row, the next version, the operation's id and its result, and answer `Done`. An
+//!   operation that was already applied gets the same `Done` again. Any other operation whose
+//!   version does not match gets `Conflict`.
 //!
 //! # Costs
 //!
@@ -34,8 +36,8 @@
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
 //! every operation takes effect at most once, and a failed one never does.
 //!
-//! It cannot bound latency under contention, keep an invariant across rows, or serve while the
-//! store is down.
+//! The protocol cannot bound latency under contention, keep an invariant across rows, or serve
+//! while the store is down.
 
 #[cfg(test)]
 mod tests;
@@ -52,7 +54,7 @@ pub type Version = u64;
 /// Identifies one read-modify-write attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The request that caused it.
+    /// The client request that this attempt serves.
     pub operation: RequestId,
     /// The worker's incarnation, within which `nth` counts attempts.
     pub life: Incarnation,
@@ -97,7 +99,7 @@ pub enum Record {
 /// A worker's timer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// An operation's next step.
+    /// An operation's current wait is over: its computation, its backoff or its response timeout.
     Next(RequestId),
 }
 

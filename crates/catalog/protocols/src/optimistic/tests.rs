@@ -29,7 +29,7 @@ fn sale(expected: Version) -> Update {
     Update { item: ITEM, expected, row, ret }
 }
 
-/// Creates a node whose effects omit marks.
+/// Creates a test node that leaves coverage marks out of the effects it returns.
 fn machine(role: Role) -> Machine<Optimistic> {
     let mut machine = Machine::new(WORKER, config(role));
     machine.ignore = &[EffectKind::Mark];

@@ -1,4 +1,4 @@
-//! The shipping service, which also stores each order's stage and fence.
+//! The shipping service, which also stores each order's stage and highest fencing token.
 
 use super::service::Tokens;
 use super::{Config, Context, Locks, Msg, Order, Record, Stage, Timer, View};
@@ -72,7 +72,8 @@ impl Book {
         }
     }
 
-    /// Advances an order's stage. A write that would not advance it only records its fence.
+    /// Advances an order's stage. If the write would not advance the stage, only the write's
+    /// fencing token is recorded.
     fn on_write(&mut self, order: Order, stage: Stage, fence: u64, cx: &mut Context) {
         let before = self.orders.get(&order.number).map(|(_, stage)| *stage);
         if !stage.follows(before) {

@@ -1,9 +1,10 @@
 //! Orders under a lock: one worker at a time processes an order, and each step happens once.
 //!
-//! Clients call any *worker*. It takes the order's lease from the lock server of
-//! [`LeaseLock`](crate::LeaseLock), then runs the steps at *stock*, *payment* and *shipping*, which
-//! also stores the order's state. A lease can expire mid-order without its holder knowing, so every
-//! service checks the fence and stores each step's id with its effect.
+//! Clients call any *worker*. The worker takes the order's lease from the lock server of
+//! [`LeaseLock`](crate::LeaseLock), then runs the steps at *stock*, *payment* and *shipping*. The
+//! shipping service also stores the order's state. A lease can expire mid-order without its holder
+//! knowing, so every service checks the lease's *fence* (fencing token), and stores each step's id
+//! with the step's effect.
 //!
 //! # Worker
 //!
@@ -12,7 +13,7 @@
 //! - On a request: `Acquire` the order's lease, then `Read` its state.
 //! - If the order has been placed but has no state yet: write `Started`.
 //! - From `Started`: reserve, charge and write `Paid`. Then sell and write `Completed`, which ships
-//!   it.
+//!   the order.
 //! - If reserving is refused: write `Compensated`. If charging is refused, undo the reservation
 //!   first.
 //! - On a cancellation before `Paid`: undo the charge, whether or not it happened, then the
@@ -25,11 +26,13 @@
 //!
 //! - **5.8** A call with a fence below the order's highest is rejected. The fence is stored in the
 //!   same record as the effect.
-//! - **5.9** A call that changes nothing also forces its fence: a read, a repeated step, or **an
-//!   undo with nothing to undo**. This stops an old holder's delayed step from running afterwards.
-//! - (order, step) is stored with the effect. A duplicate gets the same answer, and a refused or
-//!   undone step never runs.
-//! - An order's state only advances: `Started`, then `Paid` and `Completed`, or `Compensated`.
+//! - **5.9** A call that changes nothing still forces (logs and syncs) its fence. Such a call is a
+//!   read, a repeated step, or **an undo with nothing to undo**. This stops an old holder's delayed
+//!   step from running afterwards.
+//! - A step's id, the pair (order, step), is stored with its effect. A duplicate gets the same
+//!   answer, and a refused or undone step never runs.
+//! - An order's state only advances: from `Started` either to `Paid` and then `Completed`, or to
+//!   `Compensated`.
 //! - An idle unfinished order is handed to a worker, since its holder may have died.
 //!
 //! # Costs
@@ -40,8 +43,9 @@
 //! # Deviations
 //!
 //! - The lock server queues one request per owner, so a worker requests one lock at a time.
-//! - Any order with a known number counts as a duplicate.
-//! - Rows and fences are kept forever, since a duplicate can arrive at any time.
+//! - An order whose number has been seen before counts as a duplicate, whatever its contents.
+//! - The outcomes of steps and the fences are kept forever, since a duplicate can arrive at any
+//!   time.
 //!
 //! # Guarantees
 //!
@@ -50,7 +54,8 @@
 //! compensated one holds no stock or coins. Once faults heal, every order ends if a lease is long
 //! enough for all its steps.
 //!
-//! It provides no isolation, and cannot proceed while the lock server or a service is down.
+//! The protocol does not isolate concurrent orders from each other, and cannot proceed while the
+//! lock server or a service is down.
 
 mod book;
 mod service;

@@ -1,4 +1,5 @@
-//! Stock and payment: accounts, a row for each step, and the fence of each order, in one log.
+//! The stock and payment services. Each keeps its accounts, the outcome of each step and the
+//! highest fencing token of each order in the same log.
 
 use super::{Config, Context, Msg, Order, Record, Step, View};
 use node::{Map, NodeId};
@@ -121,7 +122,8 @@ impl Service {
         })
     }
 
-    /// Undoes a step once, and fences off any delayed copy of it.
+    /// Undoes a step once, and records `fence` so that a delayed call from an earlier lock holder
+    /// cannot run the step afterwards.
     fn on_undo(&mut self, from: NodeId, step: Step, order: Order, fence: u64, cx: &mut Context) {
         let number = order.number;
         match self.rows.get(&(number, step)) {

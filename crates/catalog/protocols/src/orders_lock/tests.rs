@@ -28,7 +28,7 @@ fn machine(role: Role) -> Machine<OrdersLock> {
 }
 
 /// Creates a worker that holds the lock with token `fence` and has read the order's `state`. Also
-/// returns its effects on that read.
+/// returns the effects with which the worker reacted to that state.
 fn worker(fence: u64, state: Option<(Order, Stage)>) -> (Machine<OrdersLock>, Effects) {
     let mut worker = machine(Role::Worker);
     worker.request(request(0), Op::Place { order: ORDER });
@@ -137,8 +137,8 @@ fn a_worker_stops_at_its_bound() {
     assert_eq!(worker.deliver(WORKERS[0], granted(2, 2)), [release, again], "it comes too late");
 }
 
-/// The effect, its deduplication row and its fencing token are one record. A duplicate gets the
-/// stored response.
+/// A step's effect, its outcome (kept for deduplication) and its fencing token are logged as one
+/// record. A duplicate gets the stored response.
 #[test]
 fn a_step_is_done_once() {
     let (step, order) = (Step::Reserve, ORDER);

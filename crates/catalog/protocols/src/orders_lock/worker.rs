@@ -1,4 +1,4 @@
-//! A worker: one order at a time, under its lease.
+//! The worker, which processes one order at a time while holding that order's lease.
 
 use super::{Cause, Config, Context, LockMsg, Locks, Msg, Order, Stage, Step, Timer, View};
 use super::{Op, Ret, lease_config};
@@ -37,7 +37,7 @@ struct Attempt {
     nth: u32,
     /// The end of the lease, on the holder's monotonic clock.
     until: Duration,
-    /// The grant's fence, or 0 before the grant.
+    /// The grant's fencing token, or 0 before the grant.
     fence: u64,
     phase: Phase,
     /// The order's details, known once its state has been read or written.
@@ -189,7 +189,8 @@ impl Worker {
         }
     }
 
-    /// Continues from the order's state, after a read or write of it.
+    /// Handles the response to a read or write of the order's state, and takes the next step from
+    /// that state.
     fn on_state(&mut self, state: Option<(Order, Stage)>, cx: &mut Context) {
         let Some(attempt) = &mut self.attempt else { return };
         let stage = state.map(|(_, stage)| stage);
@@ -214,8 +215,9 @@ impl Worker {
         }
     }
 
-    /// Runs the reserve or charge step, or starts undoing if the order is cancelled. The undo also
-    /// fences off an earlier holder's charge.
+    /// Runs the reserve or charge step, or starts undoing if the order is cancelled. Undoing always
+    /// begins with the charge, so that a charge still in flight from an earlier lock holder is
+    /// rejected.
     fn forward(&mut self, step: Step, cx: &mut Context) {
         let Some(attempt) = &self.attempt else { return };
         match self.asked.get(&attempt.number).is_some_and(|asked| asked.cancelled) {

@@ -1,14 +1,14 @@
 //! A saga: services run an order's steps one after another, and compensate them if it aborts.
 //!
-//! This follows Garcia-Molina and Salem, *Sagas* (SIGMOD 1987), with backward recovery before the
-//! pivot and forward recovery after it. Clients call the *orchestrator*, which keeps the saga log.
-//! The *services* (stock, payment, shipping) are independent. The steps are reserve, charge, sell
-//! and ship.
+//! This follows Garcia-Molina and Salem, *Sagas* (SIGMOD 1987), with backward recovery (undoing)
+//! until the customer is charged and forward recovery (retrying) afterwards. Clients call the
+//! *orchestrator*, which keeps the saga log. The *services* (stock, payment, shipping) are
+//! independent. The steps are reserve, charge, sell and ship.
 //!
 //! # Orchestrator
 //!
-//! - **11.1** Force `Started` before calling the first step, and `Done` before calling each later
-//!   one. So the log covers every step that may have been called.
+//! - **11.1** Force (log and sync) `Started` before calling the first step, and `Done` before
+//!   calling each later one. So the log covers every step that may have been called.
 //! - **11.4** `Charge` is the *pivot*. Steps up to it can be refused and compensated. Later ones
 //!   are retried until they succeed.
 //! - **11.2** Until the pivot is known to be done, a refusal, a cancellation or a timeout aborts:
@@ -19,9 +19,9 @@
 //!
 //! # Service
 //!
-//! - **11.3** A step's effect and its row are one record. A duplicate gets the same answer, even a
-//!   refusal.
-//! - A compensation undoes the step if it was done, with its row in the same record.
+//! - **11.3** Each step has a *row* that stores its outcome. The row is logged in the same record
+//!   as the step's effect. A duplicate gets the same answer, even if that was a refusal.
+//! - A compensation undoes the step if it was done, and updates the step's row in the same record.
 //! - **11.10** A compensation for an unseen step leaves a tombstone, which makes the late step a
 //!   no-op.
 //!
@@ -36,7 +36,7 @@
 //! - Compensations are idempotent, so they are not logged individually and `Ended` is not forced.
 //!   After a restart, compensation starts over.
 //! - The pivot has a compensation, for when its outcome is unknown.
-//! - Any order with a known number counts as a duplicate.
+//! - An order whose number has been seen before counts as a duplicate, whatever its contents.
 //! - Rows are kept forever, since a duplicate can arrive at any time.
 //!
 //! # Guarantees
@@ -46,8 +46,9 @@
 //! or coins. No account is overdrawn, and nothing is paid without a reservation. Once faults heal,
 //! every order ends.
 //!
-//! It provides no isolation (11.5): an order can be refused because of another that is later
-//! undone. It cannot undo a step without a compensation, or finish while a service is down.
+//! A saga provides no isolation (rule 11.5): an order can be refused because of another that is
+//! later undone. A saga also cannot undo a step that has no compensation, or finish while a service
+//! is down.
 
 mod orchestrator;
 mod service;

@@ -127,7 +127,7 @@ impl Orchestrator {
         }
     }
 
-    /// Aborts an order, unless its pivot step is known to be done.
+    /// Aborts an order, unless its pivot step (the charge) is known to be done.
     pub(super) fn abort(&mut self, number: u32, cause: Cause, cx: &mut Context) {
         let step = match self.phase(number) {
             Some(Phase::Forward(step)) if step <= PIVOT => step,
@@ -177,8 +177,8 @@ impl Orchestrator {
     }
 }
 
-/// Returns the phase that compensates from `unwind`, or the final phase if there is nothing to
-/// undo.
+/// Returns the phase that starts compensating at the step `unwind`, or the final phase if there is
+/// nothing to undo.
 fn back(unwind: Option<Step>, cause: Cause) -> Phase {
     match unwind {
         Some(step) => Phase::Back(step, cause),

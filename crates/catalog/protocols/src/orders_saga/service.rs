@@ -1,4 +1,4 @@
-//! A service: accounts, and a row for each call, in one log.
+//! A service, which keeps its accounts and the outcome of each step in the same log.
 
 use super::{Config, Context, Msg, Order, Record, Step, View};
 use node::{Map, NodeId};

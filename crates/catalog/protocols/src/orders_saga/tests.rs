@@ -40,7 +40,7 @@ fn compensated(orchestrator: &mut Machine<Saga>, step: Step) -> Effects {
     orchestrator.deliver(from, Msg::Compensated { step, number: NUMBER })
 }
 
-/// Calls a service, and returns its response and the records forced before it.
+/// Calls a service, and returns the records that it forced and the response that it then sent.
 fn called(service: &mut Machine<Saga>, msg: Msg) -> (Vec<Record>, Vec<(NodeId, Msg)>) {
     let effects = service.deliver(ORCHESTRATOR, msg);
     (forced(&effects), sent(&effects))
@@ -150,7 +150,8 @@ fn what_may_be_done_is_compensated() {
     }
 }
 
-/// After the pivot, timeouts and cancellations are ignored, and the order can only complete.
+/// Once the pivot step (the charge) is done, timeouts and cancellations are ignored, and the order
+/// can only complete.
 #[test]
 fn after_the_pivot_there_is_no_way_back() {
     let mut orchestrator = forward(Step::Sell);
@@ -174,7 +175,8 @@ fn calls_are_sent_until_they_are_answered() {
     assert_eq!(sent(&orchestrator.restart()), [compensate(Step::Charge)], "from where it aborted");
 }
 
-/// The effect and its deduplication row are one record. A duplicate gets the stored response.
+/// A step's effect and its outcome (kept for deduplication) are logged as one record. A duplicate
+/// gets the stored response.
 #[test]
 fn a_step_is_done_once() {
     let mut stock = machine(Role::Stock);
@@ -203,7 +205,7 @@ fn a_refusal_is_for_good() {
     assert_eq!(called(&mut stock, Msg::Do { step, order }), (vec![], answer));
 }
 
-/// The compensation and its deduplication row are one record.
+/// A compensation's effect and its outcome (kept for deduplication) are logged as one record.
 #[test]
 fn a_compensation_is_done_once() {
     let mut payment = machine(Role::Payment);
@@ -221,7 +223,7 @@ fn a_compensation_is_done_once() {
     assert_eq!(taken(&payment), [0]);
 }
 
-/// The tombstone makes the service refuse the step when it arrives late.
+/// A compensation that overtakes its step is recorded, so the service refuses the late step.
 #[test]
 fn a_compensation_before_its_step_leaves_a_tombstone() {
     let mut payment = machine(Role::Payment);

@@ -1,4 +1,5 @@
-//! A branch: accounts, and a row for each order, in one log.
+//! A branch: one of the services that take part in an order. It keeps its accounts and the last
+//! call for each order in the same log.
 
 use super::{Call, Config, Context, Msg, Order, Record, View, step};
 use node::{Map, NodeId};
@@ -22,7 +23,8 @@ impl Branch {
         log.iter().for_each(|record| self.apply(record));
     }
 
-    /// Applies a record's row and effect, both when it is first written and during recovery.
+    /// Applies a record to the order's row and the accounts. This runs both when the record is
+    /// first written and during recovery.
     fn apply(&mut self, record: &Record) {
         let Record::Called { call, branch, order, empty } = *record else { return };
         self.rows.insert(order.number, call);

@@ -3,11 +3,11 @@
 //!
 //! This follows Pardon and Pautasso, *Towards Distributed Atomic Transactions over RESTful
 //! Services* (2011), and Seata's TCC mode. The *coordinator* calls the *branches* (stock, payment,
-//! shipping) in parallel. It is two-phase commit with reservations in place of locks.
+//! shipping) in parallel. The protocol is two-phase commit with reservations in place of locks.
 //!
 //! # Coordinator
 //!
-//! - On an order: force `Started`, **then** send `Try` to every branch.
+//! - On an order: force (log and sync) `Started`, **then** send `Try` to every branch.
 //! - If all succeed: force `Decided`, reply, and `Confirm` every branch.
 //! - On a refusal, a cancellation or a timeout: force `Decided`, reply, and `Cancel` every branch,
 //!   **including those that have not answered**.
@@ -15,7 +15,8 @@
 //!
 //! # Branch
 //!
-//! - **11.9** One row per order holds the last call, in the same record as its effect.
+//! - **11.9** One row per order holds the last call applied. The row and the call's effect are
+//!   logged in the same record.
 //! - **11.6** On `Try`: reserve, and report whether there was enough. A refusal needs no row, since
 //!   a duplicate `Try` that succeeds later will be cancelled anyway.
 //! - **11.6** On `Confirm`: consume the reservation, once.
@@ -25,14 +26,14 @@
 //! # Costs
 //!
 //! A completed order takes 12 messages, and 2 forces at the coordinator and at each of the 3
-//! branches. The client waits for 6 messages and 5 forces, three of them in sequence. A refusal
-//! saves one force.
+//! branches. The client waits for 6 messages and 5 forces. The branches force in parallel, so the
+//! wait is only 3 forces long. A refusal saves one force.
 //!
 //! # Deviations
 //!
 //! - A restarted coordinator retries undecided orders. Cancelling them would also be correct.
 //! - Rows are kept forever, since a duplicate `Try` can arrive at any time.
-//! - Any order with a known number counts as a duplicate.
+//! - An order whose number has been seen before counts as a duplicate, whatever its contents.
 //!
 //! # Guarantees
 //!
@@ -40,8 +41,8 @@
 //! outcome. A completed order is paid, sold and shipped once, and a cancelled one holds no
 //! reservation. No account is overdrawn. Once faults heal, every order ends.
 //!
-//! It provides no isolation, needs `Try` and `Cancel` in every service, and cannot finish while a
-//! branch is down.
+//! The protocol does not isolate concurrent orders from each other, requires every service to offer
+//! `Try` and `Cancel`, and cannot finish while a branch is down.
 
 mod branch;
 mod coordinator;
@@ -109,8 +110,9 @@ pub enum TryConfirmCancel {
 
 type Context = Cx<TryConfirmCancel>;
 
-/// Returns the step that a call performs at a branch. Shipping has nothing to reserve, and payment
-/// already debits on `Try`.
+/// Returns the step that a call performs at a branch. Returns `None` where there is nothing to do:
+/// shipping has nothing to reserve or release, and payment has nothing to confirm because it debits
+/// on `Try`.
 pub(crate) fn step(call: Call, branch: Role) -> Option<Step> {
     match (call, branch) {
         (Call::Try | Call::Cancel, Role::Stock) => Some(Step::Reserve),

@@ -70,7 +70,8 @@ fn a_refusal_gives_everything_back() {
     assert!(cluster[COORDINATOR].view().open.is_empty());
 }
 
-/// Try, confirm and cancel are idempotent, because each forces its state with its effect.
+/// Try, confirm and cancel are idempotent, because a branch logs each call in the same record as
+/// its effect.
 #[test]
 fn what_comes_twice_is_done_once() {
     for last in [Call::Confirm, Call::Cancel] {

@@ -7,8 +7,8 @@
 //!   `Granted`. If this attempt already holds the lock, answer `Granted` again. Otherwise stay
 //!   silent; the holder retries. On `Release`: end the grants that the rules select. After a
 //!   restart, every lease gets a full TTL.
-//! - Holder: acquire, read, work, write, release, reply. It trusts its lease for a full TTL from
-//!   when it learned of it, and does not check the clock in between.
+//! - Holder: acquire, read, work, write, release, reply. The holder assumes that its lease lasts a
+//!   full TTL from the arrival of the grant, and does not check the clock between these steps.
 //! - Store, on `Read`: return the value. On `Write`: force and apply it, once per request.
 //!
 //! The server and store are otherwise as reliable as the correct ones, so any failure comes from
@@ -73,7 +73,8 @@ pub enum Msg {
         attempt: Attempt,
         request: RequestId,
     },
-    /// `done` is set if the request was already applied and wrote this value.
+    /// Store to holder: the response to a read. `done` is set if the request was already applied
+    /// and wrote this value.
     Value {
         attempt: Attempt,
         value: u64,

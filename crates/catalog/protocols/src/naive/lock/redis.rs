@@ -5,13 +5,13 @@
 //! `DEL` removes the key whoever owns it. A holds the lock past its TTL; B acquires it; A finishes
 //! and deletes *B's* key; C acquires the lock while B is still working. Two holders are now within
 //! their leases, and an update is lost. The fix is to compare the stored value and delete in one
-//! script, which still lacks fencing, as [`Unfenced`](super::Unfenced) shows.
+//! script, though even that lock lacks fencing, as [`Unfenced`](super::Unfenced) shows.
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;
 use node::NodeId;
 
-/// One key per lock, which any client can delete.
+/// Keeps one key per lock, and lets any client delete it.
 #[derive(Debug)]
 pub struct Redis;
 

@@ -1,5 +1,5 @@
-//! A lock server that gives each request a UUID and grants the lock to the smallest, intending
-//! first come, first served.
+//! A lock server that gives each request a UUID and grants the lock to the request with the
+//! smallest one. This is meant to serve requests in arrival order.
 //!
 //! # The bug
 //!

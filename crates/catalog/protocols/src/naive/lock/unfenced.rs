@@ -5,15 +5,15 @@
 //!
 //! A holder that pauses for longer than the TTL (garbage collection, a suspended VM, a slow disk)
 //! wakes up believing that it still has the lock, and overwrites later updates with a value
-//! computed from its old read. A delayed message does the same. Checking the clock before the write
-//! does not help, because the pause can come after the check. The resource must reject the write by
-//! its fencing token, as in [`lease_lock`](crate::lease_lock).
+//! computed from its old read. A write that is delayed in the network has the same effect. Checking
+//! the clock before the write does not help, because the pause can come after the check. The
+//! resource must reject the write by its fencing token, as in [`lease_lock`](crate::lease_lock).
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;
 use node::NodeId;
 
-/// One lease for each lock, ended by its owner or by its TTL.
+/// Grants one lease per lock, which ends when its owner releases it or its TTL expires.
 #[derive(Debug)]
 pub struct Unfenced;
 
