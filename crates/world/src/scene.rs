@@ -1,4 +1,4 @@
-//! The view of a cluster that invariants and checks get, on every engine.
+//! The view through which invariants and other checks inspect a cluster, on every engine.
 
 use crate::model::clock::Clock;
 use history::History;
@@ -30,8 +30,9 @@ pub trait Scene<N: Node> {
     /// durable log only grows, so a check can skip the records that it has already seen.
     fn rewrites(&self, id: NodeId) -> u32;
 
-    /// Returns the node whose durable log the last step changed, by a sync or a start. Records that
-    /// a crash or a failed sync made durable are reported when the node restarts.
+    /// Returns the node, if any, that changed its durable log in the last step by syncing or
+    /// starting. If a crash or a failed sync makes records durable, the node is not reported until
+    /// it restarts.
     fn changed(&self) -> Option<NodeId>;
 
     /// Returns a node's configuration.

@@ -18,7 +18,8 @@ pub const CASE_VERSION: u32 = 1;
 /// The maximum number of nodes in a case, not counting clients.
 pub const MAX_NODES: usize = 64;
 
-/// The maximum number of clients in a case. Stream links take memory for each pair of machines.
+/// The maximum number of clients in a case. It is limited because a stream network keeps state for
+/// every pair of machines (nodes and clients).
 pub const MAX_CLIENTS: u16 = 1000;
 
 /// The seed of all random choices in a run. Written in hexadecimal, such as `0x29`.
@@ -93,7 +94,8 @@ pub struct Network {
     #[doc(alias = "latency")]
     #[serde(with = "humantime_serde")]
     pub slowest: Duration,
-    /// The maximum extra delay of a `delay` fault. A `reorder` fault adds up to a tenth of it.
+    /// The maximum extra delay of a random `delay` fault. A random `reorder` fault adds at most a
+    /// tenth of this duration.
     #[serde(with = "humantime_serde")]
     pub tail: Duration,
     /// Lost messages, per thousand.
@@ -169,8 +171,8 @@ pub struct Clients {
     #[doc(alias = "timeout")]
     #[serde(with = "humantime_serde")]
     pub give_up: Duration,
-    /// Whether the servers deduplicate requests. If so, a `Fail` is final even while other copies
-    /// of the request are in flight.
+    /// Whether the servers deduplicate requests. If so, a client can take a `Fail` answer to mean
+    /// that the call never takes effect, even while other copies of the request are in flight.
     pub deduplicated: bool,
 }
 
@@ -179,9 +181,10 @@ pub struct Clients {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Call<Op> {
-    /// The request id. It is unique in the case, and increases for each client.
+    /// The request id. It is unique in the case, and each client's calls have increasing ids.
     pub id: u32,
-    /// The earliest start. A client that is still busy starts later.
+    /// The earliest start time. The call starts later if its client is still waiting for an earlier
+    /// call.
     #[serde(with = "humantime_serde")]
     pub at: Duration,
     /// The client that makes the call.
@@ -203,16 +206,16 @@ pub struct Call<Op> {
     )
 )]
 pub struct Case<Op, Config> {
-    /// [`CASE_VERSION`].
+    /// The version of the case format, which must be [`CASE_VERSION`].
     pub version: u32,
     /// The scenario's name.
     pub scenario: String,
-    /// The planted bug, if any.
+    /// The bug that is deliberately planted in the nodes, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<Mutant>,
     /// The seed of all random choices.
     pub seed: Seed,
-    /// When all faults end.
+    /// The time of the heal, the moment at which all faults end.
     #[serde(with = "humantime_serde")]
     pub heal_at: Duration,
     /// When the run ends. The scenario's progress check must hold by then.
@@ -236,15 +239,15 @@ pub struct Case<Op, Config> {
     pub faults: Vec<Fault>,
 }
 
-/// Serializes nodes, for `#[serde(with = "…")]`. Nodes without configuration are written as a
-/// count, because TOML has no `()`.
+/// Serializes the nodes' configurations, for `#[serde(with = "…")]`. If the configuration type is
+/// zero-sized, only the number of nodes is written, because TOML cannot represent `()`.
 #[doc(hidden)]
 pub mod nodes {
     use serde::de::Error;
     use serde::de::value::{MapDeserializer, UnitDeserializer};
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    /// Writes a list of configurations, or their count if they are empty.
+    /// Writes a list of configurations, or only its length if their type is zero-sized.
     ///
     /// # Errors
     /// If the serializer fails.
@@ -258,10 +261,10 @@ pub mod nodes {
         }
     }
 
-    /// Reads a list of nodes, or a count.
+    /// Reads a list of configurations, or a node count if their type is zero-sized.
     ///
     /// # Errors
-    /// If the input is neither.
+    /// If the input does not have the expected form.
     pub fn deserialize<'de, C: Deserialize<'de>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Vec<C>, D::Error> {
@@ -272,8 +275,8 @@ pub mod nodes {
         (0..u16::deserialize(deserializer)?).map(|_| plain()).collect()
     }
 
-    /// Creates a value of an empty type. To serde, `()` and `struct Config;` are units, but
-    /// `struct Config {}` is a map.
+    /// Creates a value of a zero-sized type. It tries two forms, because serde reads `()` and
+    /// `struct Config;` as units, but `struct Config {}` as a map.
     pub(super) fn plain<'de, C: Deserialize<'de>, E: Error>() -> Result<C, E> {
         let unit = || C::deserialize(UnitDeserializer::<E>::new());
         let no_fields = std::iter::empty::<(&str, &str)>;
@@ -282,7 +285,7 @@ pub mod nodes {
     }
 }
 
-/// Returns the only value of an empty configuration type, or `None` for any other type.
+/// Returns the only value of a zero-sized configuration type, or `None` for any other type.
 #[doc(hidden)]
 pub fn plain<C: for<'de> Deserialize<'de>>() -> Option<C> {
     if const { size_of::<C>() == 0 } {
@@ -301,7 +304,8 @@ impl<Op, Config> Case<Op, Config> {
         NodeId(self.nodes.len() as u16 + client)
     }
 
-    /// Returns the permanently lost nodes, one for each fault that loses a node.
+    /// Returns the nodes that the case's faults remove permanently. A node appears once for each
+    /// such fault.
     pub fn lost(&self) -> impl Iterator<Item = NodeId> {
         self.faults.iter().filter_map(|fault| match fault.kind {
             Kind::Retire { node } | Kind::BitRot { node, permanent: true } => Some(node),
@@ -309,7 +313,8 @@ impl<Op, Config> Case<Op, Config> {
         })
     }
 
-    /// Returns the fault kinds that the case contains, placed or random.
+    /// Returns the fault kinds in this case: those listed in `faults`, and the random message
+    /// faults that `network` enables.
     pub fn drawn(&self) -> Faults {
         let mut kinds = self.network.fates();
         for fault in &self.faults {

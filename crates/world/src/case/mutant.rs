@@ -1,4 +1,4 @@
-//! The planted bug that a case names.
+//! Identifies the bug that a case deliberately plants in its nodes.
 
 use node::{Mutation, MutationKind, UnknownMutation};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,8 @@ use std::str::FromStr;
 pub enum Mutant {
     /// A bug that the engine can apply to any node.
     Generic(Mutation),
-    /// One of the scenario's own bugs: the case runs on a modified node.
+    /// The id of a bug that is specific to the scenario. The case runs on a modified version of the
+    /// node's code.
     Own(String),
 }
 

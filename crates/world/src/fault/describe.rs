@@ -1,4 +1,4 @@
-//! Describes faults in traces and stories.
+//! Formats faults as text, for traces and failure reports.
 
 use super::kind::{Direction, Kind, SyncFailure};
 use node::NodeId;

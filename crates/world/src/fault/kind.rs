@@ -9,7 +9,8 @@ use std::time::Duration;
 
 macro_rules! fault_kinds {
     ($($variant:ident $name:literal $doc:literal,)*) => {
-        /// A kind of fault, without parameters. Cases, `--faults` and reports share its name.
+        /// A kind of fault, without parameters. Each kind has the same name in case files, in
+        /// `--faults` and in reports.
         #[doc(alias = "nemesis")]
         #[derive(
             Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize,
@@ -86,9 +87,9 @@ impl FromStr for FaultKind {
 pub enum Direction {
     /// Both ways.
     Both,
-    /// Into the group only.
+    /// Only messages sent to the partitioned group from outside it.
     Into,
-    /// Out of the group only.
+    /// Only messages sent from the partitioned group to machines outside it.
     OutOf,
 }
 
@@ -100,8 +101,9 @@ pub enum SyncFailure {
     Lost,
     /// The data reached the disk anyway.
     Kept,
-    /// The data survives the crash in the page cache, but not the next power loss unless it is
-    /// rewritten. The heap engine rewrites it at every boot.
+    /// The data stays in the page cache, so it survives the node's crash, but the next power loss
+    /// discards it unless it is written again. On the heap engine it is never lost, because every
+    /// boot rewrites the log.
     Vanishing,
 }
 
@@ -115,7 +117,8 @@ pub enum Kind {
     Corrupt,
     /// See [`FaultKind::Duplicate`].
     Duplicate {
-        /// The copy's total delay. It may overtake the original.
+        /// The time from the send until the duplicate arrives. The duplicate may overtake the
+        /// original.
         #[serde(with = "humantime_serde")]
         takes: Duration,
     },
@@ -270,19 +273,19 @@ pub enum Kind {
     },
     /// See [`FaultKind::Retry`].
     Retry {
-        /// The time since the first attempt.
+        /// The time from the first attempt until the retry.
         #[serde(with = "humantime_serde")]
         after: Duration,
     },
     /// See [`FaultKind::DuplicateRequest`].
     DuplicateRequest {
-        /// The time since the first copy was sent.
+        /// The time from sending the first copy until sending the second.
         #[serde(with = "humantime_serde")]
         after: Duration,
     },
     /// See [`FaultKind::ClientCrash`].
     ClientCrash {
-        /// The time since the call started.
+        /// The time from the start of the call until the crash.
         #[serde(with = "humantime_serde")]
         after: Duration,
     },
@@ -374,8 +377,9 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// Returns whether the place suits the kind. Message faults go on messages, client faults on
-    /// calls, lasting clock errors at time zero, and the rest at a time or an effect.
+    /// Returns whether a fault of this kind can be injected at this place. Message faults must be
+    /// placed on a message, and client faults on a call. Clock errors that last the whole run must
+    /// be placed at time zero. All other faults are placed at a time or at a node's effect.
     pub(crate) fn has_valid_place(&self) -> bool {
         let place = &self.place;
         match self.kind {

@@ -1,28 +1,30 @@
-//! Where a fault is injected: at a time, at an effect, on a message or on a call.
+//! Where a fault is injected: at a given time, when a node performs a given effect (such as a write
+//! or a send), on a message, or on a client's call.
 
 use node::{Effect, EffectKind, Node, NodeId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
-/// The root cause of an event: the call, boot, fault or heal that started its chain of messages and
-/// timers.
+/// The root cause of an event. Every chain of messages and timers starts with a client's call, a
+/// node's first boot, a fault, or the heal (the end of all faults).
 #[doc(alias = "cause")]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Origin {
     /// The call with this id.
     Call(u32),
-    /// The first boot of a node, and its background timers.
+    /// The first boot of the node with this id. It is also the origin of the background timers that
+    /// the node sets before it first restarts.
     Boot(u16),
-    /// The fault with this id, which is the cause of the restart that follows it.
+    /// The fault with this id. If the fault stops a node, it is the origin of the node's restart.
     Fault(u32),
     /// The end of all faults.
     Heal,
 }
 
 impl Origin {
-    /// Returns the origin as a key for random draws.
+    /// Encodes the origin as a number, for seeding random choices.
     pub fn code(self) -> u64 {
         match self {
             Self::Call(id) => 1 << 32 | u64::from(id),
@@ -78,7 +80,8 @@ pub struct Address {
     pub to: NodeId,
     /// The cause of the message.
     pub origin: Origin,
-    /// Its position among the messages of this origin on this link, from 1.
+    /// The message's position among those with the same origin, sender and receiver, counted from
+    /// 1.
     pub nth: u32,
 }
 
@@ -88,8 +91,8 @@ pub struct Address {
 pub enum Edge {
     /// The effect has not happened.
     Before,
-    /// A force or a snapshot has been written and not synced. For other effects the same as
-    /// `After`.
+    /// After the write of a `Force` or `Snapshot` effect, but before its sync. For other effects,
+    /// this is the same as `After`.
     During,
     /// The effect has happened.
     After,
@@ -174,7 +177,7 @@ impl From<EffectPattern> for String {
 pub enum Place {
     /// At a virtual time.
     At(#[serde(with = "humantime_serde")] Duration),
-    /// At a node's `nth` matching effect.
+    /// When a node performs a matching effect for the `nth` time.
     Effect {
         /// Before, during or after the effect.
         edge: Edge,
@@ -185,7 +188,7 @@ pub enum Place {
         /// If set, only effects with this origin are counted.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         origin: Option<Origin>,
-        /// The position among the counted effects, from 1.
+        /// Which of the counted effects triggers the fault: 1 for the first, and so on.
         nth: u32,
     },
     /// On one message.

@@ -1,4 +1,5 @@
-//! Types that describe faults at system calls and lost writes, in cases of services and stores.
+//! Types that describe system call faults and lost writes. They are used in cases that test real
+//! services and storage engines.
 
 use super::place::EffectPattern;
 use node::EffectKind;
@@ -28,7 +29,7 @@ pub enum Syscall {
 }
 
 impl Syscall {
-    /// The calls that change something. The pattern `any` matches these.
+    /// The calls that have side effects. The pattern `any` matches these.
     pub const EFFECTS: [Self; 6] =
         [Self::Write, Self::Sync, Self::Create, Self::Rename, Self::Unlink, Self::Send];
 
@@ -83,7 +84,8 @@ pub enum IoError {
     Enospc,
     /// This call and all later writes fail with `ENOSPC`, until the disk is repaired.
     LastingEnospc,
-    /// A read returns half of its bytes. A write stops at a page boundary, if it crosses one.
+    /// The call transfers only part of its data. A read returns half of its bytes, and a write that
+    /// crosses a page boundary stops at a page boundary.
     Short,
 }
 
@@ -103,7 +105,8 @@ impl fmt::Display for IoError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lost {
-    /// Its position among the disk's unsynced writes, from 0. An overwrite counts once per page.
+    /// The write's position among the disk's unsynced writes, from 0. A write that overwrites
+    /// existing data counts as one write for each page that it touches.
     pub write: u32,
     /// How many of its leading sectors survive.
     #[serde(default, skip_serializing_if = "is_zero")]

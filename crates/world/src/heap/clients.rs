@@ -110,7 +110,8 @@ impl<N: Node> World<N> {
         self.attempt(call, Faults::of(&[self.env.plan.fault(fault).kind.kind()]));
     }
 
-    /// Crashes a client during a call. It comes back as a new process.
+    /// Crashes a client during a call, whose outcome is then unknown. The client continues with its
+    /// next call as a new logical process in the history.
     pub(super) fn client_crash(&mut self, call: u32, fault: usize) {
         if self.clients.is_open(call) && !self.env.healed {
             self.env.plan.effective(fault);

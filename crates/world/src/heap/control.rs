@@ -1,9 +1,10 @@
 //! The interface through which a scheduler decides, while a case runs, what happens next.
 //!
-//! The run starts from a case whose calls and heal lie in the far future. Every decision is written
-//! into that case as a call time or a placed fault, so it replays without the scheduler, with the
-//! same digest. To keep ties from reordering events, each action gets a time that no other event
-//! has: the first free one at or after the requested time.
+//! The run starts from a case in which the calls and the heal (the end of all faults) are set far
+//! in the future. Every decision is written into that case as a call time or an explicit fault, so
+//! the case replays without the scheduler and gives the same digest. Events with equal times could
+//! replay in a different order, so each action is given the first time, at or after the requested
+//! one, that no other event has.
 
 use crate::case::Case;
 use crate::fault::{Fault, Kind, Origin};
@@ -18,17 +19,18 @@ pub trait Control {
     /// Returns the time of the next step.
     fn next_at(&self) -> u64;
 
-    /// Removes and returns the oldest handler run that has not been returned yet.
+    /// Removes and returns the oldest entry from the queue of handler summaries.
     fn activity(&mut self) -> Option<Activity>;
 
-    /// Returns the message that the next step delivers, unless it has already been held back.
+    /// Returns the message that the next step delivers, if any. A message that was held back and
+    /// then released is not returned again.
     fn arrival(&self) -> Option<Arrival>;
 
     /// Drops the arriving message.
     fn lose(&mut self);
 
-    /// Holds the arriving message back, and returns its handle. On a stream, later messages of its
-    /// link must be held too until it is delivered.
+    /// Holds the arriving message back, and returns its handle. A stream must stay in order, so the
+    /// caller must also hold later messages on the same link until this one is delivered.
     fn hold(&mut self) -> usize;
 
     /// Holds a duplicate of the arriving message, and returns its handle. Datagrams only.
@@ -40,21 +42,23 @@ pub trait Control {
     /// Injects a fault, and returns its handle.
     fn inject(&mut self, kind: Kind, at: u64) -> usize;
 
-    /// Arranges a fault in the middle of the next broadcast by one of these nodes, unless that node
-    /// has restarted. `choice` selects how many messages are sent before the fault.
+    /// Arranges a fault in the middle of the next broadcast by any node listed in `kinds`, which
+    /// pairs each node with the fault to inject. Nodes that have restarted are skipped. `choice`
+    /// selects how many messages are sent before the fault.
     fn interrupt(&mut self, kinds: Vec<(NodeId, Kind)>, choice: u64);
 
     /// Ends a partition, crash or pause early.
     fn lift(&mut self, fault: usize, at: u64);
 
-    /// Lets an idle client start the case's next call, which must exist.
+    /// Makes an idle client send the case's next unused call to node `to` at time `at`. The case
+    /// must have such a call left.
     fn call(&mut self, client: u16, to: NodeId, at: u64);
 
     /// Returns whether a client has a call that is open or about to start.
     fn is_calling(&self, client: u16) -> bool;
 
-    /// Injects a client fault into a client's open call, if it has one. `kind` gets the time since
-    /// the call started.
+    /// Injects a client fault into a client's open call, if it has one. `kind` builds the fault
+    /// from the time between the start of the call and the injection.
     fn disturb(&mut self, client: u16, kind: fn(Duration) -> Kind, at: u64);
 
     /// Returns whether a node's process exists.
@@ -63,8 +67,8 @@ pub trait Control {
     /// Returns whether a power loss could lose one of a node's writes.
     fn is_dirty(&self, node: NodeId) -> bool;
 
-    /// Ends all faults, and lets the run continue for `deadline` after that. Returns the time of
-    /// the heal.
+    /// Schedules the heal, which ends all faults, and lets the run continue for `deadline` after
+    /// it. Returns the time of the heal.
     fn heal(&mut self, at: u64, deadline: Duration) -> u64;
 }
 
@@ -74,7 +78,7 @@ pub trait Control {
 pub struct Activity {
     /// The node that ran it.
     pub node: NodeId,
-    /// A hash of the types of its writes, messages and replies. Never 0.
+    /// A hash of the types of the handler's writes, messages and replies. Never 0.
     pub signature: u64,
     /// Whether it wrote to the log.
     pub writes: bool,
@@ -82,7 +86,8 @@ pub struct Activity {
     pub answers: bool,
     /// The number of messages that it sent to other nodes.
     pub sends: u16,
-    /// Whether [`Control::interrupt`] has placed its fault on one of those sends.
+    /// Whether the fault requested by [`Control::interrupt`] was placed on one of the handler's
+    /// sends.
     pub is_interrupted: bool,
 }
 
@@ -96,7 +101,8 @@ pub struct Arrival {
     pub to: NodeId,
     /// Its root cause.
     pub origin: Origin,
-    /// A hash of its type: the first two enum variants in it.
+    /// A hash of the message's type, which is identified by the first two enum discriminants in the
+    /// message.
     pub variant: u64,
 }
 
@@ -104,9 +110,9 @@ pub struct Arrival {
 #[derive(Clone, Debug, Default)]
 pub struct Decisions {
     pub(super) faults: Vec<Fault>,
-    /// The start, client and target of each call that was started.
+    /// The start time, client and target node of each call that was started.
     pub(super) calls: Vec<(u64, u16, NodeId)>,
-    /// The time of the heal and of the end, once the heal is scheduled.
+    /// The times at which all faults end and at which the run ends. Set by `Control::heal`.
     pub(super) ends: Option<(u64, u64)>,
 }
 

@@ -1,5 +1,6 @@
-//! Describes the damage done by a fault: lost records, prevented effects and unhandled inputs. This
-//! goes only into the trace; the digest already covers the consequences.
+//! Describes the damage done by a fault: lost records, prevented effects and unhandled inputs. The
+//! descriptions are added to the trace but not to the digest, which already reflects the damage
+//! through the events that follow.
 
 use super::sim_node::{Input, Waiting};
 use super::state::World;
@@ -23,7 +24,8 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Traces an effect that a crash prevented. The crash is the origin of the node's next boot.
+    /// Traces an effect that a crash prevented. The event is attributed to `Host::boot`, which the
+    /// crash has just set to its own fault.
     pub(super) fn trace_prevented(&mut self, node: NodeId, effect: &Effect<N>) {
         let (what, peer) = match effect {
             _ if self.env.trace.events.is_none() => return,
@@ -57,8 +59,8 @@ impl<N: Node> World<N> {
         });
     }
 
-    /// Traces an answer that arrives late or as a duplicate. Other answers appear only as the end
-    /// of their call.
+    /// Traces an answer that arrives late or as a duplicate. Other answers get no event of their
+    /// own: the trace shows only that their call ends.
     pub(super) fn trace_faulty_answer(&mut self, header: Header, answer: &Answer<N::Ret>) {
         let (address, counts) = (self.env.address(&header), header.counts);
         let fated = self.env.drawn.iter().flatten().find(|drawn| {

@@ -13,8 +13,8 @@ use node::{Effect, Node, NodeId};
 use std::panic::Location;
 
 impl<N: Node> World<N> {
-    /// Returns whether a node's effects need the slow path, to be recorded or matched against
-    /// faults.
+    /// Returns whether a node's effects must take the slow path, because they have to be recorded
+    /// or checked for faults that they trigger.
     #[inline(always)]
     pub(super) fn is_watched(&self, id: NodeId) -> bool {
         self.env.trace.events.is_some()
@@ -41,8 +41,8 @@ impl<N: Node> World<N> {
         self.apply_due(id, effect, place, origin, due)
     }
 
-    /// Applies an effect after the faults on its `Before` edge, unless they killed or blocked the
-    /// node.
+    /// Applies an effect whose `Before` faults have already been injected. If those faults blocked
+    /// the node, the effect is queued instead, and if they killed the node, it is discarded.
     pub(super) fn apply_due(
         &mut self,
         id: NodeId,
@@ -143,7 +143,8 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Starts the sync of a force or snapshot. The node is blocked until it completes.
+    /// Starts the sync of a `Force` or `Snapshot` effect. The node is blocked until the sync
+    /// completes.
     fn sync(&mut self, id: NodeId, due: &[(Edge, usize)]) -> Flow {
         self.env.uses.disk = true;
         self.strike_all(due, Edge::During);
@@ -199,7 +200,8 @@ impl<N: Node> World<N> {
         self.fail_disk(id, failing, "the disk is full: the node crashes")
     }
 
-    /// Crashes a node whose disk failed. Protocols never see disk errors.
+    /// Crashes a node whose disk failed. Disk errors always cause a crash, so protocol code never
+    /// has to handle them.
     fn fail_disk(&mut self, id: NodeId, failing: Failing, why: &str) -> Flow {
         let Failing { leaves, fault, down } = failing;
         let origin = self.env.plan.origin(fault);

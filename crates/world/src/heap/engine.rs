@@ -19,7 +19,8 @@ impl<N: Node> World<N> {
     /// Creates the cluster of a case, at time zero.
     ///
     /// # Panics
-    /// Here or in a later step, if [`Case::check`](crate::Case::check) rejects the case.
+    /// If the case is one that [`Case::check`](crate::Case::check) would reject. The panic may
+    /// happen here or in a later step.
     pub fn new(case: &CaseOf<N>) -> Self {
         Self::made_by(case, N::new)
     }
@@ -84,8 +85,8 @@ impl<N: Node> World<N> {
         self.env.links.reseed(seed);
     }
 
-    /// Continues the run with a new seed, new link settings, and these faults instead of the
-    /// pending ones. Messages in flight keep their arrival times.
+    /// Continues the run with a new seed and new link settings, and replaces the faults that have
+    /// not been injected yet with `faults`. Messages in flight keep their arrival times.
     pub fn diverge(&mut self, seed: u64, links: &Links, faults: &[Fault]) {
         self.env.seed = seed;
         if self.env.healed {
@@ -105,8 +106,9 @@ impl<N: Node> World<N> {
         self.step_limit = limit;
     }
 
-    /// Returns whether the run was stopped because virtual time stood still, or by a message storm.
-    /// A run that ran out of steps while time advanced was only too long.
+    /// Returns whether the run was stopped because virtual time stood still or because a message
+    /// storm filled the event queue. Reaching the step limit while time still advances is not a
+    /// livelock: the run was just too long.
     pub fn is_livelocked(&self) -> bool {
         self.end == End::Steps && self.stall.is_livelock(self.steps, self.step_limit)
     }
@@ -148,8 +150,9 @@ impl<N: Node> World<N> {
         true
     }
 
-    /// Extends the run until `time` after the start of the last operation, which a busy client may
-    /// have begun late. No new operations begin. Returns false if the run was not extended.
+    /// Extends the run until `time` after the start of the last operation. That operation may have
+    /// started too late to finish, because its client was busy. No new operations begin. Returns
+    /// false if the run was not extended.
     pub fn prolong(&mut self, time: std::time::Duration) -> bool {
         let until = last_asked(self.recorder.history()).saturating_add(nanos(time));
         if self.end != End::Time || until <= self.env.end_at {

@@ -78,7 +78,7 @@ impl<N: Node> World<N> {
         self.env.drawn.as_deref().unwrap_or_default()
     }
 
-    /// Returns the marks that were reached, with their counts.
+    /// Returns the coverage marks that nodes reached, with how often each was reached.
     pub fn marks(&self) -> &[(&'static str, u32)] {
         &self.env.marks
     }
@@ -88,7 +88,7 @@ impl<N: Node> World<N> {
         self.env.plan.effects()
     }
 
-    /// Returns the placed faults that were never injected.
+    /// Returns the faults that the case lists but that were never injected.
     pub fn missed(&self) -> Vec<Fault> {
         self.env.plan.missed().cloned().collect()
     }
@@ -118,8 +118,8 @@ impl<N: Node> World<N> {
         self.env.trace.digest.value()
     }
 
-    /// Returns the clock faults among [`World::effective`]. They count only if a node read the
-    /// clock.
+    /// Returns the clock faults among [`World::effective`]. A clock fault is effective only if a
+    /// node used the affected clock.
     pub fn clock_effects(&self) -> Faults {
         self.env.plan.effects().only(WALL.and(MONOTONIC))
     }

@@ -1,6 +1,7 @@
 //! Lanes: rules that apply one fault to many messages, selected by link or message type.
 //!
-//! Each affected message gets a placed fault, so the case replays identically without the lanes.
+//! Each affected message is recorded in the case as an explicit fault, so the case replays
+//! identically without the lanes.
 
 use crate::fault::{Address, FaultKind, Kind};
 use crate::trace::Acted;
@@ -23,15 +24,17 @@ pub struct Lane {
     pub per_mille: u16,
     /// How many more messages may be affected.
     pub left: u32,
-    /// [`FaultKind::Delay`], [`FaultKind::Duplicate`] or [`FaultKind::Loss`].
+    /// The fault to apply: [`FaultKind::Delay`], [`FaultKind::Duplicate`] or [`FaultKind::Loss`].
     pub fate: FaultKind,
-    /// The range of the delay of a message or its duplicate, in nanoseconds.
+    /// The range, in nanoseconds, from which a delay is chosen: the extra delay of a delayed
+    /// message, or the total delay of a duplicate.
     pub late: Range<u64>,
-    /// The RNG for these choices.
+    /// The RNG that chooses the affected messages and their delays.
     pub dice: Dice,
 }
 
-/// Returns the fault of the first lane that affects a message. `last` is the latest effect.
+/// Returns the fault from the first lane that affects the message with the address `of`. `last` is
+/// the most recent effect, which is the message's send unless the sender is a client.
 pub(super) fn fate(
     lanes: &mut [Lane],
     now: u64,

@@ -19,9 +19,11 @@ impl<N: Node> World<N> {
         self.send(from, to, origin, || Payload::Peer(msg), Faults::NONE);
     }
 
-    /// Sends any message. The fault kinds in `counts` become effective when it is delivered.
+    /// Sends a request, an answer or a message between nodes. The fault kinds in `counts` are
+    /// recorded as effective when it is delivered.
     ///
-    /// Most messages meet no fault and take the fast path, which builds the payload in place.
+    /// Most messages are unaffected by faults and take the fast path, which builds the payload
+    /// directly in its queue slot.
     #[inline(always)]
     pub(super) fn send(
         &mut self,
@@ -74,7 +76,8 @@ impl<N: Node> World<N> {
         self.enqueue((at, header), payload, held);
     }
 
-    /// Queues a message for delivery, or holds it back if `held` gives the index of a fault.
+    /// Queues a message for delivery. If `held` is set, holds the message back instead, on behalf
+    /// of the fault with that index.
     #[inline(always)]
     fn enqueue(&mut self, (at, header): Delivery, payload: Payload<N>, held: Option<usize>) {
         if let Some(fault) = held {

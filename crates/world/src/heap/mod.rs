@@ -1,10 +1,11 @@
-//! The heap engine: one thread and one priority queue of events, with no async and no compiler
-//! flag.
+//! The heap engine, named after its priority queue of events. It runs on one thread, and needs
+//! neither an async runtime nor special compiler flags.
 //!
-//! `engine` pops the next event. `messages` delivers it, `process` runs the node's handler, and
-//! `effects` applies what the handler asked for. `cluster` connects the engine to the adversary,
-//! and `scheduled` connects it to the search. `stage`, `steer` and `lane` form a public interface
-//! for steering a run; the search does not use it.
+//! `engine` pops the next event. `messages` delivers a message, `process` runs the node's handler,
+//! and `effects` applies what the handler asked for. `cluster` connects the engine to the
+//! adversary, which injects faults, and `scheduled` connects the engine to the search for failing
+//! runs. `stage`, `steer` and `lane` form a separate public interface for steering a run, which the
+//! search does not use.
 
 mod clients;
 mod cluster;

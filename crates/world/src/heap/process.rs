@@ -74,8 +74,8 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Saves the next handler's input for the trace, in case it panics. `None` means a node's
-    /// start.
+    /// Saves the input of the handler that is about to run, so that the trace can show it if the
+    /// handler panics. `input` is `None` when the node is starting.
     #[cold]
     fn trace_input(&mut self, input: Option<&Input<N>>, origin: OriginId) {
         // Discard lines logged between handlers: they came from a check, not from a node.
@@ -89,7 +89,8 @@ impl<N: Node> World<N> {
         self.handling = Some((from, text, origin));
     }
 
-    /// After a panic in a handler, adds its log lines and its input to a recorded trace.
+    /// After a handler has panicked, adds the handler's log lines and input to the trace, if the
+    /// run is recorded.
     #[doc(hidden)]
     pub fn trace_panic(&mut self) {
         let (Some(id), Some((from, text, origin))) = (self.running, self.handling.take()) else {

@@ -15,7 +15,8 @@ use std::time::Duration;
 /// The state of a run that a scheduler controls.
 #[derive_where(Default)]
 pub(super) struct Scheduled<N: Node> {
-    /// The decisions so far. They include only message faults; the plan holds the other faults.
+    /// The decisions so far. Of the faults, only message faults are stored here; the others are in
+    /// `Environment::plan`.
     decisions: Decisions,
     held: Vec<Held<N>>,
     activities: VecDeque<Activity>,
@@ -31,9 +32,9 @@ pub(super) struct Scheduled<N: Node> {
 struct Held<N: Node> {
     /// The message, until it is released.
     envelope: Option<Envelope<N>>,
-    /// The index of its fault.
+    /// The index, in `Decisions::faults`, of the delay or duplicate fault that represents the hold.
     fault: usize,
-    /// The time from which that fault's duration counts.
+    /// The time from which that fault's delay is measured.
     since: u64,
 }
 
@@ -107,7 +108,8 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Places the pending interruption before one of a node's next `sends` messages, if it applies.
+    /// If the pending `Control::interrupt` lists this node, places its fault before one of the
+    /// `sends` messages that the node is about to send. Returns `None` if no fault was placed.
     fn interrupt_broadcast(&mut self, node: NodeId, sends: u64) -> Option<()> {
         let is_healed = self.env.healed;
         let scheduled = self.scheduled();
@@ -136,7 +138,7 @@ impl<N: Node> World<N> {
         at
     }
 
-    /// Places a fault on a message, and returns its index among such faults.
+    /// Places a fault on a message, and returns the fault's index in `Decisions::faults`.
     fn add_fate(&mut self, envelope: &Envelope<N>, kind: Kind) -> usize {
         let place = Place::Message(self.env.address(&envelope.header));
         let scheduled = self.scheduled();
@@ -298,8 +300,9 @@ impl<N: Node> Control for World<N> {
     }
 }
 
-/// Hashes the first two enum variants in a value, and nothing else. Derived hashes write a variant
-/// as an `isize`, which other data rarely is.
+/// Hashes the first two enum discriminants in a value, and nothing else. It recognizes them by
+/// their type: `#[derive(Hash)]` writes a discriminant as an `isize`, and other data rarely has
+/// that type.
 fn variant(value: &impl Hash) -> u64 {
     struct Variants {
         hash: u64,

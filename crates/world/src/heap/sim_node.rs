@@ -19,7 +19,7 @@ pub(super) enum Input<N: Node> {
 /// An event that is queued while its node is blocked.
 pub(super) enum Waiting<N: Node> {
     Input(Input<N>, OriginId),
-    /// An expired timer. An event queued before it may still cancel it.
+    /// The key of an expired timer. An event that is ahead in the queue may still cancel the timer.
     Timer(u64),
 }
 
@@ -34,7 +34,8 @@ pub(super) struct Queued<N: Node> {
     pub(super) effect: Effect<N>,
     pub(super) place: &'static Location<'static>,
     pub(super) origin: OriginId,
-    /// The faults placed on the effect. Set once those on its `Before` edge have been injected.
+    /// The faults that the effect triggers. This is `Some` once the faults due before the effect
+    /// have been injected.
     pub(super) due: Option<Vec<(Edge, usize)>>,
 }
 
@@ -50,8 +51,8 @@ pub(super) struct SimNode<N: Node> {
     pub(super) effects: Vec<Queued<N>>,
     pub(super) inputs: VecDeque<Waiting<N>>,
     pub(super) syncing: bool,
-    /// The number of syncs started. It identifies the current one, so stale completions are
-    /// ignored.
+    /// The number of syncs started. This number also identifies the current sync, so that the
+    /// completion of an earlier one can be ignored.
     pub(super) syncs: u32,
     /// Faults to inject when the sync completes.
     pub(super) after_sync: Vec<usize>,
@@ -102,8 +103,9 @@ impl<N: Node> SimNode<N> {
         }
     }
 
-    /// Creates a handler's context. The RNG is keyed by incarnation, origin and time, so unrelated
-    /// events never change its draws. A counter separates calls that share all three.
+    /// Creates a handler's context. Its RNG is seeded from the node's incarnation, the event's
+    /// origin and the time, so unrelated events never change the numbers it draws. A counter gives
+    /// different seeds to consecutive handler calls that share all three.
     #[inline(always)]
     pub(super) fn context(&mut self, me: NodeId, now: u64, seed: u64, origin: u64) -> Context {
         self.last = match self.last {

@@ -1,8 +1,8 @@
 //! The interface through which a search strategy steers a run: it can add a fault, hold back a
 //! message or start a call earlier.
 //!
-//! Each action is written into the case, as a placed fault or a new call time, so the case replays
-//! identically without the strategy.
+//! Each action is written into the case, as an explicit fault or a new call time, so the case
+//! replays identically without the strategy.
 
 use super::lane::Lane;
 use crate::case::Case;
@@ -34,32 +34,33 @@ pub trait Stage {
     /// Schedules a fault at a future time, and returns its index.
     fn strike(&mut self, at: u64, kind: Kind) -> usize;
 
-    /// Holds back a future message. This does nothing on streams.
+    /// Holds back the future message that `order` describes. This does nothing on stream links.
     fn keep(&mut self, order: Order);
 
-    /// Applies a lane to future messages.
+    /// Adds a lane: a rule that applies a fault to future messages that match its filter.
     fn lane(&mut self, lane: Lane);
 
     /// Cancels all pending orders to hold back messages.
     fn keep_no_more(&mut self);
 
-    /// Ends a lasting fault, or releases a held message, at a future time.
+    /// Ends a fault early, at the future time `at`. If the fault represents a held message, the
+    /// message is released at that time.
     fn end(&mut self, fault: usize, at: u64);
 
-    /// Moves a client's next call forward to `at`, and sends it to `to`. Does nothing if the call
-    /// would start by then anyway.
+    /// Makes a client's next call start earlier, at time `at`, and sends it to node `to`. Does
+    /// nothing if the call is due by then anyway.
     fn call(&mut self, client: u16, at: u64, to: NodeId);
 }
 
-/// An order to hold back a future message.
+/// An instruction to hold back a future message.
 #[derive(Clone, Debug)]
 pub struct Order {
     /// The kind and variant of the effect that sends the message.
     pub effect: (EffectKind, u64),
-    /// Its position among the matching messages from now on, from 1.
+    /// Which of the matching messages to hold: 1 for the next one, and so on.
     pub nth: u32,
-    /// [`Kind::Delay`] to hold the message, or [`Kind::Duplicate`] to hold a copy. Its duration is
-    /// the longest hold.
+    /// [`Kind::Delay`] to hold the message, or [`Kind::Duplicate`] to hold a copy. The fault's
+    /// duration limits how long the hold can last.
     pub kind: Kind,
 }
 
@@ -77,7 +78,7 @@ pub struct Kept {
 pub struct Went {
     pub(super) faults: Vec<Fault>,
     pub(super) calls: Vec<Duration>,
-    /// The index and new target of each redirected call.
+    /// The index and new target node of each call that was started early.
     pub(super) sent: Vec<(u32, NodeId)>,
 }
 

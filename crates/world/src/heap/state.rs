@@ -44,7 +44,8 @@ pub struct World<N: Node> {
     pub(super) changed: Option<NodeId>,
     /// The node whose handler is running.
     pub(super) running: Option<NodeId>,
-    /// In a recorded run: the input that the running handler got, as its sender, text and origin.
+    /// The sender, text and origin of the input that the running handler received. Set only if the
+    /// run is recorded.
     pub(super) handling: Option<(Option<NodeId>, String, OriginId)>,
     /// The number of timers set so far.
     pub(super) timers: u64,
@@ -58,7 +59,7 @@ pub(super) type Inspector<N> = dyn FnMut(&node::Effect<N>) + Send + Sync;
 /// A scheduled event.
 pub(super) enum Event<N: Node> {
     Deliver(Envelope<N>),
-    /// Delivers a message that a scheduler held back.
+    /// Delivers a message that a scheduler held back through `Control`.
     Late(Envelope<N>),
     Timer {
         node: NodeId,
@@ -76,7 +77,7 @@ pub(super) enum Event<N: Node> {
     Redirect {
         call: u32,
     },
-    /// Resends a request because of a client fault.
+    /// Resends a request because of a `retry` or `duplicate_request` fault.
     RepeatRequest {
         call: u32,
         fault: usize,
@@ -88,7 +89,7 @@ pub(super) enum Event<N: Node> {
         call: u32,
         fault: usize,
     },
-    /// Delivers a message that a strategy held back.
+    /// Delivers a message that a search strategy held back through `Stage`.
     Release {
         kept: usize,
     },
@@ -103,9 +104,10 @@ pub(super) struct Envelope<N: Node> {
 #[derive_where(Clone)]
 pub(super) enum Payload<N: Node> {
     Peer(N::Msg),
-    /// The index of the call, and its operation.
+    /// A client's request: the index of the call, and its operation.
     Request(u32, N::Op),
-    /// The index of the call, the answer, and its number among the replies to that call.
+    /// A node's reply: the index of the call, the answer, and the reply's sequence number among the
+    /// replies to that call.
     Answer(u32, Answer<N::Ret>, u32),
 }
 
@@ -115,8 +117,9 @@ pub(super) struct Steering<N: Node> {
     pub(super) lanes: Vec<Lane>,
     pub(super) orders: Vec<Order>,
     pub(super) kept: Vec<Kept>,
-    /// For each entry of `kept`: its latest arrival time, and the message until it is released.
+    /// For each entry of `kept`: the time at which the message is due to be released, and the
+    /// message itself, which becomes `None` on release.
     pub(super) held: Vec<(u64, Option<Envelope<N>>)>,
-    /// The new target of each call that was started early.
+    /// The index and new target node of each call that was started early.
     pub(super) sent: Vec<(u32, NodeId)>,
 }

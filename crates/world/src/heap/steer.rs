@@ -71,8 +71,9 @@ impl<N: Node> World<N> {
         self.env.plan.len() - 1
     }
 
-    /// Applies lanes and hold orders to a message's fate. Returns the new fault's index if the
-    /// message must be held.
+    /// Applies the strategy's `Lane`s and `Order`s to a message that is being sent. If one matches,
+    /// adds a fault to the plan and to `fate`. Returns that fault's index if the message must be
+    /// held back.
     #[cold]
     pub(super) fn intercept(&mut self, address: Address, fate: &mut Fate) -> Option<usize> {
         let steering = self.steering.as_mut().filter(|_| !self.env.healed)?;
@@ -120,7 +121,7 @@ impl<N: Node> World<N> {
         }
     }
 
-    /// Moves the release of a held message forward to `at`, and shortens its fault to match.
+    /// Releases a held message earlier, at time `at`, and shortens its fault's delay to match.
     fn release_earlier(&mut self, kept: usize, at: u64) {
         let Some(steering) = &mut self.steering else { return };
         let (latest, envelope) = &mut steering.held[kept];

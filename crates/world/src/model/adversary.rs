@@ -1,8 +1,8 @@
-//! The adversary, which injects faults and ends them at the heal.
+//! The adversary, which injects the faults of a case and ends them all at a time called the heal.
 //!
 //! It acts on an engine through [`Cluster`], so a fault means the same on every simulated engine.
-//! Each fault reports whether it had an effect: a campaign in which a kind never has one is
-//! inconclusive.
+//! It also records which faults were effective, meaning that they changed something in the run. A
+//! test campaign is inconclusive if one of its fault kinds is never effective.
 
 use super::clock::{Clock, nanos};
 use super::network::Network;
@@ -40,19 +40,20 @@ pub trait Cluster {
     /// Starts a node's process.
     fn boot(&mut self, node: NodeId);
 
-    /// Kills a process, which loses its memory. `origin` is the cause of what follows.
+    /// Kills a node's process, which loses its memory. `origin` is the root cause to record for the
+    /// events that result.
     fn kill(&mut self, node: NodeId, origin: OriginId);
 
     /// Applies a crash or power loss to the unsynced writes. Returns whether any were lost.
     fn strike_disk(&mut self, node: NodeId, fault: usize, end: Ending) -> bool;
 
-    /// Returns whether the pause that ends now has delayed any event.
+    /// Returns whether a node's pause, which is about to end, has delayed any event.
     fn was_held_up(&mut self, node: NodeId) -> bool;
 
     /// Resumes a process that this fault paused.
     fn resume(&mut self, node: NodeId, fault: usize);
 
-    /// Reports a change of the fault state, for engines that cache it.
+    /// Notifies the engine that part of the fault state has changed, in case it caches that state.
     fn changed(&mut self, _: Change) {}
 
     /// Records that a fault starts or ends.
@@ -61,7 +62,7 @@ pub trait Cluster {
     /// Describes the damage done by a fault, for the trace.
     fn tell_harm(&mut self, node: NodeId, fault: OriginId, text: &str);
 
-    /// Ends all faults, and returns the origin that stands for the heal.
+    /// Ends all faults, and returns the origin (root cause) of the events that this triggers.
     fn end_faults(&mut self) -> OriginId;
 
     /// Returns whether all faults have ended.
@@ -73,7 +74,7 @@ pub trait Cluster {
 pub enum Act {
     /// Injects the fault with this index.
     Strike(usize),
-    /// Ends the lasting fault with this index.
+    /// Ends the fault with this index, because its duration has elapsed.
     Lift(usize),
     /// The next crash of a crash loop.
     CrashAgain {
@@ -86,7 +87,8 @@ pub enum Act {
     Boot {
         /// The node.
         node: NodeId,
-        /// The machine's token when this start was scheduled.
+        /// The value of `Host::token` when this start was scheduled. The start is skipped if the
+        /// token has changed since.
         token: u32,
     },
     /// Resumes a node, unless a longer pause is active.
@@ -126,11 +128,12 @@ pub struct Host {
     pub clock: Clock,
     /// The kinds of clock faults injected so far.
     pub wrong: Faults,
-    /// The fault that has filled its disk.
+    /// The index of the fault that has filled the machine's disk, if any.
     pub full: Option<usize>,
     /// Set if its next sync will fail.
     pub failing: Option<Failing>,
-    /// Set if its next start will read corrupt data: whether permanently, and the fault's index.
+    /// Set if the machine's next start will read corrupt data. Holds whether the damage is
+    /// permanent, and the fault's index.
     pub rot: Option<(bool, usize)>,
     /// The extra time that each sync takes.
     pub slow: u64,
@@ -138,16 +141,19 @@ pub struct Host {
     pub paused: Option<Pause>,
     /// Whether it is permanently lost.
     pub retired: bool,
-    /// Whether its process has handled an event since it started. If so, a crash counts as
-    /// effective.
+    /// Whether the machine's process has handled an event since it started. If so, crashing it
+    /// counts as an effective fault.
     pub busy: bool,
-    /// The fault to count as effective when a message finds the machine down.
+    /// The index of the fault that took the machine down. That fault counts as effective if a
+    /// message arrives while the machine is down.
     pub downed_by: Option<usize>,
-    /// The origin of its next start, and afterwards of its background timers.
+    /// The origin (root cause) of the machine's next start. Once it has started, this is also the
+    /// origin of its background timers.
     pub boot: OriginId,
     /// The time of its next start.
     pub boot_at: u64,
-    /// A counter that invalidates a scheduled start when another one is scheduled or happens.
+    /// A counter that is incremented whenever a start is scheduled, or the process starts or stops.
+    /// A scheduled start is skipped if the counter has changed since it was scheduled.
     pub token: u32,
 }
 
@@ -226,7 +232,7 @@ pub fn act(cluster: &mut dyn Cluster, act: Act) {
     }
 }
 
-/// Injects a fault whose time or event has come.
+/// Injects a fault whose trigger, a time or a node's effect, has been reached.
 pub fn strike(cluster: &mut dyn Cluster, index: usize) {
     if cluster.is_healed() || cluster.plan().is_called_off(index) {
         return;
@@ -304,8 +310,8 @@ pub fn strike(cluster: &mut dyn Cluster, index: usize) {
     }
 }
 
-/// Changes a clock. If the error `by` is nonzero, the fault counts as effective once a node reads
-/// the clock.
+/// Changes a node's clock by calling `set`. `by` is the size of the clock error: if it is nonzero,
+/// the fault counts as effective once the node reads that clock.
 fn set_clock(
     cluster: &mut dyn Cluster,
     node: NodeId,
@@ -328,7 +334,7 @@ fn note(cluster: &mut dyn Cluster, what: Happening, index: usize) {
     cluster.note_fault(what, node, index);
 }
 
-/// Ends a lasting fault.
+/// Ends a partition, a slow link or a period of slow syncs.
 fn lift(cluster: &mut dyn Cluster, index: usize) {
     if cluster.is_healed() {
         return;
@@ -403,8 +409,8 @@ fn crash_again(cluster: &mut dyn Cluster, fault: usize, left: u32) {
     cluster.later(at, Act::CrashAgain { fault, left: left - 1 });
 }
 
-/// Removes a node permanently. This counts as effective if it had handled an event, or a message is
-/// later sent to it.
+/// Removes a node permanently. The fault counts as effective if the node has handled an event since
+/// it started, or if a message is later sent to the node.
 fn retire(cluster: &mut dyn Cluster, node: NodeId, index: usize) {
     let host = cluster.host(node);
     if host.retired {
@@ -418,7 +424,7 @@ fn retire(cluster: &mut dyn Cluster, node: NodeId, index: usize) {
     stop(cluster, node, index);
 }
 
-/// Kills a process. The fault becomes the origin of its next start.
+/// Kills a node's process, and records the fault as the origin of the node's next start.
 pub fn stop(cluster: &mut dyn Cluster, node: NodeId, fault: usize) {
     end_pause(cluster, node);
     let origin = cluster.plan().origin(fault);

@@ -4,17 +4,18 @@ use super::clock::nanos;
 use crate::case::{Call, Clients as Config};
 use node::{NodeId, RequestId};
 
-/// Counts the copies of one request and their replies, to decide whether a `Fail` is final.
+/// Counts the copies of one request and their replies, to decide whether a `Fail` answer is final.
 ///
-/// `Fail` means that no attempt ever takes effect. A copy that is in flight, was lost, or has an
-/// undelivered reply may still take effect, so the outcome is unknown until every copy is answered.
+/// Recording a call as failed asserts that no copy of its request ever takes effect. But a client
+/// cannot tell whether an unanswered copy was lost, is still in flight, or took effect and its
+/// reply has not arrived. So the outcome is unknown until every copy is answered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Attempts {
-    /// The copies sent by the client or made by the network, including lost ones.
+    /// The number of copies that the client sent or the network duplicated, including lost ones.
     copies: u32,
     /// The replies that nodes have sent.
     replies: u32,
-    /// A bit for each of the first 64 replies that has reached the client.
+    /// A bitmap of the replies that have reached the client. It covers only the first 64 replies.
     arrived: u64,
 }
 
@@ -24,7 +25,8 @@ impl Attempts {
         self.copies += copies;
     }
 
-    /// Counts a reply and returns its number, which its network duplicates share.
+    /// Counts a reply, and returns its sequence number. If the network duplicates the reply, both
+    /// copies carry that number.
     pub fn reply(&mut self) -> u32 {
         self.replies += 1;
         self.replies - 1
@@ -76,8 +78,8 @@ struct Client {
     waiting: Vec<u32>,
 }
 
-/// The clients of a run. Methods identify a call by its index in the case, and the engine keeps
-/// the operations.
+/// The clients of a run, and the state of their calls. Methods identify a call by its index in the
+/// case. The calls' operations are stored by the engine, not here.
 pub struct Calls {
     /// The clients' settings.
     pub config: Config,
@@ -163,8 +165,8 @@ impl Calls {
         Some(index)
     }
 
-    /// Counts a node's reply, and returns the call and the reply's number. Returns `None` if no
-    /// client has sent that request.
+    /// Counts a node's reply, and returns the call's index and the reply's sequence number. Returns
+    /// `None` if no client has sent that request.
     pub fn reply(&mut self, request: RequestId) -> Option<(u32, u32)> {
         let index = self.find(request)?;
         let call = &mut self.calls[index as usize];
@@ -195,7 +197,8 @@ impl Calls {
         true
     }
 
-    /// Reuses a discarded call as the next call of `client`.
+    /// Makes a call that `cancel_waiting` discarded the next call of `client`, to be sent to node
+    /// `to` at time `at`.
     pub(crate) fn assign(&mut self, call: u32, client: u16, to: NodeId, at: u64) {
         let state = &mut self.calls[call as usize];
         (state.client, state.to, state.at) = (client, to, at);

@@ -49,7 +49,7 @@ impl Clock {
     }
 
     /// Like [`Clock::global`], for a reading that a node reported at the virtual time
-    /// `reported_at`. It uses the clock that ran then, even if the machine has rebooted since.
+    /// `reported_at`. A reboot resets the clock, so this ignores any reboots from that time on.
     #[inline]
     pub fn global_of(&self, local: u64, reported_at: u64) -> u64 {
         let epoch = self.epoch(reported_at.saturating_sub(1));
@@ -80,8 +80,9 @@ impl Clock {
     }
 }
 
-/// Returns the rate in parts per million, if a time of `nanos` can be converted in 64 bits. That
-/// holds for the first two hours, and is several times faster.
+/// Returns the clock's rate (1,000,000 + `ppm`) if a time of `nanos` can be scaled by it in 64-bit
+/// arithmetic, which is several times faster than 128-bit. That is possible for about the first two
+/// hours of a run.
 fn small_rate(nanos: u64, ppm: i64) -> Option<u64> {
     (nanos < 1 << 43 && ppm.unsigned_abs() < 1_000_000).then(|| (1_000_000 + ppm) as u64)
 }
@@ -103,7 +104,7 @@ fn unscale(local: u64, ppm: i64) -> u64 {
     ((i128::from(local) * MILLION + rate - 1) / rate).min(u64::MAX.into()) as u64
 }
 
-/// Converts a duration to nanoseconds, capped so that adding a few cannot overflow.
+/// Converts a duration to nanoseconds, capped so that the sum of a few results cannot overflow.
 #[inline]
 pub fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4).min(u64::MAX / 4)

@@ -50,8 +50,8 @@ impl<R> Disk<R> {
         self.synced = self.log.len();
     }
 
-    /// Simulates a process crash. Written records stay, and a pending snapshot may or may not
-    /// replace the log.
+    /// Simulates a process crash. Written records are kept. If a snapshot is pending, `dice`
+    /// decides whether it replaces the log.
     pub(crate) fn crash(&mut self, dice: &mut Dice) {
         if let Some(records) = self.snapshot.take()
             && dice.below(2) == 0
@@ -72,8 +72,8 @@ impl<R> Disk<R> {
         self.log.split_off(self.log.len() - lost)
     }
 
-    /// Simulates a power loss during a write. One unsynced record is torn, so recovery stops at its
-    /// checksum. Removes and returns that record and all later ones.
+    /// Simulates a power loss during a write. One unsynced record is torn, so its checksum fails
+    /// and recovery stops reading there. Removes and returns that record and all later ones.
     pub(crate) fn tear(&mut self, dice: &mut Dice) -> Vec<R> {
         self.crash(dice);
         let unsynced = (self.log.len() - self.synced) as u64;

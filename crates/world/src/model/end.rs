@@ -6,10 +6,10 @@ use std::fmt;
 /// The number of steps after which a run is stopped.
 pub const STEP_LIMIT: u64 = 2_000_000;
 
-/// The number of waiting events at which a run counts as a message storm.
+/// The number of queued events at which a run is stopped as a message storm.
 pub const QUEUE_LIMIT: usize = 1 << 20;
 
-/// The number of steps at one instant that prove a livelock.
+/// The number of steps without any advance of virtual time that is taken as proof of a livelock.
 const STALL_LIMIT: u64 = 100_000;
 
 /// Distinguishes a livelock from a long run, by counting the steps since virtual time last
@@ -28,8 +28,9 @@ impl Stall {
         self.now = now;
     }
 
-    /// Returns whether a stopped run was livelocked: either a message storm stopped it before
-    /// `steps` reached `limit`, or virtual time stood still.
+    /// Returns whether a run that was stopped after `steps` steps was livelocked. It was if virtual
+    /// time stood still, or if `steps` is below the step limit `limit`, which means that a message
+    /// storm filled the event queue.
     pub fn is_livelock(&self, steps: u64, limit: u64) -> bool {
         steps < limit || self.steps >= (limit / 2).clamp(1_000, STALL_LIMIT)
     }
@@ -44,8 +45,8 @@ pub enum End {
     Quiet,
     /// The case's `end_at` was reached.
     Time,
-    /// The limit on steps or waiting events was exceeded. That is a livelock, a message storm, or
-    /// only a very long run; see [`World::is_livelocked`](crate::World::is_livelocked).
+    /// The run reached the limit on steps or on queued events. The cause is a livelock, a message
+    /// storm, or just a very long run; see [`World::is_livelocked`](crate::World::is_livelocked).
     Steps,
     /// A node answered a request that no client sent, or sent to a node that does not exist.
     Misuse(NodeId),

@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// Which resources the nodes used. A fault of an unused clock or disk cannot have an effect.
+/// The resources that the nodes used. A clock or disk fault cannot have an effect if no node uses
+/// that clock or disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Uses {
     /// A node read its wall clock.
@@ -25,8 +26,8 @@ pub struct Uses {
     pub disk: bool,
 }
 
-/// Virtual time, the network, the fault plan and the trace of one run. The heap and madsim engines
-/// both run on it, so faults and traces mean the same on both.
+/// The virtual time, network, fault plan and trace of one run. The heap and madsim engines both use
+/// this type, so faults and traces mean the same on both.
 pub struct Environment {
     /// Virtual nanoseconds since the start.
     pub now: u64,
@@ -42,13 +43,13 @@ pub struct Environment {
     pub links: Network,
     /// The faults of the case.
     pub plan: Plan,
-    /// The origins, with their message counters.
+    /// The origins (root causes) of events, with a count of the messages that each has caused.
     pub origins: Origins,
     /// The digest and the recorded events.
     pub trace: Trace,
     /// The message faults so far, if the run is recorded.
     pub drawn: Option<Vec<Drawn>>,
-    /// The marks reached, with their counts.
+    /// The coverage marks that nodes have reached, with how often each was reached.
     pub marks: Vec<(&'static str, u32)>,
     /// The resources that nodes have used.
     pub uses: Uses,
@@ -102,7 +103,8 @@ impl Environment {
         self.drawn = Some(Vec::new());
     }
 
-    /// Passes the timed faults and the first boots to `schedule`, each with its time.
+    /// Calls `schedule` with the time and the action of each timed fault and of each node's first
+    /// boot.
     #[inline]
     pub fn schedule_start(&self, mut schedule: impl FnMut(u64, Act)) {
         for fault in 0..self.plan.len() {
@@ -131,7 +133,7 @@ impl Environment {
         origin
     }
 
-    /// Counts a mark.
+    /// Counts one hit of the coverage mark `label`.
     pub fn mark(&mut self, label: &'static str) {
         match self.marks.iter_mut().find(|(known, _)| *known == label) {
             Some((_, count)) => *count += 1,
@@ -192,7 +194,7 @@ impl Environment {
         self.trace.event(self.now, what, (node, incarnation), self.origins.get(origin))
     }
 
-    /// Adds the lines that a node's handler has logged to the trace, but not to the digest.
+    /// Adds a handler's log lines to the trace. They do not affect the digest.
     #[cold]
     pub(crate) fn trace_logs(&mut self, node: NodeId, origin: OriginId) {
         for line in take_logs() {
@@ -213,7 +215,7 @@ impl Environment {
         });
     }
 
-    /// Notes the outcome of a call or of a node's step.
+    /// Notes the outcome of a client's call, or of an operation that a node performs on its own.
     pub fn note_end<Op: Debug, Ret: Debug + Hash>(
         &mut self,
         node: NodeId,

@@ -12,17 +12,17 @@ use std::time::Duration;
 pub struct Fate {
     /// The normal latency, in nanoseconds.
     pub delay: u64,
-    /// An extra delay caused by a fault.
+    /// The extra delay caused by a fault, if any.
     pub late: Option<Late>,
     /// Whether the message is lost.
     pub lost: bool,
     /// Whether one of its bits is flipped.
     pub corrupt: bool,
-    /// The delay of a duplicate, if there is one.
+    /// If the message is duplicated, the time that the duplicate takes to arrive, in nanoseconds.
     pub copy: Option<u64>,
 }
 
-/// An extra delay in nanoseconds, and the fault that causes it.
+/// An extra delay in nanoseconds. The variant is the kind of fault that causes it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Late {
     /// A long delay.
@@ -65,7 +65,7 @@ pub struct Network {
     fastest: u64,
     span: u64,
     tail: u64,
-    /// This and the next four are probabilities out of 65,536.
+    /// The probability of a loss, out of 65,536. The next four fields use the same scale.
     loss: u64,
     duplicate: u64,
     delay: u64,
@@ -116,7 +116,8 @@ impl Network {
         }
     }
 
-    /// Draws future fates from new settings. Connections, cuts and slow links stay.
+    /// Replaces the settings and the seed that decide what happens to future messages. Existing
+    /// connections, partitions and slow links are kept.
     pub fn redraw(&mut self, config: &Config, seed: u64) {
         let Self { machines, streams, cuts, slow, .. } =
             std::mem::replace(self, Self::from_config(config, seed));
@@ -124,7 +125,7 @@ impl Network {
         (self.cuts, self.slow) = (cuts, slow);
     }
 
-    /// Draws future fates from a new seed.
+    /// Replaces the seed that decides what happens to future messages.
     pub fn reseed(&mut self, seed: u64) {
         self.key = mix(seed, FATE_KEY);
     }
@@ -136,7 +137,8 @@ impl Network {
         self.slow.clear();
     }
 
-    /// Draws the fate of a message. The result depends only on its address and the seed.
+    /// Randomly chooses a message's latency and faults. The result depends only on the seed and the
+    /// message's address, which the arguments make up.
     #[inline]
     pub fn fate(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> Fate {
         let roll = self.roll(from, to, origin, nth);
@@ -153,7 +155,7 @@ impl Network {
         !self.random && self.slow.is_empty()
     }
 
-    /// Returns the latency of a message that meets no fault.
+    /// Returns the latency that a message has if no fault affects it.
     #[inline]
     pub(crate) fn calm_latency(&self, from: NodeId, to: NodeId, origin: u64, nth: u32) -> u64 {
         if self.span == 1 { self.fastest } else { self.latency(self.roll(from, to, origin, nth)) }
@@ -210,8 +212,9 @@ impl Network {
         (stream.last, stream.epoch)
     }
 
-    /// Returns `Some` if a message's connection has broken, with the responsible fault if there is
-    /// one. Always `None` for datagrams.
+    /// Returns `Some` if the connection that a message was sent on (generation `epoch`) has since
+    /// broken. The inner value is the index of the fault that broke it, if any. Always returns
+    /// `None` for datagrams.
     #[inline]
     pub fn broken(&mut self, from: NodeId, to: NodeId, epoch: u32) -> Option<Option<usize>> {
         if !self.is_stream() {
@@ -221,8 +224,8 @@ impl Network {
         Some(stream.broken_by)
     }
 
-    /// Breaks the connection of a lost message. The messages behind it are lost too, and later ones
-    /// use a new connection.
+    /// Breaks the connection on which a message was lost. The messages in flight behind it are lost
+    /// too, and messages sent from now on use a new connection.
     pub fn break_off(&mut self, from: NodeId, to: NodeId, epoch: u32) {
         if let Some(stream) = self.stream(from, to).filter(|stream| stream.epoch == epoch) {
             stream.break_off(None);
@@ -293,7 +296,8 @@ impl Cut {
     }
 }
 
-/// A message fault that happened in a run, in the form of an equivalent placed fault.
+/// A message fault that happened in a run. It is recorded with the message's address, so that a
+/// case can list it as an explicit fault.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Drawn {
     /// The affected message.
@@ -303,7 +307,7 @@ pub struct Drawn {
 }
 
 impl Fate {
-    /// Returns the placed faults that are equivalent to this fate.
+    /// Returns the faults that reproduce this fate when they are placed on the message.
     pub fn as_placed(&self) -> impl Iterator<Item = Kind> {
         let late = self.late.map(|late| match late {
             Late::Delay(by) => Kind::Delay { by: Duration::from_nanos(by) },
@@ -315,7 +319,7 @@ impl Fate {
         [lost, corrupt, late, copy].into_iter().flatten()
     }
 
-    /// Applies a placed message fault to this fate.
+    /// Changes this fate to include a fault that the case places on the message.
     pub fn place(&mut self, kind: &Kind) {
         match kind {
             Kind::Loss => self.lost = true,

@@ -1,7 +1,9 @@
-//! Counts the messages of each origin on each link, which gives every message a stable address.
+//! Numbers messages separately for each origin (root cause) and link, which gives every message a
+//! stable address.
 //!
-//! Random draws are keyed by that address. So removing one call from a case leaves the fates of all
-//! unrelated messages unchanged, which shrinking depends on.
+//! A message's random latency and faults are derived from its address. Removing one call from a
+//! case therefore leaves them unchanged for all unrelated messages. Shrinking a failing case
+//! depends on this.
 
 use crate::fault::Origin;
 use node::NodeId;
@@ -12,8 +14,9 @@ pub struct OriginId(pub u32);
 
 /// The origins of a run, each with a message counter for every link.
 ///
-/// The counters of one origin are contiguous, because its messages come in bursts. All clients
-/// share one column: only a call's messages involve a client, and a call has only one.
+/// Each origin has a sender-by-receiver matrix of counters, stored contiguously because an origin's
+/// messages come in bursts. All clients share one row and one column: only messages caused by a
+/// call involve a client, and each call has a single client.
 pub struct Origins {
     origins: Vec<Slot>,
     counters: Vec<u32>,
@@ -47,7 +50,7 @@ impl Origins {
         self.origins[id.0 as usize].origin
     }
 
-    /// Returns the origin as a key for random draws.
+    /// Returns the origin encoded as a number, for seeding random choices.
     #[inline]
     pub fn code(&self, id: OriginId) -> u64 {
         self.origins[id.0 as usize].code

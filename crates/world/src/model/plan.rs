@@ -7,7 +7,7 @@ use super::origin::{OriginId, Origins};
 use crate::fault::{Address, Edge, EffectPattern, Fault, FaultKind, Faults, Kind, Origin, Place};
 use node::{Effect, Node, NodeId};
 
-/// A fault that is waiting for a matching effect.
+/// A fault that will be injected when a node performs a matching effect.
 struct Armed {
     fault: usize,
     edge: Edge,
@@ -108,8 +108,8 @@ impl Plan {
         self.fates.sort_unstable();
     }
 
-    /// Adds `count` to a fault's tally of matching effects, for those that happened before it was
-    /// added to the plan.
+    /// Adds `count` to the number of matching effects that a fault has seen. This accounts for
+    /// effects that happened before the fault was added to the plan.
     pub(crate) fn skip_effects(&mut self, fault: usize, count: u32) {
         self.armed.iter_mut().filter(|it| it.fault == fault).for_each(|it| it.seen += count);
     }
@@ -129,7 +129,8 @@ impl Plan {
         &self.faults[index]
     }
 
-    /// Returns a fault's parameters, so that a strategy can shorten it.
+    /// Returns a fault's parameters mutably, so that a search strategy can shorten the fault's
+    /// duration.
     pub(crate) fn kind_mut(&mut self, index: usize) -> &mut Kind {
         &mut self.faults[index].kind
     }
@@ -144,7 +145,7 @@ impl Plan {
         self.origins[index]
     }
 
-    /// Returns a fault's time, if it is placed at one.
+    /// Returns the time at which a fault is injected, or `None` if something else triggers it.
     pub fn time(&self, index: usize) -> Option<u64> {
         match self.faults[index].place {
             Place::At(at) => Some(nanos(at)),
@@ -164,7 +165,8 @@ impl Plan {
         !self.fates.is_empty()
     }
 
-    /// Counts an effect, and returns the faults that it triggers, each with its edge.
+    /// Counts an effect that a node is about to perform. Returns the faults that the effect
+    /// triggers, each with whether to inject it before, during or after the effect.
     pub fn due<N: Node>(
         &mut self,
         node: NodeId,
@@ -194,7 +196,8 @@ impl Plan {
         }
     }
 
-    /// Applies the faults that are placed on a message to its fate.
+    /// Updates `fate` with the faults that are placed on the message at `address`, and records them
+    /// as injected.
     pub fn place_fates(&mut self, address: Address, fate: &mut Fate) {
         let first = self.fates.partition_point(|(at, _)| *at < address);
         for (at, index) in &self.fates[first..] {
@@ -234,7 +237,8 @@ impl Plan {
         self.reordered.push(Reordered { from, to, sent, overtaken: false });
     }
 
-    /// Records an arrival. A `reorder` fault counts as effective only if its message was overtaken.
+    /// Records the arrival of a message. A `reorder` fault counts as effective only if a later
+    /// message overtook the one that it delayed.
     #[inline]
     pub fn arrived(&mut self, from: NodeId, to: NodeId, sent: u32) {
         if !self.reordered.is_empty() {

@@ -19,7 +19,7 @@ struct Keys {
     near: [Key; NEAR],
     /// How many of `near` are in use.
     near_len: usize,
-    /// The remaining keys. None is earlier than a key in `near`.
+    /// The remaining keys. No key here is earlier than any key in `near`.
     far: BinaryHeap<Reverse<u128>>,
     free: Vec<u32>,
     scheduled: u64,
@@ -43,7 +43,7 @@ impl Keys {
         self.near_len + self.far.len()
     }
 
-    /// Inserts a key after all others with the same time, and returns its slot.
+    /// Inserts a key after all others with the same time, and returns the slab slot for its event.
     fn push(&mut self, at: u64) -> usize {
         let slot = self.free.pop().map_or_else(|| self.len(), |slot| slot as usize);
         assert!(slot < 1 << SLOT_BITS, "too many events are waiting");
@@ -68,7 +68,8 @@ impl Keys {
         self.near[place] = key;
     }
 
-    /// Pushes `key` to the heap. If the array is full and has a later key, evicts that key instead.
+    /// Pushes `key` to the heap. But if the array is full and its latest key is later than `key`,
+    /// moves that key to the heap and inserts `key` into the array.
     #[inline(never)]
     fn spill(&mut self, key: Key) {
         let mut latest = key;

@@ -1,8 +1,8 @@
 //! Message routing, shared by the simulated engines.
 //!
-//! A message's fate (delay, loss, duplication, corruption) is drawn when it is sent. Partitions,
-//! broken connections and the state of the receiver are checked when it arrives. The engine queues
-//! the payload in between.
+//! A message's fate (delay, loss, duplication, corruption) is chosen when it is sent. Partitions,
+//! broken connections and the state of the receiver are checked when it arrives. Between the send
+//! and the arrival, the engine keeps the payload in its own queue.
 
 use super::adversary::Host;
 use super::environment::Environment;
@@ -21,7 +21,8 @@ pub struct Header {
     pub to: NodeId,
     /// The cause of the message.
     pub origin: OriginId,
-    /// Its position among the messages of this origin on this link, from 1.
+    /// The message's position among those with the same origin, sender and receiver, counted from
+    /// 1.
     pub nth: u32,
     /// Fault kinds to count as effective on delivery.
     pub counts: Faults,
@@ -30,7 +31,7 @@ pub struct Header {
     lost: bool,
     /// Its position among all messages, in send order.
     sent: u32,
-    /// The connection that carries it, on a stream link.
+    /// On a stream link, the generation of the connection that carries the message.
     epoch: u32,
 }
 
@@ -40,8 +41,8 @@ impl Header {
         self.lost = true;
     }
 
-    /// Returns the fault kinds that this delivery makes effective. A duplicate that the receiver
-    /// ignored does not count.
+    /// Returns the fault kinds that count as effective now that the message is delivered. A
+    /// `duplicate` fault counts only if the receiver `handled` the copy instead of ignoring it.
     #[inline]
     pub fn effective(&self, handled: bool) -> Faults {
         if handled { self.counts } else { self.counts.without(Faults::of(&[FaultKind::Duplicate])) }
@@ -65,7 +66,7 @@ impl Environment {
         Address { from, to, origin: self.origins.get(origin), nth }
     }
 
-    /// Returns how long a message takes if it meets no fault.
+    /// Returns how long a message takes if no fault affects it.
     pub(crate) fn latency(&self, &Header { from, to, origin, nth, .. }: &Header) -> u64 {
         self.links.calm_latency(from, to, self.origins.code(origin), nth)
     }
@@ -82,7 +83,8 @@ impl Environment {
         (at, header)
     }
 
-    /// Numbers a new message and decides its fate, from the random draw and the placed faults.
+    /// Creates the header of a new message and decides its fate, by combining the network's random
+    /// faults with any that the case places on this message.
     #[inline]
     pub fn draw_fate(&mut self, from: NodeId, to: NodeId, origin: OriginId) -> (Header, Fate) {
         let header = self.new_header(from, to, origin);
@@ -105,7 +107,8 @@ impl Environment {
         }
     }
 
-    /// Applies a fate. Returns the delivery of the message, and that of its duplicate if any.
+    /// Computes when a message with this fate arrives. Returns the delivery of the message, and
+    /// that of its duplicate if there is one.
     #[inline]
     pub fn route(&mut self, mut header: Header, fate: &Fate) -> (Delivery, Option<Delivery>) {
         let Header { from, to, .. } = header;
@@ -144,10 +147,11 @@ impl Environment {
         slowness.saturating_add(late)
     }
 
-    /// Returns why an arriving message is dropped, if it is. `down` is the receiver, if it is down.
+    /// Returns the reason for dropping an arriving message, or `None` if there is none. `down` is
+    /// the receiver's state if the receiver is down, and `None` otherwise.
     ///
-    /// Only the first reason that applies counts as an effective fault. The reasons are hashed into
-    /// the digest, so their text must not change.
+    /// If several faults would drop the message, only the first one checked counts as effective.
+    /// The reasons are hashed into the digest, so their text must not change.
     #[inline(always)]
     pub fn drop_reason(&mut self, header: &Header, down: Option<&Host>) -> Option<&'static str> {
         let Header { from, to, epoch, .. } = *header;

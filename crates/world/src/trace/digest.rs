@@ -1,23 +1,26 @@
-//! The hash function behind run digests and repro ids.
+//! The hash function for the digests of runs and the ids of repros (saved failing cases).
 //!
-//! Saved files depend on it, so it is frozen here instead of taken from a dependency. It computes
-//! what `rustc-hash` 2.1 computes on a 64-bit target (the algorithm is by Orson Peters), followed
-//! by a final [`mix`].
+//! Saved files contain these hashes, so the function must never change, and is implemented here
+//! instead of taken from a dependency. It computes what `rustc-hash` 2.1 computes on a 64-bit
+//! target (the algorithm is by Orson Peters), followed by a final [`mix`].
 
 use node::mix;
 use std::hash::Hasher;
 
 const MULTIPLIER: u64 = 0xf135_7aea_2e62_a9c5;
 
-/// The first fractional digits of pi: two initial states and a mask.
+/// The first fractional digits of pi. `compress` uses two words as its initial state, and the third
+/// as a mask.
 const PI: [u64; 3] = [0x243f_6a88_85a3_08d3, 0x1319_8a2e_0370_7344, 0xa409_3822_299f_31d0];
 
-/// A stable 64-bit hasher, used for the digest of a run and the id of a repro.
+/// A stable 64-bit hasher, used for the digest of a run and the id of a repro (a saved failing
+/// case).
 ///
 /// The same bytes and integers give the same hash in every release and on every platform; `usize`
 /// counts as `u64`. Other values go through their [`Hash`](std::hash::Hash) implementation, and the
-/// standard library feeds a *slice* of integers as raw memory. The digest of a run that hashes one
-/// therefore differs on a big-endian target, and for `[usize]` on a 32-bit target.
+/// standard library feeds a *slice* of integers as raw memory. So a run that hashes such a slice
+/// has a different digest on a big-endian target, and also on a 32-bit target if the slice is a
+/// `[usize]`.
 #[derive(Clone, Default)]
 #[doc(alias = "hash")]
 pub struct Digest(u64);

@@ -1,4 +1,5 @@
-//! The events of a run. They are always hashed into the digest, and kept only on request.
+//! The events of a run. They are always hashed into the run's digest, but are stored only if the
+//! run is being recorded.
 
 use super::digest::Digest;
 use crate::fault::Origin;
@@ -26,9 +27,9 @@ pub enum Happening {
     Persist,
     /// [`node::Effect::Force`], written but not yet synced.
     Force,
-    /// [`node::Effect::Snapshot`], written but not yet in place.
+    /// [`node::Effect::Snapshot`], written but not yet replacing the log.
     Snapshot,
-    /// A force or snapshot is synced.
+    /// The sync of a `Force` or `Snapshot` effect completes.
     Synced,
     /// [`node::Effect::Send`]
     Send,
@@ -40,7 +41,7 @@ pub enum Happening {
     Reply,
     /// [`node::Effect::Mark`]
     Mark,
-    /// A client's call or a node's own step starts.
+    /// An operation starts: either a client's call, or one that a node performs on its own.
     Invoke,
     /// An operation succeeds.
     Ok,
@@ -50,7 +51,7 @@ pub enum Happening {
     Info,
     /// A fault is injected, or causes damage.
     Fault,
-    /// A lasting fault ends.
+    /// A fault that has a duration, such as a partition, ends.
     Lifted,
     /// All faults end.
     Heal,
@@ -76,13 +77,14 @@ pub struct TraceEvent {
     pub origin: Option<Origin>,
     /// The kind of event.
     pub what: Happening,
-    /// For a message, the other machine.
+    /// For a message, the machine at the other end of the link.
     pub peer: Option<NodeId>,
     /// For an arriving or dropped message, its [`nth`](crate::Address::nth). Otherwise 0.
     pub nth: u32,
     /// A description, usually the `Debug` text of the message, record or timer.
     pub text: String,
-    /// The digest after the event. For replies and disk writes, the digest before it.
+    /// The run's digest after this event. For replies and disk writes, it is the digest before the
+    /// event.
     pub digest: u64,
     /// The source line that requested the effect. It is not serialized.
     #[serde(skip)]

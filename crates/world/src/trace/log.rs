@@ -1,7 +1,7 @@
 //! Log lines of the code under test. They appear in a recorded trace, but never in its digest.
 //!
 //! Adding a variant to [`Happening`] would be a breaking change, so a log line is stored as a
-//! [`Happening::Mark`] with a reserved `nth`.
+//! [`Happening::Mark`] event whose `nth` field has a reserved value.
 
 use super::event::{Happening, TraceEvent};
 use std::cell::RefCell;
@@ -14,7 +14,8 @@ thread_local! {
     static PENDING: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Queues a line for the trace of the handler that is running on this thread.
+/// Queues a log line from the handler that is running on this thread, to be added to the trace when
+/// the handler ends.
 pub fn queue_log(line: String) {
     PENDING.with_borrow_mut(|lines| lines.push(line));
 }

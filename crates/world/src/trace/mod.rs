@@ -1,4 +1,5 @@
-//! The records of a run: its digest, its events, its outline and the clients' history.
+//! The records of a run: its digest (a hash of its events), the events themselves, its outline (a
+//! summary for search strategies), and the history of the clients' operations.
 
 mod digest;
 mod event;

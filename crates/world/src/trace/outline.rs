@@ -1,5 +1,5 @@
-//! A summary of a run up to the heal, which a search uses to place the next fault. It costs a tenth
-//! as much as a full trace.
+//! The outline: a summary of a run up to the heal (the end of all faults). A search uses it to
+//! choose where to inject the next fault. Recording it costs a tenth as much as a full trace.
 
 use super::digest::Digest;
 use crate::fault::{Address, FaultKind, Origin};
@@ -15,15 +15,16 @@ pub struct Outline {
     pub effects: Vec<Acted>,
     /// Every message between two machines.
     pub messages: Vec<Sent>,
-    /// Every input that a node handled. After the heal, only node starts are recorded.
+    /// Every input that a node handled. Once all faults have ended, only node starts are recorded.
     pub inputs: Vec<Handled>,
     /// The history of the whole run, without times.
     pub history: Vec<Observed>,
     /// The name of each effect variant, as an [`EffectPattern`](crate::EffectPattern) spells it.
     pub names: FxHashMap<(EffectKind, u64), String>,
-    /// The phase after the last step.
+    /// The current phase: a caller-defined label that is recorded with each new effect.
     pub(crate) phase: u64,
-    /// Caches each variant by the hash prefix of its payload.
+    /// A cache of `Acted::variant` values, keyed by the effect's kind and the `hash_prefix` of its
+    /// payload.
     variants: FxHashMap<(EffectKind, u64), u64>,
 }
 
@@ -40,12 +41,12 @@ pub struct Acted {
     pub origin: Origin,
     /// The kind of effect.
     pub kind: EffectKind,
-    /// A hash that identifies the variant of the record, message or timer, or the label of the
-    /// mark.
+    /// A hash of the enum variant name of the effect's record, message or timer. For a `Mark`
+    /// effect, a hash of its label.
     pub variant: u64,
-    /// The duration of a timer, in nanoseconds. Otherwise 0.
+    /// The timer's duration in nanoseconds if the effect sets a timer, and 0 otherwise.
     pub after: u64,
-    /// The phase at the start of the step, as set by
+    /// The caller-defined label that was current when the effect was applied, as set by
     /// [`World::sketch_phase`](crate::World::sketch_phase).
     pub phase: u64,
     /// The kind of the most recent fault, if any.
@@ -57,7 +58,8 @@ pub struct Acted {
 pub struct Sent {
     /// Its address.
     pub address: Address,
-    /// The number of effects so far. The last of them sent this message, unless a client did.
+    /// The number of effects recorded when the message was sent. If the sender is a node and not a
+    /// client, the last of those effects is the send.
     pub effects: usize,
     /// The send time, in virtual nanoseconds.
     pub at: u64,
@@ -77,7 +79,7 @@ pub struct Handled {
     pub from: Option<NodeId>,
     /// The root cause.
     pub origin: Origin,
-    /// A hash of the request, message or timer. For a start, a hash of the log.
+    /// A hash of the request, message or timer. For a node's start, a hash of the log that it read.
     pub content: u64,
     /// The number of effects that were applied before this input's handler ran.
     pub effects: usize,
@@ -160,10 +162,12 @@ fn hash(value: &impl Hash) -> u64 {
     hasher.unmixed()
 }
 
-/// Hashes only the first field that a value feeds to a hasher, which for an enum is its variant.
+/// Hashes only the first item that a value feeds to a hasher, which for an enum is its
+/// discriminant.
 ///
-/// The messages of planted bugs are nested enums that hash like the inner enum, so this works for
-/// them too. A value that starts with a length may be opaque bytes, and is hashed in full.
+/// A node with a planted bug wraps its messages in an outer enum, which hashes like the inner one,
+/// so this works for those messages too. If the first item is a length, the value may be an encoded
+/// message with no visible discriminant, so it is hashed in full.
 fn hash_prefix<T: Hash>(value: &T) -> u64 {
     let mut hasher = PrefixHasher::default();
     value.hash(&mut hasher);

@@ -6,13 +6,14 @@ use node::{NodeId, Step, StepId};
 /// Builds a [`History`], and numbers its operations and logical processes.
 ///
 /// A logical process has at most one open operation. An operation with an unknown outcome stays
-/// open forever, so its actor continues as a new process.
+/// open forever, so the client or node that started it continues as a new process.
 pub struct Recorder<Op, Ret> {
     history: History<Op, Ret>,
     operations: u32,
     next_process: u32,
     clients: Vec<Open>,
-    /// Indexed by node, and grown on demand: most protocols have no steps.
+    /// The operations that nodes perform on their own, indexed by node. Grown on demand, because
+    /// most protocols have no such operations.
     roles: Vec<Role>,
 }
 
@@ -63,7 +64,7 @@ impl<Op, Ret> Recorder<Op, Ret> {
         self.push(at, Actor::Client(client), open, call, what);
     }
 
-    /// Records the invocation of a node's step.
+    /// Records the invocation of a step: an operation that a node performs on its own.
     pub fn begin_step(&mut self, at: u64, node: NodeId, step: StepId, op: Op) {
         self.roles.resize_with(self.roles.len().max(node.index() + 1), Role::default);
         let role = &mut self.roles[node.index()];
@@ -73,7 +74,8 @@ impl<Op, Ret> Recorder<Op, Ret> {
         self.push(at, Actor::Role(node.0), open, step.nth, What::Invoke(op));
     }
 
-    /// Records the completion of a node's step and returns it, or `None` if the step is not open.
+    /// Records the completion of a node's step, and returns the recorded outcome. Returns `None` if
+    /// the step is not open.
     pub fn end_step(
         &mut self,
         at: u64,

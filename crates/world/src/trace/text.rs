@@ -15,8 +15,8 @@ pub fn texts<T: Debug>(values: &[T]) -> Vec<String> {
     values.iter().map(|value| debug(value)).collect()
 }
 
-/// Returns an effect's kind, peer and text for a trace. Returns `None` for a node's own steps,
-/// which are traced when they enter the history.
+/// Returns the event kind, peer and text with which an effect appears in a trace. Returns `None`
+/// for `Invoke` and `Complete` effects, which are traced when they are added to the history.
 pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(Happening, Option<NodeId>, String)> {
     let carried = effect.carried().map_or_else(String::new, debug);
     let text = match effect {

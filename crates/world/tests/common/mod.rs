@@ -18,30 +18,31 @@ pub enum Do {
     Persist(u32),
     Force(u32),
     Snapshot(Vec<u32>),
-    /// Sends a script for that node to run.
+    /// Sends a script to the node with this id, which runs it.
     Send(u16, Vec<Do>),
-    /// Sets a timer, in milliseconds of the node's own clock. The name is the timer's value.
+    /// Sets a timer. The fields are its duration in milliseconds of the node's own clock, a number
+    /// that distinguishes it from other timers, and the script to run when it fires.
     Timer(u64, u8, Vec<Do>),
     Background(u64, u8, Vec<Do>),
     Cancel(u8, Vec<Do>),
     Ok(u32),
     Fail,
     Retry(Option<u16>),
-    /// Records the number in the node's volatile notes.
+    /// Appends the number to `Puppet::notes`, which a crash erases.
     Note(u32),
     /// Records the monotonic clock's reading, in milliseconds.
     Now,
     Wall,
     /// Records a random number.
     Roll,
-    /// Invokes one of the node's own steps.
+    /// Starts a step: an operation that the node performs on its own, without a client.
     Invoke,
     /// Completes all open steps.
     Complete(Ending),
     Mark,
     /// Answers a request that was never made.
     Lie(u16, u32),
-    /// Runs the script only on that node.
+    /// Runs the script only if the current node has this id.
     Only(u16, Vec<Do>),
 }
 
@@ -72,7 +73,8 @@ pub struct Puppet {
     /// The log that the node read at startup.
     pub log: Vec<u32>,
     pub incarnation: u32,
-    /// The noted values, each with its local time in milliseconds.
+    /// The values that scripts have recorded, as pairs of the node's local time in milliseconds and
+    /// the value.
     pub notes: Vec<(u64, u64)>,
     open: Vec<StepId>,
 }
@@ -168,7 +170,8 @@ pub fn ms(n: u64) -> Duration {
 }
 
 /// Builds a case in which every message takes exactly 1 ms and syncs take no time. All faults end
-/// at 1 s, the run at 2 s. Each call has its own client, so that no call waits for another.
+/// at 1 s, and the run ends at 2 s. Each call has its own client, so that no call waits for
+/// another.
 pub fn case(starts: Vec<Vec<Do>>, calls: Vec<(u64, u16, Vec<Do>)>) -> PuppetCase {
     let calls: Vec<_> = calls
         .into_iter()
@@ -228,7 +231,8 @@ pub fn n(node: u16) -> NodeId {
     NodeId(node)
 }
 
-/// Validates and runs a case with recording, and checks that the digest is the same without it.
+/// Validates a case and runs it with recording on. Also checks that a run without recording gives
+/// the same digest.
 pub fn run(case: &PuppetCase) -> World<Puppet> {
     case.check().unwrap_or_else(|why| panic!("{why}"));
     run_anyhow(case)

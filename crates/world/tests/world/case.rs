@@ -1,4 +1,5 @@
-//! A case survives a round trip through TOML, and an invalid one is rejected with the field's name.
+//! Tests that a case survives a round trip through TOML, and that the error for an invalid case
+//! names the invalid field.
 
 use crate::common::*;
 use node::{Dice, EffectKind, Mutation, MutationKind, NodeId};

@@ -1,4 +1,4 @@
-//! How the history records clients' calls and nodes' own steps.
+//! Tests how the history records clients' calls and the operations that nodes perform on their own.
 
 use crate::common;
 use crate::common::*;
@@ -12,7 +12,7 @@ fn on_call(call: u32) -> Place {
     Place::Call(call)
 }
 
-/// The `nth` message of call 0 from `from` to `to`.
+/// Places a fault on the `nth` message that call 0 causes from `from` to `to`.
 fn message(from: u16, to: u16, nth: u32) -> Place {
     Place::Message(Address { from: n(from), to: n(to), origin: Origin::Call(0), nth })
 }
@@ -78,7 +78,7 @@ fn one_copy_that_fails_is_failed() {
     assert_eq!(history(&run(&still(1, vec![(10, 0, vec![Do::Fail])]))), ["0 invoke", "0 fail"]);
 }
 
-/// Builds a case with one call, which node 0 fails after 20 ms.
+/// Builds a case with one call, which node 0 answers with `Fail` after 20 ms.
 fn fails() -> PuppetCase {
     still(2, vec![(10, 0, vec![Do::Timer(20, 1, vec![Do::Fail])])])
 }

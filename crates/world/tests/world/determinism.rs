@@ -1,4 +1,5 @@
-//! The same case always gives the same run, and a small change to it leaves unrelated events alone.
+//! Tests that the same case always gives the same run, and that a small change to a case does not
+//! affect unrelated events.
 
 use crate::common::*;
 use node::{Dice, EffectKind};
@@ -6,8 +7,8 @@ use world::{
     Address, Direction, Edge, Fault, Happening, Kind, Network, Origin, Place, Profile, Scene, World,
 };
 
-/// Returns a case with a bit of everything: calls that write, force, forward and answer, on five
-/// nodes, with random message faults.
+/// Returns a five-node case with random message faults. Its calls make the nodes write records with
+/// and without a sync, forward messages and answer.
 pub(crate) fn lively(seed: u64) -> PuppetCase {
     let mut dice = Dice::new(seed);
     let calls = (0..20)
@@ -73,7 +74,8 @@ fn another_seed_is_another_run() {
 }
 
 /// Pins the digest of one case, so that debug and release builds must agree. Any change in the
-/// engine's behavior changes it; the event count and the history show whether that was intended.
+/// engine's behavior changes the digest; the event count and the history help to judge whether the
+/// change was intended.
 #[test]
 fn a_golden_digest() {
     let ask = |to: u16, note| {
@@ -103,7 +105,8 @@ fn a_golden_digest() {
 
 const GOLDEN: (u64, u64, &str) = (44, 14, "79e089b8f0991ce7");
 
-/// Returns the arrival time of every message, or that it was dropped.
+/// Returns the address of every message, the time of its arrival, and whether it was delivered or
+/// dropped.
 fn fates(world: &World<Puppet>) -> Vec<(Origin, u16, u16, u32, u64, Happening)> {
     let events = world.events().iter().filter(|event| event.nth > 0);
     let mut fates: Vec<_> = events

@@ -1,5 +1,5 @@
-//! Tests the order of effects, blocking by slow syncs and pauses, timers, and recovery from the
-//! log.
+//! Tests the order of a node's effects, how slow syncs and pauses block a node, how timers fire,
+//! and how a node recovers from its log.
 
 use crate::common;
 use crate::common::*;
@@ -17,8 +17,8 @@ fn batch() -> Vec<Do> {
     vec![Do::Persist(1), tell(1), Do::Force(2), tell(2), Do::Ok(7)]
 }
 
-/// Returns the state after a crash: the log, node 1's messages, and whether the client was
-/// answered.
+/// Returns what is left after node 0 crashes: its log, the values that node 1 received, and whether
+/// the client was answered.
 fn left(world: &World<Puppet>) -> (Vec<u32>, Vec<u64>, bool) {
     let log = world.state(n(0)).map(|puppet| puppet.log.clone()).unwrap_or_default();
     (log, notes(world, 1), history(world).last().is_some_and(|line| line == "0 ok 7"))

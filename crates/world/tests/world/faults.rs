@@ -1,4 +1,4 @@
-//! Every kind of fault does what it describes, and counts as effective only if it changed
+//! Tests that every kind of fault behaves as documented, and counts as effective only if it changed
 //! something.
 
 use crate::common::*;
@@ -8,12 +8,13 @@ use world::{
     SyncFailure,
 };
 
-/// The first message of call 0 from `from` to `to`.
+/// Places a fault on the first message that call 0 causes from `from` to `to`.
 fn message(from: u16, to: u16) -> Place {
     Place::Message(Address { from: n(from), to: n(to), origin: Origin::Call(0), nth: 1 })
 }
 
-/// Builds a case in which a call at 10 ms makes node 0 send to node 1, which notes 7.
+/// Builds a case in which a call at 10 ms makes node 0 send a message to node 1, which then records
+/// the value 7.
 fn told() -> PuppetCase {
     still(2, vec![(10, 0, vec![Do::Send(1, vec![Do::Note(7)])])])
 }
@@ -138,7 +139,8 @@ fn slow_link() {
     idles(&lost, FaultKind::SlowLink);
 }
 
-/// Builds a case in which a call at 10 ms makes node 0 force 1, write 2 without a sync, and note 3.
+/// Builds a case in which a call at 10 ms makes node 0 write record 1 with a sync, write record 2
+/// without one, and note the value 3 in memory.
 fn writes() -> PuppetCase {
     still(1, vec![(10, 0, vec![Do::Force(1), Do::Persist(2), Do::Note(3)])])
 }

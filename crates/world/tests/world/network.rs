@@ -1,4 +1,4 @@
-//! Links, streams, and the end of all faults.
+//! Tests datagram and stream links, and what happens when all faults end.
 
 use crate::common::*;
 use world::{Address, Direction, FaultKind, Happening, Kind, Origin, Place, Profile, Scene, World};
@@ -14,8 +14,8 @@ fn an_old_message_reaches_a_restarted_node() {
     assert_eq!((puppet.incarnation, puppet.noted()), (2, vec![7]));
 }
 
-/// Builds a case in which node 0 sends ten numbered messages, one every 2 ms from 2 ms on. Each
-/// takes 1 to 10 ms.
+/// Builds a case in which node 0 sends ten numbered messages, one every 2 ms, starting at 2 ms.
+/// Each takes 1 to 10 ms to arrive.
 fn numbers(profile: Profile) -> PuppetCase {
     let start = (1..=10)
         .map(|i| Do::Timer(2 * i, i as u8, vec![Do::Send(1, vec![Do::Persist(i as u32)])]))

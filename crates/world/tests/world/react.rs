@@ -1,4 +1,5 @@
-//! Steering a run changes its case, which then replays identically on its own.
+//! Tests that the changes made while steering a run are written into its case, and that the case
+//! then replays identically without steering.
 
 use crate::common::{Puppet, run};
 use crate::determinism::lively;
