@@ -24,7 +24,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use world::{Mutant, Seed};
 
-/// The engine to run on, if it is not the heap engine.
+/// The engine to run on. `None` selects the heap engine, the default in-process simulator.
 pub type On<'a> = Option<&'a Arc<dyn Engine>>;
 
 /// A [`Scenario`] of any type. Every scenario implements this trait.
@@ -66,8 +66,8 @@ pub trait AnyScenario: Send + Sync {
     }
 
     /// Runs one case without shrinking or saving it. Only the `narrow` and `except` fields of
-    /// `budget` are used. A random case runs exactly once; other cases need extra runs to be
-    /// generated.
+    /// `budget` are used. A random case takes exactly one run. A case from another search strategy
+    /// takes more, because the strategy must run other cases to generate it.
     ///
     /// # Errors
     /// If no campaign with this `narrow` has such a case.
@@ -75,7 +75,8 @@ pub trait AnyScenario: Send + Sync {
         exhibit::rerun(self.erased(), seed, budget)
     }
 
-    /// Runs one seed, and shrinks and describes its failure. `None` if it does not fail.
+    /// Runs the case that `seed` generates and describes its failure, after shrinking it if
+    /// `shrinking` is set. Returns `None` if the case does not fail.
     fn exhibit(&self, seed: Seed, narrow: &Narrow, shrinking: bool) -> Option<Exhibit> {
         let runner = Runner::new(self.erased(), narrow.engine.as_ref());
         let case = case_of(self.erased(), seed, narrow);
@@ -84,8 +85,8 @@ pub trait AnyScenario: Send + Sync {
         Some(exhibit.with_origin(&SeedToken::from(seed).flags(narrow)))
     }
 
-    /// Like [`AnyScenario::exhibit`], but starts from a finding's case. `narrow` is that of the
-    /// campaign that found it.
+    /// Like [`AnyScenario::exhibit`], but starts from a finding's case. Pass the `narrow` that the
+    /// finding's campaign ran with.
     fn exhibit_finding(
         &self,
         finding: &Finding,
@@ -171,7 +172,8 @@ pub trait AnyScenario: Send + Sync {
         let exhibit = exhibit_case(Runner::new(self.erased(), engine), saved.case, Some(effort));
         let invalid = |why: Broken| ReproError::Text { path: path.into(), reason: why.to_string() };
         Ok(exhibit.map_err(invalid)?.map(|exhibit| match repro::origin(text) {
-            // Keep the seed only if the run is unchanged. Otherwise it may not find the failure.
+            // Keep the saved seed only if the run is unchanged. If the run has changed, the seed
+            // may no longer find the failure.
             Some(flags) if repro::hex(exhibit.digest) == saved.digest => {
                 exhibit.with_origin(&flags)
             }
@@ -179,7 +181,8 @@ pub trait AnyScenario: Send + Sync {
         }))
     }
 
-    /// Moves faults whose events no longer happen to nearby events, and returns the new repro text.
+    /// Updates a saved case after the code has changed. A fault that is tied to an event that no
+    /// longer happens is moved to a nearby event. Returns the new repro text.
     ///
     /// # Errors
     /// If `text` is not a repro of this scenario.
@@ -216,8 +219,9 @@ pub trait AnyScenario: Send + Sync {
         Runner::new(self.erased(), None).judge(&from_bytes(self.erased(), bytes, narrow))
     }
 
-    /// Decodes a case from bytes, runs it, and shrinks and describes its failure. `None` if it does
-    /// not fail. The repro stays valid when the generator changes; the bytes do not.
+    /// Decodes a case from a fuzzer's bytes, runs it, and shrinks and describes its failure.
+    /// Returns `None` if it does not fail. Save the resulting repro rather than the bytes, which
+    /// decode to a different case once the generator changes.
     fn exhibit_bytes(&self, bytes: &[u8], narrow: &Narrow) -> Option<Exhibit> {
         exhibit_case(
             Runner::new(self.erased(), None),

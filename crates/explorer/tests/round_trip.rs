@@ -1,4 +1,5 @@
-//! Campaigns accept ordinary Rust types, and report those that serialization changes.
+//! Tests that campaigns accept ordinary Rust types, and report values that change when they are
+//! serialized and read back.
 
 #![expect(clippy::disallowed_types, reason = "users' types hold hash maps")]
 

@@ -1,4 +1,5 @@
-//! Tests that a case is serialized like its plain types, with markers only where TOML needs them.
+//! Tests that a case is written just as the `toml` crate would write it, except that markers stand
+//! in for values that TOML cannot represent.
 
 use checkers::{Anomaly, Verdict};
 use explorer::{AnyScenario, ConfigOf, Narrow, Repro, Run, Scenario, Shape, case_of_seed, repro};

@@ -2,13 +2,13 @@
 //!
 //! The generator, campaigns, the shrinker and repros are written against [`Erased`], so they are
 //! compiled once instead of once per protocol. Runs stay typed, because the engine is a third
-//! slower without the types: a case is downcast on its way into the world.
+//! slower without the types. So a case is downcast to its concrete type just before it runs.
 //!
 //! This is the only module that downcasts. An [`AnyCase`] belongs to the scenario that created it.
 //!
-//! With the feature `real`, [`Erased`] names one trait of that higher layer. The public functions
-//! of `real` take an erased scenario, so this is their only way back to the node type. The same
-//! holds for `simulated`.
+//! With the feature `real`, [`Erased`] refers to a trait from the `real` module, although that is a
+//! higher layer. The public functions of `real` take an erased scenario, and that trait is their
+//! only way to recover the node type. [`Erased`] depends on `simulated` for the same reason.
 
 use super::value::{self, Lossy};
 #[cfg(all(feature = "real", unix, not(madsim)))]
@@ -58,7 +58,7 @@ impl<T: Data> DynOp for T {
     }
 
     fn encode(&self) -> Result<Value, Lossy> {
-        // A service's operation is encoded already.
+        // Operations of a service test are stored as `Data`, which is already encoded.
         let encoded = self.any().downcast_ref::<value::Data>();
         encoded.map_or_else(|| value::encode(self), |op| Ok(op.value()))
     }
@@ -153,7 +153,7 @@ impl AnyConfig {
         self.encode().or_else(Lossy::into_partial)
     }
 
-    /// Returns whether the configuration type is empty.
+    /// Returns whether the configuration type holds no data, like `()`.
     pub(crate) fn is_unit(&self) -> bool {
         self.all.is_unit()
     }
@@ -181,7 +181,8 @@ where
     (0..count).map(|at| AnyConfig { all: Rc::clone(&all), at }).collect()
 }
 
-/// Downcasts a cluster's configurations. They are borrowed unless the list was edited.
+/// Downcasts a cluster's configurations. Borrows the cluster's shared list if `nodes` is exactly
+/// that list, and clones the configurations otherwise.
 fn downcast_nodes<C: Clone + 'static>(nodes: &[AnyConfig]) -> Cow<'_, [C]> {
     let Some(first) = nodes.first() else { return Cow::Owned(Vec::new()) };
     let all = first.cluster::<C>();
@@ -281,9 +282,9 @@ pub trait Erased: Send + Sync {
     /// # Errors
     /// The index of an invalid configuration, and the reason.
     fn read_nodes(&self, nodes: Vec<Value>) -> Result<Vec<AnyConfig>, (usize, value::Error)>;
-    /// Creates a cluster of `count` nodes, if the configuration type is empty.
+    /// Creates a cluster of `count` nodes, if the configuration type holds no data, like `()`.
     fn unit_nodes(&self, count: usize) -> Option<Vec<AnyConfig>>;
-    /// Runs a case through the shell on madsim, and checks it.
+    /// Runs and checks a case on madsim, with the servers and clients of the `shell` crate.
     #[cfg(all(feature = "madsim", madsim))]
     fn run_on_madsim(&self, case: &AnyCase, streams: bool, recording: bool) -> (Outcome, Record);
     /// Returns the scenario's interface for running as real processes.

@@ -34,7 +34,8 @@ impl Inputs {
             Some(old) => (old != hash).then_some((path, "has changed since the case was saved")),
             None => Some((path, "was not read when the case was saved")),
         });
-        // A run that has halted reports no files at all.
+        // A run that halted reports no files at all, so an empty list does not mean that the saved
+        // files are missing.
         let unread = saved.0.keys().filter(|it| !self.0.is_empty() && !self.0.contains_key(*it));
         let all = current.chain(unread.map(|path| (path, "is missing, or no longer read")));
         all.map(|(path, change)| format!("  input    {path} {change}")).collect()

@@ -7,8 +7,8 @@ use toml::{Table, Value};
 /// How many clusters and operations to sample for the field's values.
 const SAMPLES: usize = 256;
 
-/// Adds `field` to a case's nodes and operations, wherever newly generated ones have it. Returns
-/// the value added, or `None` if nothing lacked the field.
+/// Adds `field` to a saved case's node configurations and operations, wherever freshly generated
+/// ones have that field. Returns the value added, or `None` if nothing lacked the field.
 pub(super) fn fill(scenario: &dyn Erased, case: &mut Value, field: &str) -> Option<Value> {
     let (mut runner, shape, draw) = (test_runner(0), scenario.shape(), scenario.op());
     let clusters = (0..SAMPLES).flat_map(|_| scenario.cluster(&shape, &mut runner));
@@ -29,7 +29,8 @@ pub(super) fn fill(scenario: &dyn Erased, case: &mut Value, field: &str) -> Opti
     filled
 }
 
-/// Adds `field` throughout `value`. `drawn` holds the generated values at the same path.
+/// Adds `field` to the tables nested in `value` that should have it. `drawn` holds the values found
+/// at the same path in the generated samples.
 fn fill_in(value: &mut Value, drawn: &[&Value], field: &str, filled: &mut Option<Value>) {
     let at = |key: &str| drawn.iter().filter_map(|one| one.get(key)).collect::<Vec<_>>();
     match value {

@@ -1,4 +1,4 @@
-//! Cases without their types: erasure, TOML text, repro files, and a runner for any engine.
+//! Type-erased cases, their TOML text and repro files, and a runner that runs them on any engine.
 
 pub(crate) mod erased;
 pub(crate) mod inputs;

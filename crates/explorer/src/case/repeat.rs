@@ -7,10 +7,10 @@ use checkers::{Anomaly, Verdict};
 use std::time::Duration;
 use world::TraceEvent;
 
-/// How many times a short run on the heap engine is repeated. Random iteration order over a
-/// two-element set then goes undetected only once in 256 times.
+/// How many times a short run on the heap engine is repeated. With 8 repeats, a run that depends on
+/// the random iteration order of a two-element set escapes detection only once in 256 times.
 const REPEATS: u32 = 8;
-/// The step count that separates short runs from long ones, which are repeated only once.
+/// The maximum number of steps in a short run. A longer run is repeated only once.
 const SHORT_STEPS: u64 = 100_000;
 
 /// Returns whether a run can be checked by repeating it. A livelock can be repeated only on the

@@ -28,7 +28,7 @@ pub const MAX_BYTES: u64 = 16 << 20;
 pub enum Status {
     /// The case must still fail, with the same signature.
     Open,
-    /// The case must pass, and every placed fault must still be injected.
+    /// The case must pass, and every fault that it lists must still be injected.
     Fixed,
 }
 
@@ -45,9 +45,10 @@ pub struct Repro<C> {
     pub signature: String,
     /// A description of the anomaly.
     pub message: String,
-    /// The digest of the run, in hexadecimal. It changes only if the code does.
+    /// The digest of the run, in hexadecimal. Replays give the same digest until the code changes.
     pub digest: String,
-    /// The version of Tribunal that wrote it. For a service, this includes the kernel's revision.
+    /// The version of Tribunal that wrote the repro. For a service test, this includes the revision
+    /// of the simulated kernel.
     pub tribunal: String,
     /// The engine, unless it is the heap engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,7 +57,8 @@ pub struct Repro<C> {
     pub case: C,
 }
 
-/// The keys of a repro file: those of [`Repro`], the one that [`origin`] reads, and `inputs`.
+/// The keys that a repro file may have: the fields of [`Repro`], plus `inputs` and the `origin` key
+/// that [`origin`] reads.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ReproFile<C> {
@@ -165,7 +167,8 @@ impl<C> Repro<C> {
     }
 }
 
-/// Returns the revision of an engine's simulation, as build metadata for [`Repro::tribunal`].
+/// Returns the suffix of [`Repro::tribunal`] that identifies the revision of an engine's
+/// simulation, such as `+kernel.2`. It is empty for engines without revisions.
 fn revision(engine: Option<&str>) -> &'static str {
     if engine == Some("service") { "+kernel.2" } else { "" }
 }
@@ -202,8 +205,9 @@ impl<C: Serialize> Repro<C> {
     }
 }
 
-/// Returns the flags of `explore` that find a repro's failure again, starting with `--seed`. They
-/// are valid at the commit that saved the repro. Repros from a fuzzer and older files have none.
+/// Returns the `explore` flags that find a repro's failure again. The list starts with `--seed`,
+/// and is valid at the commit that saved the repro. Returns `None` for a repro that came from a
+/// fuzzer or from an older release.
 pub fn origin(text: &str) -> Option<Vec<String>> {
     #[derive(Deserialize)]
     struct Saved {
@@ -245,7 +249,7 @@ pub fn folder(root: &Path, scenario: &str, mutant: Option<&str>) -> PathBuf {
     }
 }
 
-/// Writes a repro into a directory, named after its id. Returns the path.
+/// Writes a repro into a directory, with the repro's id as the file name. Returns the path.
 ///
 /// # Errors
 /// If the directory or the file cannot be written.
@@ -383,7 +387,8 @@ pub(crate) fn parse_any(
     parse_migrated(scenario, path, text).map(|(repro, _)| repro)
 }
 
-/// Like [`parse_any`], but also returns the fields that the file lacked, with the values filled in.
+/// Like [`parse_any`], but also returns each field that was missing from the file and had to be
+/// filled in, as `field = value`.
 pub(crate) fn parse_migrated(
     scenario: &dyn Erased,
     path: &Path,

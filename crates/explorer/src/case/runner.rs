@@ -16,8 +16,8 @@ use world::{Faults, Mutant, Outline};
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
 pub(crate) const RERUN_EVERY: u64 = 20;
 
-/// Returns whether a campaign runs its case `index` twice. The first cases all run twice, because a
-/// short campaign would otherwise check only one or two.
+/// Returns whether a campaign runs the case with this index twice. The first `RERUN_EVERY` cases
+/// all run twice, because a short campaign would otherwise check only one or two.
 pub(crate) fn runs_twice(index: u64) -> bool {
     index < RERUN_EVERY || index.is_multiple_of(RERUN_EVERY)
 }
@@ -112,7 +112,8 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Like [`Runner::judge`], but also samples pending work on the heap engine.
+    /// Like [`Runner::judge`]. On the heap engine, it also measures how long work stays pending,
+    /// and checks that values survive serialization.
     ///
     /// # Errors
     /// If a message, record or reply does not survive serialization. The message names its type.
@@ -133,8 +134,9 @@ impl<'a> Runner<'a> {
         (outcome, sketch.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Runs a case under a scheduler, and writes its decisions into the case. Also returns the time
-    /// at which the run ended, if its checks passed before the deadline. Heap engine only.
+    /// Runs a case under a scheduler, and writes the scheduler's decisions into the case. Returns
+    /// the outcome, and the end time if the run ended early because its checks had passed. Heap
+    /// engine only.
     pub(crate) fn schedule(
         &self,
         case: &mut AnyCase,

@@ -11,9 +11,9 @@ use toml::{Table, Value};
 use world::case::CASE_VERSION;
 use world::{Call, Case};
 
-/// The version of a case file whose operations or configurations contain [markers](value). In a
-/// file with [`CASE_VERSION`], values are read literally. Once parsed, every case has
-/// [`CASE_VERSION`].
+/// The version number of a case file whose operations or configurations contain [markers](value).
+/// In a file with [`CASE_VERSION`], text that looks like a marker is an ordinary value. Parsing
+/// resets the version, so a case in memory always has [`CASE_VERSION`].
 const MARKED_VERSION: u32 = 2;
 
 /// A case in its serialized form. Nodes with an empty configuration are written as a count.
@@ -119,7 +119,8 @@ pub(crate) fn parse_case(scenario: &dyn Erased, text: &str) -> Result<AnyCase, P
     read_with(text, |value| from_value(scenario, normalize(value)?))
 }
 
-/// Converts a case file of either version to the form that [`from_value`] reads, with markers.
+/// Converts a case file of either version to the form that [`from_value`] reads. That function
+/// always interprets markers, so the values of a file without markers are escaped.
 fn normalize(mut case: Value) -> Result<Value, Error> {
     let Some(version) = case.get_mut("version") else { return Ok(case) };
     match value::read(version.clone()).map_err(|error| error.within("version"))? {

@@ -13,8 +13,8 @@
 //!
 //! The writer tries each [`Style`] in turn, and takes the first that is read back unchanged.
 //!
-//! Earlier releases had no markers. A file that has some says so, and the values of any other file
-//! pass through [`escape`].
+//! Earlier releases had no markers. So a file that uses markers declares this, and the values in
+//! any other file pass through [`escape`] to be read literally.
 
 mod data;
 #[cfg(test)]
@@ -138,12 +138,13 @@ fn looks_same<T: Serialize + Debug>(a: &T, b: &T) -> bool {
 /// How explicitly a value is written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Style {
-    /// Leaves out entries that are `None`, and writes integer and boolean keys as text and bytes as
-    /// an array. Reading these needs the type, which serde hides in tagged and untagged enums.
+    /// Omits entries that are `None`, writes integer and boolean keys as strings, and writes bytes
+    /// as an array. These forms can be read back only if the reader knows the target type, which
+    /// serde does not provide inside tagged and untagged enums.
     Plain,
-    /// Uses markers for all of these.
+    /// Uses markers for `None` entries, integer and boolean keys, and bytes.
     Explicit,
-    /// Also preserves the order of every map but a `HashMap`.
+    /// Like `Explicit`, but also preserves the order of entries in every map except a `HashMap`.
     Ordered,
 }
 

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 /// A run with up to this many events is shown in full.
 const MAX_FULL: usize = 5_000;
-/// How many events to keep of a longer run: at its start, on each side of an important event, and
-/// at its end.
+/// How many events of a longer run to keep: `START` at its start, `AROUND` on each side of an
+/// important event, and `END` at its end.
 const START: usize = 600;
 const AROUND: usize = 200;
 const END: usize = 1_000;

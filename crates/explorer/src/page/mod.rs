@@ -134,7 +134,7 @@ fn seen(seen: &Seen, cut: &Cut) -> Value {
     json!([cut.place(events.start), cut.place(events.end), node.0, is_up, state, kept, added])
 }
 
-/// Converts the explanation of the run whose events are `failed`.
+/// Converts the explanation of a failure to JSON. `failed` holds the events of the failing run.
 fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
     let needed = why.parts.iter().filter(|part| part.without == Without::Passes);
     let needs: Vec<&String> = needed.map(|part| &part.what).collect();
@@ -158,7 +158,8 @@ fn why(why: &Why, failed: &[TraceEvent], cut: &Cut) -> Value {
     })
 }
 
-/// The minimum and maximum number of events to show of the passing run.
+/// The minimum and maximum number of events to show from the passing run that the page compares
+/// with the failing one.
 const MIN_PASSING: usize = 50;
 const MAX_PASSING: usize = 600;
 
@@ -169,7 +170,7 @@ fn truncate_passing<'a>(passes: &'a [TraceEvent], failed: &[TraceEvent]) -> &'a 
     &passes[..by_then.clamp(MIN_PASSING, MAX_PASSING).min(passes.len())]
 }
 
-/// Returns the seed that finds a repro's failure again, with its flags, as a fact for the page.
+/// Returns the page's `seed` fact: the seed and the flags that find a repro's failure again.
 pub fn origin_facts(repro: &str) -> Option<(&'static str, String)> {
     Some(("seed", shell_words::join(repro::origin(repro)?.get(1..)?)))
 }

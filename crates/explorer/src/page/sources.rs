@@ -5,9 +5,9 @@ use std::panic::Location;
 use std::path::Path;
 use world::TraceEvent;
 
-/// Returns the text of each source line that an event refers to, by `file:line`. The compiler's
-/// paths are relative to the workspace root, which is assumed to be the current directory or an
-/// ancestor.
+/// Returns the text of each source line that an event refers to, keyed by `file:line`. The
+/// compiler's paths are relative to the workspace root, which is assumed to be the current
+/// directory or an ancestor.
 pub(super) fn lines(events: &[TraceEvent]) -> Map<String, String> {
     let mut files: Map<&str, Option<String>> = Map::new();
     let mut lines = Map::new();

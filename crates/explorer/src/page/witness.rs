@@ -1,7 +1,8 @@
 //! Recovers the transactions and the dependency cycle of an isolation anomaly from its message.
 //!
-//! An [`Anomaly`] carries only text, also between processes and in saved results. This module
-//! parses what [`checkers::isolation::Witness`] prints. The page shows any other message as text.
+//! An [`Anomaly`] carries only text, whether it is in memory, sent between processes or saved. So
+//! this module parses what [`checkers::isolation::Witness`] prints. The page shows any other
+//! message as text.
 
 use super::cut::Cut;
 use checkers::Anomaly;
@@ -19,7 +20,8 @@ pub(super) struct Proof<'a> {
 }
 
 impl<'a> Proof<'a> {
-    /// Parses the lines after the first. Returns `None` unless all of them are understood.
+    /// Parses an anomaly's message, skipping its first line. Returns `None` unless all the other
+    /// lines are understood.
     pub(super) fn parse(anomaly: &'a Anomaly) -> Option<Self> {
         let (_, witness) = anomaly.message.split_once('\n')?;
         let (transactions, reasons) = witness.strip_prefix("Let:\n")?.split_once("\nThen:\n")?;

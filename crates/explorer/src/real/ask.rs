@@ -8,7 +8,8 @@ use shell::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};
 use std::io;
 use std::time::Duration;
 
-/// How long to wait for the node to refuse the connection before sending the operation anyway.
+/// How long to wait for the node to accept or refuse the connection. After that, the operation is
+/// sent anyway.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A cluster's answer to an operation.
@@ -16,7 +17,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 pub enum Answered {
     /// The operation took effect, with this result.
     Ok(String),
-    /// The operation never takes effect, for this reason.
+    /// The operation did not take effect and never will, for this reason.
     Fail(String),
     /// No answer arrived in time. The operation may or may not take effect.
     Unknown,

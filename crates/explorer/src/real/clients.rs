@@ -13,10 +13,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use world::{Call, CaseOf, Kind, Place};
 
-/// The engine's own events so far, with their times.
+/// The events that the engine itself has recorded so far, such as calls and faults, with their
+/// times.
 pub(crate) type Moments<N> = RefCell<Vec<(u64, Moment<N>)>>;
 
-/// The divisor for the delays of calls after the heal, whose timing no longer matters.
+/// How many times faster calls are issued once the faults have ended. Their timing no longer
+/// matters then, so this shortens the run.
 const HEALED_SPEEDUP: u32 = 8;
 
 /// One client of a run.
@@ -95,8 +97,8 @@ impl<N: Node> Caller<'_, N> {
         }
     }
 
-    /// Returns the faults on a call: the delays after which its request is resent, and the delay
-    /// and fault index of a client crash.
+    /// Returns the faults on a call as a pair. The first element lists the delays after which the
+    /// request is resent. The second is the delay and fault index of a client crash, if any.
     fn faults_on(&self, call: &Call<N::Op>) -> (Vec<Duration>, Option<(Duration, usize)>) {
         let (mut resends, mut crash) = (Vec::new(), None);
         if self.links.clock.now() >= self.zero + self.case.heal_at {

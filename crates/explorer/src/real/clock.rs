@@ -3,7 +3,8 @@
 use shell::{Clock, SystemClock};
 use std::time::Duration;
 
-/// The machine's monotonic clock minus a start time, and its wall clock.
+/// A clock with the machine's wall time, and with monotonic time measured from the start of the
+/// run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunClock {
     start: Duration,

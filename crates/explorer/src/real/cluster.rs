@@ -28,8 +28,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 enum Act {
     Strike(usize),
     Lift(usize),
-    /// Starts a node, unless it has been killed again. Holds the node's kill count at the time of
-    /// scheduling.
+    /// Restarts a node. The number is the node's kill count when this was scheduled; if the node
+    /// has been killed again since, the restart is skipped.
     Boot(NodeId, u32),
     /// Resumes a node, unless a longer pause is active.
     Resume(NodeId, Duration),

@@ -49,8 +49,8 @@ pub(crate) struct Deployment<Config> {
     pub(crate) nodes: Vec<Config>,
 }
 
-/// The key that is `true` in a file whose configurations contain [markers](value). In other files
-/// they are literal.
+/// The name of the key that is set to `true` in a file whose configurations contain
+/// [markers](value). In other files, configurations are read literally.
 const MARKERS: &str = "markers";
 
 fn is_zero(n: &u64) -> bool {
@@ -129,8 +129,9 @@ impl<Config: Serialize + DeserializeOwned + PartialEq + Debug> Deployment<Config
 
 /// Resolves the data directory that a cluster file names.
 ///
-/// Older versions stored an absolute path. If that directory was copied or moved, the data next to
-/// the file is used, so that a copy never writes into the original.
+/// Older versions stored an absolute path. If the cluster's directory has since been copied or
+/// moved, this returns the directory that contains the file, so that a copy never writes into the
+/// original.
 fn resolve_data_dir(file: &Path, data: &Path) -> PathBuf {
     let folder = file.parent().unwrap_or(Path::new(""));
     let copied = file.file_name().is_some_and(|name| data.join(name).exists());
@@ -150,7 +151,8 @@ pub(crate) fn check_complete(file: &Path) -> Result<(), FileError> {
     let last = (0..world::case::MAX_NODES).rev().find(|node| there(*node));
     let gone = match last {
         Some(_) if !exists(file) => Some(file.to_owned()),
-        // Nodes start in order, so an interrupted first start may lack the last ones.
+        // Nodes start in order, so the last nodes may have no directory if the first start was
+        // interrupted. Only a gap counts as missing.
         Some(last) => {
             (0..last).find(|node| !there(*node)).map(|node| folder.join(format!("n{node}")))
         }
@@ -240,8 +242,9 @@ pub(crate) fn generate<S: Scenario>(
     })
 }
 
-/// The ports of new clusters. They are below the ephemeral ranges of Linux and macOS, where an
-/// outgoing connection could take a node's port before it starts or while it is down.
+/// The ports for new clusters. They are below the ephemeral port ranges of Linux and macOS. An
+/// ephemeral port could be taken by an outgoing connection before its node starts, or while the
+/// node is down.
 const PORTS: Range<u16> = 10_000..30_000;
 
 /// Returns distinct loopback addresses on which nothing listens.

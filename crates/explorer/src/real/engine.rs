@@ -85,8 +85,8 @@ impl Engine for Real {
         false
     }
 
-    /// Allows more faults and calls, because timed faults often hit an idle node, and more time for
-    /// processes to restart.
+    /// Allows more faults and calls, because a fault at a fixed time often hits an idle node. Also
+    /// allows more time, for processes to restart.
     fn shape(&self, shape: Shape) -> Shape {
         Shape {
             plan: shape.plan * 4,

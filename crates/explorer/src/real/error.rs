@@ -52,7 +52,8 @@ impl From<RosterError> for FileError {
 /// An error that keeps a node from starting, or stops it.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A file of the cluster is unusable: its description, a key, or a log that has lost data.
+    /// One of the cluster's files is unusable: the cluster file itself, a TLS key, or a log that
+    /// has lost data.
     #[error(transparent)]
     Deployment(#[from] FileError),
     /// The cluster has no node with this number.

@@ -15,8 +15,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A cluster without its nodes' configurations, so that this code is compiled only once.
 type Layout = Deployment<()>;
 
-/// Opens a node's roster (its record of its own starts and its peers' logs), and checks the node's
-/// log against the rosters on this machine.
+/// Opens a node's roster, the file in which it records its own starts and what it knows of its
+/// peers' logs. Checks against the rosters on this machine that the node's log has lost no data.
 pub(super) async fn open_roster(
     layout: &Layout,
     node: NodeId,
@@ -29,8 +29,8 @@ pub(super) async fn open_roster(
     Ok(RosterFile::open(&identity, &directories, found).map_err(FileError::from)?)
 }
 
-/// Starts listening, checks the node's log against the rosters of the running peers, and connects
-/// to them.
+/// Starts listening, and connects to the peers. Fails if the roster of a running peer shows that
+/// this node's log has lost data.
 pub(super) async fn join(
     layout: &Layout,
     node: NodeId,

@@ -1,4 +1,5 @@
-//! The network between processes: the faults of each directed link, and their counts.
+//! The network between processes: the faults on each directed link, and which of them had an
+//! effect.
 
 use super::clock::RunClock;
 use node::{Dice, NodeId, mix};
@@ -46,7 +47,7 @@ struct State {
     addresses: BTreeMap<NodeId, SocketAddr>,
     /// When a frame from each client was last duplicated.
     copied: BTreeMap<NodeId, u64>,
-    /// The placed faults that had an effect.
+    /// The indices of the case's faults that had an effect.
     effective: BTreeSet<usize>,
     /// The kinds of random faults that had an effect.
     fates: Faults,
@@ -132,7 +133,8 @@ impl Links {
         self.state.borrow_mut().effective.insert(fault);
     }
 
-    /// Returns the placed faults and the kinds of random faults that had an effect.
+    /// Returns the indices of the case's faults that had an effect, and the kinds of random faults
+    /// that had one.
     pub(crate) fn effects(&self) -> (BTreeSet<usize>, Faults) {
         let state = self.state.borrow();
         (state.effective.clone(), state.fates)
@@ -153,8 +155,8 @@ impl Links {
         self.state.borrow().copied.get(&client).is_some_and(|at| *at >= since)
     }
 
-    /// Draws the fate of a frame that is being sent. `bare` frames (handshakes and empty frames)
-    /// get only a latency.
+    /// Decides what happens to a frame that is being sent. `bare` frames (handshakes and empty
+    /// frames) take time to arrive, but are exempt from random faults.
     pub(crate) fn leave(&self, from: NodeId, to: NodeId, bare: bool) -> Fate {
         let state = &mut *self.state.borrow_mut();
         state.in_flight += 1;

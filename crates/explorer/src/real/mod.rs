@@ -7,10 +7,10 @@
 //! process (`clients`).
 //!
 //! Checkers see as much as on the heap engine. Each process records its node's events and effects
-//! (`journal`). The engine replays all nodes from these, ordered by the shared clock (`replay`),
-//! and runs the scenario's invariants, checks and progress rule. It also compares each process with
-//! its journal, and each log with what was written. A synced record that is missing after SIGKILL
-//! or at the end is a finding.
+//! (`journal`). The engine replays all nodes from these journals, ordered by the shared clock
+//! (`replay`), and runs the scenario's `invariant`, `check` and `progress`. It also checks that
+//! each replayed node has the effects in its journal, and that each log holds what was written. A
+//! synced record that is missing after SIGKILL or at the end is a finding.
 //!
 //! # Supported faults
 //!
@@ -28,8 +28,8 @@
 //! power loss would need a custom file system; the madsim engine tests the same log code under
 //! power loss. All processes share the machine's clocks, so there are no clock faults.
 //!
-//! Faults cannot be placed at effects or messages here. Cases generated for this engine have none;
-//! in other cases they are reported as missed.
+//! This engine cannot tie a fault to a node's effect or to a message. Cases generated for it have
+//! no such faults. If another case has some, they are reported as never injected.
 //!
 //! Runs are not repeatable, so there is no digest, no second run to compare, and no shrinking. A
 //! run ends when nothing has happened for a while and no timer is set. Deadlines are extended to

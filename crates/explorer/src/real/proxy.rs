@@ -1,7 +1,7 @@
 //! A proxy between each pair of machines. It forwards connections, and applies the faults in
 //! [`Links`] to their frames.
 //!
-//! A connection carries two links, one in each direction. If either breaks, both do.
+//! A connection carries two links, one in each direction. If either link breaks, so does the other.
 
 use super::links::{Fate, Links};
 use bytes::{Bytes, BytesMut};

@@ -1,5 +1,5 @@
-//! Replays a run in time order, from the nodes' journals, the clients' history and the engine's
-//! faults.
+//! Replays a run in time order, from the nodes' journals, the clients' history and the faults that
+//! the engine injected.
 //!
 //! All processes share the machine's monotonic clock, and each entry is stamped after its causes
 //! and before its consequences. So sorting by time gives a possible order, and checkers see the run
@@ -38,7 +38,8 @@ pub(crate) enum Moment<N: Node> {
     Heal,
 }
 
-/// A journal that the replay does not reproduce, or a log that differs from the records written.
+/// A discrepancy found by the replay: either a node does not behave as its journal says, or its log
+/// differs from the records that it wrote.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Mismatch {
     /// The class in the violation's signature.
@@ -86,7 +87,7 @@ pub(crate) struct Replayer<'a, N: Node> {
     cx: Cx<N>,
     /// The marks reached, with their counts.
     pub(crate) marks: BTreeMap<&'static str, u32>,
-    /// The resources that nodes used.
+    /// Whether the nodes used their clocks and disks.
     pub(crate) uses: Uses,
     /// The number of messages and requests handled.
     pub(crate) deliveries: u64,

@@ -29,7 +29,7 @@ use std::time::Duration;
 use tokio::task::LocalSet;
 use world::{CaseOf, FaultKind, Faults, Mutant, Place, Scene as _, Seed};
 
-/// The idle time after which a run may be over.
+/// How long the cluster must be idle before the run may end.
 const QUIET: Duration = Duration::from_millis(200);
 
 /// Extra time allowed for each message and sync on a busy machine. A scenario's time bounds are
@@ -153,7 +153,8 @@ async fn all<T>(
     injected.ok_or_else(|| RunError::Broken("the faults did not end".to_owned()))
 }
 
-/// Creates each node's view of the cluster, in which the peers' addresses are those of proxies.
+/// Creates each node's view of the cluster. In it, each peer's address is replaced by the address
+/// of the proxy to that peer.
 async fn deploy<N: Node>(
     case: &CaseOf<N>,
     links: &Links,

@@ -18,7 +18,8 @@ pub struct Drafts {
     root: PathBuf,
     folder: PathBuf,
     narrow: Narrow,
-    /// The campaign's scenario, number and strategy, which are needed to compute a finding's seed.
+    /// The campaign's scenario name, campaign number and search strategy. They are needed to
+    /// compute the seed that reruns a finding.
     campaign: Option<(String, u64, Strategy)>,
     /// The path of each draft, by signature.
     saved: Mutex<Map<String, PathBuf>>,

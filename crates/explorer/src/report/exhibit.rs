@@ -30,8 +30,8 @@ pub struct Exhibit {
     pub anomaly: Anomaly,
     /// The number of nodes after shrinking.
     pub nodes: usize,
-    /// The number of calls and faults before shrinking. If the case was shrunk, this includes
-    /// random message faults.
+    /// The numbers of calls and of faults before shrinking. If the case was shrunk, the fault count
+    /// includes the random message faults of the original run.
     pub before: (usize, usize),
     /// The number of calls and faults after shrinking.
     pub after: (usize, usize),
@@ -101,7 +101,7 @@ pub struct Rerun {
 /// The maximum number of attempts to make a case fail on a nondeterministic engine.
 const TRIES: u32 = 10;
 
-/// Runs the case that a token identifies exactly once, not counting the runs needed to generate it.
+/// Runs the case that a token identifies, once. Generating that case may take additional runs.
 pub(crate) fn rerun(
     scenario: &dyn Erased,
     token: SeedToken,
@@ -153,7 +153,7 @@ pub(crate) fn exhibit_case(
     };
     let Some((first, record)) = failing(&case) else { return Ok(None) };
     repeat::check(runner, &case, &first).map_err(unrepeatable)?;
-    // A nondeterministic engine cannot shrink: a candidate might pass by chance.
+    // Shrinking needs a deterministic engine. On any other, a candidate might pass by chance.
     let effort = effort.filter(|_| runner.is_deterministic());
     let (Some(effort), Some(anomaly)) = (effort, first.verdict.anomaly()) else {
         return Ok(describe(runner, unshrunk(case), &first, record));

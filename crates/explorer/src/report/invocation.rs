@@ -65,8 +65,9 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Reads the settings of a binary, example or test from cargo's fingerprint, the only record of
-    /// them. That layout is internal to cargo, so any surprise gives `None`.
+    /// Reads the settings of a binary, example or test from cargo's fingerprint files, which are
+    /// the only record of them. The format is internal to cargo, so anything unexpected gives
+    /// `None`.
     pub fn of(program: &Path) -> Option<Self> {
         #[derive(Deserialize)]
         struct Fingerprint {
@@ -86,8 +87,8 @@ impl Settings {
     }
 }
 
-/// Returns cargo's original build output, with a hash in its name, of which `program` is a link or
-/// a copy.
+/// Returns the file that cargo linked or copied to `program`. That file has the build's hash in its
+/// name.
 fn original(program: &Path) -> Option<PathBuf> {
     if split_hash(program).is_some() {
         return Some(program.to_owned());

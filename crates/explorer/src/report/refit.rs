@@ -1,4 +1,5 @@
-//! Restores a saved case that has drifted, because the code or the simulation has changed.
+//! Repairs a saved case that no longer tests what it did, because the code or the simulation has
+//! changed.
 
 use crate::case::erased::AnyCase;
 use crate::case::repro::{self, Repro, ReproError, Status};
@@ -9,8 +10,8 @@ use std::path::Path;
 use std::time::Duration;
 use world::{Edge, Place, Seed};
 
-/// How many similar cases to search for a bug that was saved under an earlier revision of the
-/// simulation.
+/// How many variations of a saved case to try, if it was saved under an earlier revision of the
+/// simulation and no longer finds its bug.
 const SIMILAR_CASES: u64 = 2000;
 
 /// Moves a repro's missed faults (those that are no longer injected), and returns its new text.
@@ -28,8 +29,8 @@ pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<Strin
     written.map_err(|reason| ReproError::Text { path: path.to_owned(), reason })
 }
 
-/// Moves each missed fault to a nearby place that restores the saved signature. Failing that, it
-/// picks one at which the fault is at least injected.
+/// Moves each fault that is no longer injected to a nearby place at which the case fails with the
+/// saved signature. If there is no such place, picks one at which the fault is at least injected.
 fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
     let missed = runner.record(&repro.case).1.missed;
     for fault in missed {

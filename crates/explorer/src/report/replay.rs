@@ -16,7 +16,7 @@ use world::{Edge, Fault, Place, TraceEvent};
 pub enum Replayed {
     /// The case fails with the saved signature.
     Reproduces,
-    /// The case passes, and every placed fault was injected.
+    /// The case passes, and every fault that it lists was injected.
     Passes,
     /// The case no longer tests what it did, for this reason.
     Drifted(String),
@@ -42,8 +42,9 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Checks the replay against its status. An open repro must fail with its signature. A fixed
-    /// one must pass with every placed fault injected, since it would otherwise prove nothing.
+    /// Checks the replay against the repro's status. An open repro must fail with its signature. A
+    /// fixed one must pass with all of its faults injected, since passing would otherwise prove
+    /// nothing.
     ///
     /// # Errors
     /// If the status does not match. The message says what to do.

@@ -1,7 +1,8 @@
 //! Finds saved cases that no test runs, such as those of a renamed scenario.
 //!
-//! One test cannot know which scenarios the others explore, so this looks at the package's source.
-//! The result is a strong hint, and callers report it as a warning.
+//! One test cannot know which scenarios the other tests explore, so this module searches the
+//! package's source for the scenarios' names. That is a heuristic, so callers report the result
+//! only as a warning.
 
 use crate::case::repro;
 use std::fs;
@@ -36,8 +37,9 @@ impl Sources {
             .any(|call| self.0.contains(call))
     }
 
-    /// Returns whether the source could give a scenario this name: as a literal, as the start or
-    /// the end of a format string, or as the name of a service's test.
+    /// Returns whether the source could give a scenario this name. That is so if the name appears
+    /// as a string literal or as the name of a service test, or if a format string has its prefix
+    /// or suffix.
     pub fn name(&self, scenario: &str) -> bool {
         let last = scenario.rsplit("::").next().unwrap_or(scenario);
         let whole = [format!("\"{last}\""), format!("\"{scenario}\""), format!("fn {last}(")];
@@ -55,7 +57,8 @@ impl Sources {
         });
         // The log test kit derives its scenarios' names by adding suffixes to one base name.
         let base = ["_datagrams", "_progress"].iter().find_map(|end| scenario.strip_suffix(end));
-        // A checker often has its scenario's name, and keeps it when the scenario is renamed.
+        // A checker often has the same name as its scenario, and keeps it when the scenario is
+        // renamed. So a checker's name does not count as a match.
         let is_checker = |at: usize| {
             let before = self.0[..at].trim_end();
             before.ends_with("violated(") || before.ends_with("Anomaly::new(")

@@ -1,5 +1,5 @@
-//! Explains a failure: which calls and faults it needs, the nearest passing run, and the decisive
-//! step.
+//! Explains a failure: which calls and faults it needs, which passing run is most similar, and at
+//! which step the failure becomes likely.
 
 use super::replay::place;
 use super::story::{terse, time};
@@ -12,7 +12,8 @@ use checkers::{Anomaly, Verdict};
 use node::{Map, NodeId, mix};
 use world::{Fault, Happening, Kind, Origin, Place, TraceEvent, describe_with};
 
-/// The number of random continuations to try from each branch point.
+/// The number of random continuations to try from each branch point. A continuation replays the
+/// failing run up to that point, and then goes on with a new seed and new faults.
 const CONTINUATIONS: u32 = 200;
 /// The maximum number of branch points.
 const BRANCH_POINTS: usize = 40;
@@ -27,10 +28,11 @@ pub struct Why {
     pub anomaly: Anomaly,
     /// Each operation and fault of the case, with the result of removing it.
     pub parts: Vec<Part>,
-    /// The passing run with the same operations that shares the longest prefix with this one. If
-    /// there is none, a passing run with one operation removed.
+    /// The passing run that has the same operations as the failing run and shares the longest
+    /// prefix with it. If there is none, a passing run with one operation removed.
     pub nearest: Option<Nearest>,
-    /// For some steps, in order: how many random continuations fail the same way.
+    /// For selected steps of the run, in order: how many random continuations from that step fail
+    /// with the same signature.
     pub futures: Vec<Futures>,
     /// The step at which the share of failing continuations rises most, if it rises by at least a
     /// fifth.
@@ -126,7 +128,8 @@ struct Probe<'a> {
 }
 
 impl Probe<'_> {
-    /// Runs the case without each of its parts, and with simpler faults.
+    /// Reruns the case with each call or fault removed in turn, and with faults replaced by simpler
+    /// ones. Returns the result of each removal, and the nearest passing run.
     fn changes(&self, events: &[TraceEvent]) -> (Vec<Part>, Option<Nearest>) {
         let mut parts = Vec::new();
         let mut nearest: Option<(bool, Nearest)> = None;

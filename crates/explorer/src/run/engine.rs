@@ -1,8 +1,8 @@
-//! Engines. The heap engine runs cases in this process. Any other engine takes a case as text and
-//! returns its outcome.
+//! The interface to engines, which run cases. The default, the heap engine, simulates a case in
+//! this process. Any other engine takes a case as text and returns its outcome.
 //!
-//! [`Engine::judge_scenario`] takes an [`AnyScenario`], whose methods take engines in turn. The
-//! public API forces this import from a higher layer.
+//! This module imports [`AnyScenario`] from a higher layer. The public API forces that:
+//! [`Engine::judge_scenario`] takes a scenario, and the scenario's methods take engines.
 
 use super::outcome::{Outcome, Record};
 use super::shape::Shape;
@@ -80,21 +80,21 @@ pub trait Engine: Debug + Send + Sync {
     /// Returns whether a case always runs the same way. Only then is it shrunk.
     fn is_deterministic(&self) -> bool;
 
-    /// Returns whether faults can be placed at effects and messages. If not, they are placed at
-    /// times.
+    /// Returns whether a fault can be tied to a node's effect or to a message. If not, each fault
+    /// fires at a fixed time.
     fn sees_effects(&self) -> bool {
         true
     }
 
-    /// Returns the named places next to the event at `index`, where the shrinker may move a fault.
-    /// If it returns `None`, the shrinker uses the ordinary effects of a `Node`.
+    /// Returns the engine-specific places near the event at `index` to which the shrinker may move
+    /// a fault. With `None`, the shrinker uses the ordinary effects of a `Node` instead.
     #[doc(hidden)]
     fn places_near(&self, _events: &[TraceEvent], _index: usize) -> Option<Vec<Place>> {
         None
     }
 
-    /// Adapts a scenario's shape to this engine, for example with more faults if they hit less
-    /// often.
+    /// Adapts a scenario's shape to this engine. For example, an engine whose faults often have no
+    /// effect can ask for more of them.
     fn shape(&self, shape: Shape) -> Shape {
         shape
     }
@@ -109,8 +109,8 @@ pub trait Engine: Debug + Send + Sync {
         Vec::new()
     }
 
-    /// Runs and checks a case, given as TOML, of the named scenario. The record may be empty unless
-    /// `recording` is set. Any error in the run is reported as a verdict.
+    /// Runs and checks a case of the named scenario. The case is given as TOML. The record may be
+    /// empty unless `recording` is set. Any error in the run is reported as a verdict.
     fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record);
 
     /// Like [`Engine::judge`], for an engine that needs the scenario itself and not just its name.
@@ -136,7 +136,8 @@ pub trait Engine: Debug + Send + Sync {
         self.judge_scenario(scenario, case, true)
     }
 
-    /// Returns a fingerprint of each file outside the test that a case's run depends on, by path.
+    /// Returns fingerprints of the external files that a case's run depends on, such as the
+    /// programs that it starts. The keys are the files' paths.
     #[doc(hidden)]
     fn inputs(&self, _case: &str) -> BTreeMap<String, String> {
         BTreeMap::new()

@@ -1,6 +1,6 @@
 //! Captures the `tracing` events of the code under test, in runs that are shown to the user.
 //!
-//! A search installs no subscriber, so events cost nothing there.
+//! No subscriber is installed while searching for failures, so events cost nothing then.
 
 use std::io;
 use tracing::Dispatch;
@@ -31,9 +31,9 @@ pub fn is_enabled() -> bool {
 #[derive(Clone, Debug)]
 pub struct Capture {
     dispatch: Dispatch,
-    /// A second subscriber. With only one, `tracing` enables a call site by asking the default
-    /// subscriber of the first thread to reach it, so a search on another thread would disable the
-    /// site permanently.
+    /// An unused second subscriber. While only one exists, `tracing` decides whether a call site is
+    /// enabled by asking the default subscriber of the first thread to reach it. A search thread
+    /// has no subscriber, so it would disable the call site permanently.
     _second: Dispatch,
 }
 

@@ -1,4 +1,4 @@
-//! Records each node's state and log after every step, for the page of a run.
+//! Records each node's state and log after every step, for the HTML page that shows a run.
 
 use node::{Node, NodeId};
 use std::ops::Range;
@@ -22,7 +22,7 @@ pub struct Seen {
     pub state: Option<String>,
     /// Whether the node is running.
     pub is_up: bool,
-    /// How many records of the previous log remain.
+    /// How many records at the start of the log are unchanged since the node's previous entry.
     pub kept: usize,
     /// The records that became durable in this step.
     pub added: Vec<String>,

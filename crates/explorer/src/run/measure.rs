@@ -11,7 +11,7 @@ use std::time::Duration;
 pub enum Unit {
     /// Nanoseconds of virtual time, or of real time on the `real` engine.
     Nanoseconds,
-    /// A count per second of that time.
+    /// A count per second of virtual time, or of real time on the `real` engine.
     PerSecond,
 }
 

@@ -21,14 +21,14 @@ pub struct Outcome {
     pub deliveries: u64,
     /// The number of operations started, and the number that succeeded.
     pub operations: (u32, u32),
-    /// If no operation succeeded: the reasons, with their counts.
+    /// The reasons why operations failed, each with its count. Empty if any operation succeeded.
     #[serde(default)]
     pub errors: Vec<(String, u32)>,
     /// The fault kinds that had an effect.
     pub effective: Faults,
-    /// The marks that were reached, with their counts.
+    /// The marks (named points in the protocol's code) that were reached, with their counts.
     pub marks: Vec<(Cow<'static, str>, u32)>,
-    /// The resources that nodes used.
+    /// Whether the nodes used their clocks and disks.
     pub uses: Uses,
     /// The scenario's measurements, if the verdict holds.
     pub samples: Vec<Sample>,
@@ -72,9 +72,9 @@ impl Outcome {
 pub struct Record {
     /// Every event.
     pub events: Vec<TraceEvent>,
-    /// The message faults that happened, as placed faults.
+    /// The message faults that happened, each as an explicit fault that would reproduce it.
     pub drawn: Vec<Drawn>,
-    /// The placed faults that were never injected.
+    /// The faults that the case lists but that were never injected.
     pub missed: Vec<Fault>,
 }
 

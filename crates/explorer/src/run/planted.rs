@@ -1,4 +1,5 @@
-//! A scenario's own planted bugs: its cases, run on nodes that each break one rule.
+//! Planted bugs that a scenario defines itself. Each runs the scenario's usual cases on nodes that
+//! deliberately break one rule of the protocol.
 //!
 //! A case names its planted bug, so only the run itself differs. Campaigns, shrinking and repros
 //! need no special handling.
@@ -15,7 +16,8 @@ pub struct Planted<Op, Config> {
     pub id: &'static str,
     /// A one-line description.
     pub about: String,
-    /// The verdict that a campaign should reach. A harmless control must hold.
+    /// The verdict that a campaign should reach. For a harmless change that serves as a control,
+    /// this is `Holds`.
     pub expected: Expected,
     pub(super) run: Option<Run<Op, Config>>,
 }

@@ -1,8 +1,9 @@
 //! Checks that messages, records and replies survive serialization.
 //!
-//! The heap engine passes them as values, so a field that serde skips would survive a simulated
-//! crash, but not a real one. Serializing a message costs many times more than simulating it. So
-//! only the second run of a case that runs twice is checked, and only on a sample of its values.
+//! The heap engine never serializes them, so a field that serde skips would survive a simulated
+//! crash, but not a real one. Serializing a message costs many times more than simulating it, so
+//! the check is sampled. A campaign already runs some cases twice to detect nondeterminism. Only
+//! those second runs are checked, and only some of their values.
 
 use super::panic::catch;
 use codec::value::{Error, Sort, from_value, to_value};
@@ -12,7 +13,7 @@ use std::fmt::Debug;
 use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, OnceLock};
 
-/// After the first value of each variant, one in this many is checked.
+/// The sampling rate. The first value of each enum variant is checked, and then one in this many.
 const SAMPLE_EVERY: u64 = 64;
 
 /// The most characters of a value that an error shows.
@@ -63,7 +64,8 @@ impl<T: Data> Sampler<T> {
     }
 }
 
-/// Runs a check, which may panic in a handwritten `Serialize`, and keeps the first failure.
+/// Runs a check, and stores its failure in `loss` unless an earlier one is there. Catches panics,
+/// which a handwritten `Serialize` may raise.
 fn report(what: &str, name: &str, loss: &FirstLoss, check: &dyn Fn() -> Result<(), String>) {
     let panicked = |_| Err(format!("`{name}` panics when it is serialized or deserialized"));
     if let Err(reason) = catch(check).unwrap_or_else(panicked) {

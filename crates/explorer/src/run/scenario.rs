@@ -129,24 +129,25 @@ pub trait Scenario: Send + Sync + 'static {
         node.to_string()
     }
 
-    /// Formats a node's state as one line, for the page of a failure. The page always shows the
-    /// node's log.
+    /// Formats a node's state as one line, for the HTML page of a failure. The page shows the
+    /// node's log even without this method.
     fn shown(&self, _node: &Self::Node) -> Option<String> {
         None
     }
 
-    /// Returns whether the scenario accepts this case. The shrinker checks every candidate, and an
-    /// invalid saved case is rejected.
+    /// Returns whether the scenario accepts this case. The shrinker skips candidates that are not
+    /// accepted, and a saved case that is not accepted fails to load.
     fn valid(&self, _case: &CaseFor<Self>) -> bool {
         true
     }
 
     /// Changes a generated case in ways that a [`Shape`] cannot express. It is called only for
-    /// engines that place all faults at times.
+    /// engines on which every generated fault fires at a fixed time.
     #[doc(hidden)]
     fn vary_case(&self, _case: &mut CaseFor<Self>) {}
 
-    /// Returns the `Debug` text of the operation that the user's strategy has drawn.
+    /// Returns the `Debug` text of an operation. A scenario that stores operations in encoded form
+    /// overrides this to show the user's original value.
     #[doc(hidden)]
     fn op_text(&self, op: &OpOf<Self>) -> String {
         format!("{op:?}")
@@ -171,7 +172,7 @@ pub trait Scenario: Send + Sync + 'static {
         |_: &dyn Scene<Self::Node>| Verdict::Holds
     }
 
-    /// Has no effect. The search needs no summary of the cluster's state.
+    /// Unused: the search never calls this method, so overriding it has no effect.
     #[doc(hidden)]
     fn phase(&self, _scene: &dyn Scene<Self::Node>) -> u64 {
         0
@@ -202,8 +203,8 @@ pub trait Scenario: Send + Sync + 'static {
 /// Lets a scenario try other configurations on the shrinker's smallest case so far.
 #[doc(hidden)]
 pub struct ConfigShrinker<'a, C> {
-    /// Whether nothing else can be removed from the case. Until then, the configurations should
-    /// not be tied to the details of its run.
+    /// Whether nothing else can be removed from the case. While this is false, the run may still
+    /// change, so avoid configurations that depend on its details.
     pub is_minimal: bool,
     /// Returns the trace of the case with these configurations.
     pub trace: &'a dyn Fn(Vec<C>) -> Vec<TraceEvent>,
@@ -228,7 +229,8 @@ impl<'a, N: Node> Deref for Run<'a, N> {
 }
 
 impl<N: Node> Run<'_, N> {
-    /// Returns the history of the clients' calls and the nodes' own steps.
+    /// Returns the history of operations: the clients' calls, and those that nodes invoked
+    /// themselves.
     pub fn history(&self) -> &History<N::Op, N::Ret> {
         self.scene.history()
     }

@@ -24,13 +24,14 @@ pub struct Shape {
     pub clients: u16,
     /// The maximum number of calls; at least 1.
     pub calls: u16,
-    /// The maximum number of faults placed at a time or an effect; at least 1. Clock faults, client
-    /// faults and nodes lost at heal are not counted.
+    /// The maximum number of faults that fire at a fixed time or at a node's effect; at least 1.
+    /// This excludes clock faults, client faults, and the permanent loss of nodes at the end of the
+    /// fault period.
     pub plan: u16,
     /// The kinds of faults that the protocol must survive.
     pub faults: Faults,
-    /// Whether random cases include [`FaultKind::Reboot`]. Other strategies always use it if
-    /// `faults` allows it.
+    /// Whether random cases include [`FaultKind::Reboot`]. The other search strategies ignore this
+    /// field, and use reboots whenever `faults` allows them.
     pub reboots: bool,
     /// Whether some cases use ordered connections instead of datagrams.
     pub streams: bool,
@@ -50,12 +51,14 @@ pub struct Shape {
     /// How long a client waits for an answer.
     #[doc(alias = "timeout")]
     pub give_up: Duration,
-    /// Whether servers deduplicate requests, which makes a `Fail` final for every copy.
+    /// Whether servers deduplicate requests. If so, a `Fail` reply guarantees that no copy of the
+    /// request takes effect.
     pub deduplicated: bool,
-    /// Whether the protocol needs a bound on message delays, including syncs and queueing. Only the
-    /// heap engine guarantees one, so `explore` refuses the others.
+    /// Whether the protocol needs a bound on message delays, including time spent on disk syncs and
+    /// in queues. Only the heap engine guarantees such a bound, so `explore` refuses other engines.
     pub synchronous: bool,
-    /// Marks that a campaign of 1,000 cases or more must reach. Otherwise its verdict is unknown.
+    /// The marks (named points in the protocol's code) that a campaign of 1,000 cases or more must
+    /// reach. If it misses one, its verdict is unknown.
     pub marks: &'static [&'static str],
     /// The names (first words) of unimportant messages, such as heartbeats. A long story omits
     /// these before anything else.
@@ -99,8 +102,8 @@ impl Shape {
     }
 }
 
-/// Returns how long after the heal a call may still start. A later one could be left unanswered
-/// through no fault of the protocol.
+/// Returns how long after the end of the faults a call may still start. A later call might not be
+/// answered before the deadline, even by a correct protocol.
 pub(crate) fn after_heal(deadline: Duration) -> Duration {
     deadline / 4
 }

@@ -1,7 +1,8 @@
 //! The signatures of panics, and how saved signatures are matched.
 //!
-//! A panic's signature is its file and its message with the values masked, so it survives a moved
-//! line. Earlier releases used the file and the line. Those signatures still match.
+//! A panic's signature is its file and its message with the values masked, so it stays the same
+//! when the panicking code moves to another line. Earlier releases used the file and the line
+//! number. Signatures saved in that form still match.
 
 use checkers::Anomaly;
 

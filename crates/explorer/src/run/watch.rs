@@ -48,8 +48,8 @@ pub struct Turn {
 
 /// Decides the calls and faults of a run while it proceeds.
 pub(crate) trait Schedule: Send {
-    /// Acts before the next step. Returns a time before that step at which the run may end if its
-    /// checks pass.
+    /// Acts before the next step of the run. May return a time, earlier than that step, at which
+    /// the run should end provided that its checks pass.
     fn act(&mut self, run: &mut dyn Control) -> Option<u64>;
 }
 

@@ -1,5 +1,5 @@
-//! Lets the adversary inject faults into madsim's processes and the simulated links, disks and
-//! clocks.
+//! Implements the interfaces through which `world`'s adversary (its fault injector) acts on
+//! madsim's processes and on the simulated links, disks and clocks.
 
 use super::port::Port;
 use super::sim::{Event, Sim};

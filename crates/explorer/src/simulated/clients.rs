@@ -1,4 +1,4 @@
-//! Runs the calls of a case on the shell's clients.
+//! Runs the calls of a case, using the clients of the `shell` crate.
 
 use super::sim::{ActiveCall, Shared, Sim};
 use super::tcp::connect;
@@ -116,7 +116,8 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// Returns the call that a client's frame belongs to, and the fault kinds to count on delivery.
+    /// Returns the call that a client's frame belongs to, and the fault kinds that count as having
+    /// had an effect if the frame is delivered.
     pub(super) fn attempt(&mut self, from: NodeId) -> Option<(u32, Faults)> {
         let client = from.0.checked_sub(self.servers())?;
         let now = self.env.now;
@@ -128,8 +129,9 @@ impl<N: Node> Sim<N> {
         Some((active.index, counts))
     }
 
-    /// Records the outcome of a call, which is `None` if its client crashed. The shell's client
-    /// cannot see the duplicates that the network made, so a `Fail` is checked against them here.
+    /// Records the outcome of a call; `outcome` is `None` if the client crashed. A `Fail` is
+    /// recorded as an unknown outcome if a duplicate made by the network could still take effect.
+    /// The client cannot decide this itself, because it does not see those duplicates.
     fn complete(&mut self, index: u32, outcome: Option<Outcome<N::Ret>>) {
         self.tick();
         if !self.calls.end(index) {

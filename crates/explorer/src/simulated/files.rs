@@ -13,9 +13,11 @@ pub(super) struct Inode {
     pub(super) bytes: Vec<u8>,
     /// The length of the synced prefix.
     synced: usize,
-    /// The length when the file became the log. The log's header records these bytes as synced.
+    /// The file's length when it became the node's log. The log's header records these bytes as
+    /// synced.
     base: usize,
-    /// The synced length that the log's last record states.
+    /// The length that the log itself proves to be synced. Each record stores how many bytes were
+    /// synced when it was appended, and this is the value in the last record.
     proven: usize,
     /// The offset from which data stays volatile, even after a successful sync.
     vanishing: Option<usize>,
@@ -26,7 +28,7 @@ impl Inode {
         self.vanishing.map_or(self.synced, |from| from.min(self.synced))
     }
 
-    /// Resets `proven`, because the record that stated it may be lost.
+    /// Resets `proven` to `base`, because the last record may have been lost.
     fn forget_proof(&mut self) {
         self.proven = self.base;
     }

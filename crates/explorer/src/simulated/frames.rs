@@ -1,5 +1,6 @@
-//! Sends and delivers frames. The routing is `world`'s, so network faults mean the same here as on
-//! the heap engine. The difference is that a corrupt frame is delivered, for the codec to reject.
+//! Sends and delivers frames. The `world` crate does the routing, so network faults mean the same
+//! here as on the heap engine. The one difference is that a corrupt frame is delivered, for the
+//! codec to reject.
 
 use super::port::{Frame, FrameKind};
 use super::sim::{Event, Sim};

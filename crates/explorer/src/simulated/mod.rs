@@ -1,7 +1,9 @@
-//! Runs a case through the shell, on madsim's executor. It is compiled only with `--cfg madsim`.
+//! Runs a case on madsim's executor, through the `shell` crate (the runtime that real nodes use).
+//! This module is compiled only with `--cfg madsim`.
 //!
-//! This is the worker's half of the crate `engine-madsim`. It is here, like `real`, because it is
-//! generic over the node type, and only this crate can recover that type from an erased scenario.
+//! The worker process of the `engine-madsim` crate runs this code. Like `real`, it lives in this
+//! crate because it is generic over the node type, which only this crate can recover from an erased
+//! scenario.
 //!
 //! - `sim`: the state of a run, built on `world`'s `Environment`, with `port` and `files`
 //! - `wire`, `frames`, `disk`: the shell's transport, clock and disk, simulated
@@ -46,7 +48,8 @@ pub fn judge(
     }
 }
 
-/// Planted bugs for the tests of the engine's own checks, which need the catalog's protocols.
+/// Planted bugs for testing the engine's own checks. They are public because those tests need the
+/// catalog's protocols, and so live outside this crate.
 pub mod planted {
     pub use super::files::DiskBug;
 

@@ -109,8 +109,8 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// Checks the log that a starting node found. It must contain every durable record, or be the
-    /// pending snapshot.
+    /// Checks the log that a starting node found. It must either begin with all the durable
+    /// records, or equal the snapshot that was being written when the node went down.
     fn booted(&mut self, id: NodeId, incarnation: Incarnation, log: &[N::Record]) {
         let machine = self.machine(id);
         let grown = log.starts_with(&machine.log[..machine.synced]);
@@ -138,7 +138,8 @@ impl<N: Node> Sim<N> {
         self.env.note_boot(id, origin, incarnation, log.len());
     }
 
-    /// Notes an input. Its origin becomes the origin of the effects that follow.
+    /// Records an input to the node. The effects that follow inherit the input's origin (root
+    /// cause).
     fn note_input(&mut self, id: NodeId, event: &Event<N>) {
         self.tick();
         self.count_step();
@@ -251,7 +252,7 @@ impl<N: Node> Sim<N> {
             Some((self.env.call_origin(call), FrameKind::Answer(call, reply)));
     }
 
-    /// Handles an effect that has reached its `During` or `After` edge.
+    /// Handles an effect that is in progress (`During`) or has completed (`After`).
     fn done(&mut self, id: NodeId, edge: shell::Edge, effect: &Effect<N>) {
         let machine = &mut self.machines[id.index()];
         let synced = matches!(effect, Effect::Force(_) | Effect::Snapshot(_));

@@ -9,9 +9,10 @@ use world::parts::Header;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum FrameKind {
     Peer,
-    /// The index of the call.
+    /// A client's request, with the index of its call.
     Request(u32),
-    /// The index of the call, and the answer's number among the replies to it.
+    /// A reply to a client, with the index of the call and the reply's number among that call's
+    /// replies.
     Answer(u32, u32),
 }
 

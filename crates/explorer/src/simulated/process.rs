@@ -22,9 +22,9 @@ use world::parts;
 type ProcessFuture = Pin<Box<dyn Future<Output = ()>>>;
 
 thread_local! {
-    /// The future that the next process runs. madsim's `init` closure must be `Send` and the future
-    /// is not, so it is passed through here. It is taken before the call that starts the process
-    /// returns.
+    /// The future for the next process to run. madsim's `init` closure must be `Send` and the
+    /// future is not, so the closure takes the future from this thread-local instead of capturing
+    /// it. That happens before `start` returns.
     static NEXT: Cell<Option<ProcessFuture>> = const { Cell::new(None) };
 }
 

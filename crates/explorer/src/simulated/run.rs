@@ -53,8 +53,8 @@ pub(super) fn run_after<S: Scenario>(
 ) -> (Outcome, Record) {
     let (first, record, owed) = run_once(scenario, case, streams, recording, &prepare);
     let Some(until) = owed else { return (first, record) };
-    // Extend the run like `World::prolong`. Its tasks are gone by now, so it is repeated from the
-    // start.
+    // Extend the run as `World::prolong` does. The run's tasks are gone by now, so repeat it from
+    // the start with the later deadline.
     let prolong = |sim: &mut Sim<S::Node>| {
         prepare(sim);
         (sim.closes_at, sim.env.end_at) = (sim.env.end_at, until);
@@ -63,7 +63,8 @@ pub(super) fn run_after<S: Scenario>(
     (Outcome { digest: first.digest, ..outcome }, record)
 }
 
-/// Runs the case. Returns a later deadline if it failed with its last operation cut short.
+/// Runs the case. If the run fails and its last operation did not have enough time, also returns a
+/// later deadline with which to retry.
 fn run_once<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
@@ -211,8 +212,8 @@ async fn drive<N: Node>(
     }
 }
 
-/// Returns the engine's own violation if any. Otherwise runs the invariant, once for each node
-/// whose durable log may have changed.
+/// Returns the violation that the engine itself found, if any. Otherwise runs the invariant once
+/// for each node whose durable log may have changed, or just once if there is no such node.
 fn judge<N: Node>(
     sim: &Shared<N>,
     invariant: &mut impl FnMut(&dyn Scene<N>) -> Verdict,

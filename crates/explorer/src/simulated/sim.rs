@@ -43,16 +43,17 @@ pub(super) struct ShellNode<N: Node> {
     pub(super) incarnation: Incarnation,
     pub(super) files: Files,
     pub(super) host: Host,
-    /// The disk fault that this incarnation has hit, and the downtime to follow (`None` is
-    /// permanent).
+    /// The index of the disk fault that this incarnation has hit, and how long the node then stays
+    /// down (`None` means forever).
     pub(super) disk_fault: Option<(usize, Option<Duration>)>,
-    /// The records that the shell has written, and how many of them it believes to be synced.
+    /// The records that the shell has written. It believes the first `synced` of them to be
+    /// durable.
     pub(super) log: Vec<N::Record>,
     pub(super) synced: usize,
-    /// A snapshot that may replace those records at any time.
+    /// A snapshot that is being written, and may replace `log` at any moment.
     pub(super) beside: Option<Vec<N::Record>>,
     pub(super) rewrites: u32,
-    /// The origin of each pending timer.
+    /// The origin (root cause) of each pending timer.
     pub(super) timers: FxHashMap<N::Timer, OriginId>,
     /// The origins of the messages that the node has sent to itself.
     pub(super) own: VecDeque<OriginId>,

@@ -22,7 +22,8 @@ use world::parts::nanos;
 /// The port on which every node listens.
 const PORT: u16 = 700;
 
-/// Returns madsim's network settings for the case's latencies, which must be at least 1 ms.
+/// Returns madsim's network settings for the case's latencies. Latencies below 1 ms are raised to 1
+/// ms.
 pub(super) fn config(network: &Network) -> madsim::Config {
     let mut config = madsim::Config::default();
     let fastest = network.fastest.max(Duration::from_millis(1));
@@ -46,8 +47,8 @@ impl<N: Node> Sim<N> {
         self.streams = Some(streams);
     }
 
-    /// With TCP, advances to madsim's time and wakes the event loop. Tasks call this whenever they
-    /// act.
+    /// Advances the engine's time to madsim's, and wakes the event loop. Tasks call this whenever
+    /// they act. Does nothing unless the run uses TCP.
     pub(super) fn tick(&mut self) {
         if let Some(streams) = &mut self.streams {
             let passed = streams.time.now_instant().saturating_duration_since(streams.start);
@@ -75,8 +76,8 @@ impl<N: Node> Sim<N> {
         }
     }
 
-    /// Counts a frame sent over TCP. Its arrival is not visible here, so a fault counts as
-    /// effective if it would drop the frame now.
+    /// Counts a frame sent over TCP. The engine cannot see when it arrives, so a fault counts as
+    /// having had an effect if it would drop the frame at the time of sending.
     pub(super) fn sent_over_stream(&mut self, from: NodeId, to: NodeId) {
         self.tick();
         match self.machines.get_mut(from.index()) {

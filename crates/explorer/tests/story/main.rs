@@ -163,7 +163,8 @@ fn the_story_of_each_kind_of_fault() {
     assert!(stories == expected, "{differs:?}: the stories of today are in {}", told.display());
 }
 
-/// A force appears in the story when it starts, and would otherwise look durable.
+/// A forced write appears in the story when it starts. Unless the fault's line says that the write
+/// was interrupted, the reader would take it to be durable.
 #[test]
 fn a_power_loss_amid_a_force_says_so() {
     let told = |edge| {

@@ -1,6 +1,6 @@
-//! The protocol used in the story tests: a primary forces each amount, sends it to a backup and
-//! answers when the backup has it. The backup does not force, so a power loss can discard its
-//! writes.
+//! The protocol used in the story tests. A primary writes each amount and forces (syncs) it to
+//! disk, sends it to a backup, and answers when the backup has it. The backup does not sync, so a
+//! power loss can discard its writes.
 
 use node::{Cx, Node, NodeId, RequestId};
 use serde::{Deserialize, Serialize};

@@ -128,8 +128,8 @@ impl Scenario for InTime {
     }
 }
 
-/// Protocols may expire state and need time to answer, so no strategy may delay messages or calls
-/// more than random cases do.
+/// Protocols may expire state, and they need time to answer. So no strategy may delay messages or
+/// calls by more than random cases do.
 #[test]
 fn no_strategy_makes_anything_too_late() {
     for strategy in [Search::Portfolio, Search::Sweep] {
@@ -139,7 +139,8 @@ fn no_strategy_makes_anything_too_late() {
     }
 }
 
-/// Three times as many passing cases give a bound that is three times as tight.
+/// A campaign that passes gives a statistical bound on the failure rate. Three times as many
+/// passing cases make the bound three times as tight.
 #[test]
 fn a_campaign_that_holds_bounds_what_it_has_not_seen() {
     let of = |cases, max_calls, strategy| {
@@ -153,7 +154,8 @@ fn a_campaign_that_holds_bounds_what_it_has_not_seen() {
     assert_eq!(of(3_000, Some(4), Search::Random), None, "{past}");
 }
 
-/// Cases that a strategy chose are not a random sample.
+/// The bound on the failure rate needs a random sample, so it excludes the cases that a search
+/// strategy chose.
 #[test]
 fn only_random_cases_give_a_bound() {
     let drawn = |strategy: Search| strategy.drawn_at_random(4_048);

@@ -11,8 +11,9 @@ use std::sync::atomic::Ordering;
 const CAMPAIGN: u64 = 1;
 const BLOCK: u64 = 128;
 
-/// A scenario that stops the campaign when one thread is still in the first case of its block, and
-/// the thread with the next block has found a failure.
+/// A scenario that stops the campaign while its threads are out of step. Each thread takes a block
+/// of consecutive cases. One is still in the first case of its block when the thread with the next
+/// block finds a failure.
 #[derive(Default)]
 struct Overtaken(Progress);
 

@@ -1,4 +1,5 @@
-//! Tests that a sweep tries fewer deviations first, and reports only the coverage that it reached.
+//! Tests that a sweep tries cases with fewer deviations (injected faults) first, and reports only
+//! the coverage that it reached.
 
 use checkers::Verdict;
 use explorer::{
@@ -80,8 +81,8 @@ impl Scenario for Interrupted {
     }
 }
 
-/// A node that either sends three numbered updates, far apart, or logs them without checking their
-/// order.
+/// A node that sends three numbered updates, far apart in time, when it gets a request. The node
+/// that receives them logs them without checking their order.
 struct Updates;
 
 impl Node for Updates {
@@ -112,7 +113,8 @@ impl Node for Updates {
     }
 }
 
-/// A scenario with these faults that fails if the updates arrive in this order.
+/// A scenario that allows the fault kinds in the first field, and fails if the updates arrive in
+/// the order given by the second.
 struct Arrival(&'static [FaultKind], &'static [u8]);
 
 impl Scenario for Arrival {
@@ -160,8 +162,9 @@ fn deviations(report: &Report) -> Option<usize> {
     Some(case["faults"].as_array().expect("faults").len())
 }
 
-/// The number of cases with fewer than two deviations: 18 workloads, each with four crash points
-/// (around three effects) and two lost messages.
+/// The number of cases with fewer than two deviations. Each of 18 workloads runs once without
+/// faults, once for each of four crash points (around three effects), and once for each of two
+/// messages that can be lost.
 const BEFORE_PAIRS: u64 = 18 + 18 * (4 + 2);
 
 #[test]

@@ -71,7 +71,7 @@ fn why_finds_required_parts_and_the_decisive_step() {
     let why = Pairs.why(Path::new("pair"), &text(&power_loss())).expect("a repro");
     let why = why.expect("it fails");
     let without = |part: &Part| part.without.clone();
-    // Either addition alone is enough.
+    // Either of the two additions is enough to cause the failure, so neither is required.
     let expected = [Without::Same, Without::Same, Without::Passes, Without::Passes];
     assert_eq!(why.parts.iter().map(without).collect::<Vec<_>>(), expected, "{:?}", why.parts);
 

@@ -1,4 +1,5 @@
-//! An untyped representation of a service's operations. Only the user's test has the real type.
+//! An untyped representation of the operations in a service test. Their concrete type is known only
+//! to the user's test code.
 
 use super::{INT, decode, first_lossless, looks_same, marked, read};
 use crate::run::round_trip::describe_change;

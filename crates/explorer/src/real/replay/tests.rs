@@ -8,7 +8,8 @@ use std::time::Duration;
 use world::case::CASE_VERSION;
 use world::{Case, Clients, Network, Seed};
 
-/// A node that forces each message and sums them. A request snapshots the sum.
+/// A node that durably logs each number that it receives, and sums them. A request snapshots the
+/// sum.
 struct Summing(u64);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -79,7 +80,8 @@ fn ask() -> InputOf<Summing> {
     Input::Request(RequestId { client: NodeId(1), call: 0 }, 0)
 }
 
-/// Returns a first incarnation that forces a record, does `rest`, and is killed.
+/// Returns the timeline of a node's first incarnation, which forces a record to disk, goes through
+/// the events in `rest`, and is killed.
 fn first_incarnation(rest: Vec<(u64, Moment<Summing>)>) -> Vec<(u64, Moment<Summing>)> {
     let begin = [
         input(1, Input::Start(1, vec![])),

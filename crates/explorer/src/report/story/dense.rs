@@ -1,5 +1,6 @@
 //! Shortens a crowded story, in which heartbeats or other messages occur between any two important
-//! lines. Summarizing each gap would fill half the story. One summary at the top covers them all.
+//! lines. A summary for each gap would fill half the story, so a single summary at the top covers
+//! all hidden lines.
 
 use super::fold::summarize;
 use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
@@ -7,8 +8,9 @@ use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
 /// The maximum length of a merged line, which leaves space for its machine's name.
 const MAX_WIDTH: usize = LINE_WIDTH - TIME_WIDTH - 6;
 
-/// Keeps `most` lines, by rank and then recency, or up to three times as many if that shows every
-/// write. An `Err` summarizes the hidden ones. With `join`, similar writes share a line.
+/// Keeps `most` lines, preferring important ones and then later ones. Keeps up to three times as
+/// many if that shows every disk write. In the result, an `Ok` is a kept line and an `Err` is the
+/// summary of the hidden ones. With `join`, similar writes share a line.
 pub(super) fn dense(
     lines: Vec<Line>,
     names: &[String],

@@ -4,14 +4,14 @@ use crate::run::outcome::{Record, address};
 use node::Map;
 use world::{Address, Fault, Kind, Place, TraceEvent};
 
-/// The message and client faults of a run, by their target.
+/// The message and client faults of a run, indexed by the message or call that they affect.
 pub(super) struct Fates<'a> {
     messages: Map<Address, Vec<&'a Kind>>,
     calls: Map<u32, Vec<&'a Kind>>,
 }
 
 impl<'a> Fates<'a> {
-    /// Collects both the placed and the random faults.
+    /// Collects the faults that the case lists, and those that were drawn at random during the run.
     pub(super) fn new(record: &'a Record, faults: &'a [Fault]) -> Self {
         let mut fates = Self { messages: Map::new(), calls: Map::new() };
         let drawn = record.drawn.iter().map(|drawn| (&drawn.address, &drawn.kind));

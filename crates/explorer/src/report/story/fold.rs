@@ -6,8 +6,9 @@ use std::ops::Range;
 /// The maximum number of names in the summary of a gap.
 const MAX_NAMES: usize = 4;
 
-/// Keeps at most `most` lines, by rank and then recency. An `Err` summarizes a gap. A gap of one
-/// line is never hidden, since that would save nothing.
+/// Keeps at most `most` lines, preferring important ones and then later ones. In the result, an
+/// `Ok` is a kept line and an `Err` is the summary of a gap of hidden lines. A gap of one line is
+/// never hidden, since that would save nothing.
 pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
     by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
@@ -61,7 +62,7 @@ fn gaps(kept: &[bool]) -> Vec<Range<usize>> {
     gaps
 }
 
-/// Summarizes hidden lines by their number and names.
+/// Summarizes hidden lines: how many there are, and which messages, records or timers they name.
 pub(super) fn summarize(hidden: &[Line]) -> String {
     let mut names: Vec<&str> = Vec::new();
     for line in hidden.iter().filter(|line| !line.about.is_empty()) {
@@ -79,7 +80,7 @@ pub(super) fn summarize(hidden: &[Line]) -> String {
 mod tests {
     use super::*;
 
-    /// Creates one line for each letter, which is the initial of its rank.
+    /// Creates one line for each letter of `ranks`. The letter is the initial of the line's rank.
     fn lines(ranks: &str) -> Vec<Line> {
         let rank = |letter| match letter {
             'V' => Rank::Vital,

@@ -39,7 +39,8 @@ pub(super) fn lines(
         narrator.event = index;
         narrator.add_event(event);
     }
-    // A run that ends before the heal was stopped by a violation, so its last line matters.
+    // A run that ends before the faults are healed was stopped by a violation, so its last line
+    // matters.
     let last = narrator.lines.last_mut().filter(|line| !noise.contains(&&*line.about));
     if let (false, Some(last)) = (narrator.healed, last) {
         last.rank = Rank::Vital;
@@ -73,7 +74,7 @@ struct Narrator<'a> {
     /// How often each message with a fault has arrived.
     arrived: FxHashMap<Address, u32>,
     requests: FxHashSet<(Origin, NodeId)>,
-    /// The calls whose request a fault has resent, while the copy has not arrived.
+    /// The calls whose request was resent by a fault, and whose resent copy has not arrived yet.
     again: FxHashSet<Origin>,
     /// The upcoming client faults of open calls, in time order.
     client_faults: Vec<(u64, &'a TraceEvent, &'a Kind)>,
@@ -206,7 +207,8 @@ impl<'a> Narrator<'a> {
             })
     }
 
-    /// Returns whether this message is the request of the step that its node has just invoked.
+    /// Returns whether this message has the same name as an operation that its sender has just
+    /// invoked, and so is that operation's request.
     fn is_step(&self, event: &TraceEvent) -> bool {
         self.last.is_some_and(|last| {
             let same = (last.at, last.node, about(last)) == (event.at, event.node, about(event));
@@ -327,8 +329,8 @@ impl<'a> Narrator<'a> {
         fate.map(|fate| describe_with(fate, |node| self.name(node).to_owned()))
     }
 
-    /// Returns a rank if a slow link or slow sync delayed this event. The first such event of each
-    /// fault is vital.
+    /// Returns a rank if a slow link or slow sync delayed this event. The first event that each
+    /// fault delays is ranked `Vital`.
     fn slowed(
         &mut self,
         event: &TraceEvent,

@@ -5,7 +5,7 @@
 //! - `fates`: the faults on messages and calls
 //! - `terse`: shortens `Debug` text
 //! - `fold`: hides lines when there are too many
-//! - `dense`: the same, for heartbeats, or where `fold` would hide a write
+//! - `dense`: replaces `fold` if the run has heartbeats, or if `fold` would hide a disk write
 
 mod dense;
 mod fates;
@@ -19,8 +19,9 @@ use world::TraceEvent;
 #[doc(hidden)]
 pub use terse::terse;
 
-/// The usual maximum number of lines in a story. With header and footer, a failure report then has
-/// 40. A story may exceed it to show all disk writes. Log lines do not count.
+/// The usual maximum number of lines in a story, which gives a 40-line failure report with its
+/// header and footer. A story may be longer in order to show all disk writes. Log lines do not
+/// count.
 pub const MOST_LINES: usize = 32;
 
 /// The maximum number of log lines in a story.
@@ -34,7 +35,8 @@ const LINE_WIDTH: usize = 116;
 enum Rank {
     /// Faults, their damage, and the clients' calls and results.
     Vital,
-    /// Marks and the ends of faults, in a protocol with heartbeats.
+    /// Marks that nodes reach, and the end of each fault. This rank is used only if the scenario
+    /// declares some messages, such as heartbeats, to be noise.
     Milestone,
     /// Disk writes.
     Written,
@@ -42,8 +44,8 @@ enum Rank {
     Caused,
     /// Background activity, and events that other lines already imply.
     Minor,
-    /// Noise, or a line that has already appeared twice. It is shown only if hiding it saves no
-    /// space.
+    /// A message that the scenario declares to be noise, or a line that has already appeared twice.
+    /// Such a line is shown only if hiding it saves no space.
     Repeat,
 }
 
@@ -72,7 +74,7 @@ pub fn tell(record: &Record, faults: &[world::Fault], names: &[String]) -> Vec<S
     tell_with_noise(&[], record, faults, names)
 }
 
-/// Like [`tell`], but first hides the messages whose name is in `noise`.
+/// Like [`tell`], but the messages named in `noise` are the first to be hidden.
 pub(crate) fn tell_with_noise(
     noise: &[&str],
     record: &Record,

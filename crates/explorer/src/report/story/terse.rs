@@ -71,8 +71,8 @@ fn is_bare(word: &str) -> bool {
         || ["true", "false", "None", "[", "{}"].contains(&word)
 }
 
-/// Abbreviates a very long number (presumably an id) to its last digits, or a duration to one
-/// decimal place.
+/// Abbreviates a very long number (presumably an id) to its last digits, or shortens a duration to
+/// one decimal place.
 fn short(word: &str) -> Option<String> {
     let digits = |c: char| c.is_ascii_digit();
     let (from, to) = (word.find(digits)?, word.rfind(digits)?);
