@@ -26,7 +26,8 @@ pub use crate::scenario::Service;
 
 /// How long a case's process may take after its deadline, to collect stacks or source lines.
 const REPORT_TIME: Duration = Duration::from_secs(60);
-/// A case's time limit is `deadline` times the number of these spans in its fault period.
+/// A case's wall-clock time limit is `Limits::deadline` for each period of this length in which it
+/// injects faults, measured in virtual time.
 const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
 /// The maximum time limit of a case, as a multiple of the deadline.
 const MAX_DEADLINES: u32 = 10;
@@ -49,11 +50,12 @@ pub(crate) enum Detail {
     Outcome,
     /// Every trace event, without merging consecutive writes and syncs.
     Events,
-    /// The events, with source lines and stacks. Resolving symbols takes longer than most cases.
+    /// The events, with source lines and stacks. Resolving their symbols takes longer than running
+    /// most cases.
     Sources,
     /// The events, plus one for every system call that a program node makes.
     Calls,
-    /// In place of the events, the fingerprints of the host's files that programs have read.
+    /// No trace events, but a hash of each host file that the program nodes have read.
     Inputs,
 }
 
@@ -77,7 +79,7 @@ struct Processes {
     program: PathBuf,
     /// The package's folder, in which tests run.
     home: PathBuf,
-    /// The test's path.
+    /// The test's module path and name.
     name: String,
     limits: Limits,
     idle: Mutex<Vec<Worker>>,
@@ -131,7 +133,8 @@ where
         }
         let (outcome, record) = match toml::from_str::<ServiceCase>(&case) {
             Ok(case) => {
-                // Allow time to collect stacks. A timeout would make the failure look flaky.
+                // Allow extra time to collect stacks, because a timeout here would make the failure
+                // look flaky.
                 let extra =
                     if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
                 let deadline = prolong(deadline, &case).saturating_add(extra);
@@ -257,8 +260,8 @@ impl Engine for Processes {
         true
     }
 
-    /// Returns false, so faults are generated at points in time. `Scenario::vary_case` then moves
-    /// some of them to system calls.
+    /// Returns false, so that the generator places faults only at points in time.
+    /// `Scenario::vary_case` then moves some of them to system calls.
     fn sees_effects(&self) -> bool {
         false
     }
@@ -290,7 +293,7 @@ impl Engine for Processes {
     }
 
     /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,
-    /// so the logs are used only if both runs have the same digest.
+    /// which can change the run, so the logs are used only if both runs have the same digest.
     fn record_with_logs(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         let (outcome, mut record) = self.run_case(case, Detail::Sources, false);
         let Some(mut note) = record.events.first().cloned() else { return (outcome, record) };

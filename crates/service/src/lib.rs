@@ -1,22 +1,23 @@
 //! Tests a user's async service under simulated faults.
 //!
-//! A test's body starts the service's nodes on a [`Trial`], runs clients, heals, and checks the
-//! history. It runs once for each case, on the simulated kernel (crate `kernel`).
+//! A test's body starts the service's nodes on a [`Trial`], runs clients, waits for the faults to
+//! end, and checks the history. The body runs once for each case, on the simulated kernel (crate
+//! `kernel`).
 //!
 //! # Processes
 //!
 //! With `#[tribunal::test]`, one test binary has four [`roles`]:
 //!
-//! 1. The test that cargo runs. Other tests run beside it, so it starts the binary again as the
-//!    trial.
-//! 2. The trial. It runs the body without faults, up to the point where the body hands operations
-//!    to clients, to learn what the body declares. That becomes a [`scenario`], whose cases
-//!    `engine` runs.
+//! 1. The test that cargo runs. Other tests run beside it, so it starts the binary again in the
+//!    trial role, to get a process of its own.
+//! 2. The trial. It runs the body without faults until the clients start, to learn which nodes and
+//!    operations the body declares. Those become a [`scenario`], whose cases `engine` runs.
 //! 3. A fork server, which runs each case in a child process (`stage`). Statics, hasher seeds and
 //!    heap addresses therefore start out the same in every run.
 //! 4. The command line for the test's saved cases.
 //!
-//! The body sees the API in [`trial`]. Its operations are typed there, and untyped in cases.
+//! The body uses the API in [`trial`]. There, operations have the test's own type; cases store them
+//! in a type-erased form.
 
 mod engine;
 mod options;

@@ -22,7 +22,8 @@ pub struct Options {
     pub multi_thread: bool,
     /// Whether disks may reorder appends and directory operations, as POSIX allows.
     pub posix: bool,
-    /// Whether any call on a disk may fail with `EIO` or `ENOSPC`, or be short.
+    /// Whether a system call on a disk may fail with `EIO` or `ENOSPC`, or transfer fewer bytes
+    /// than requested.
     pub io_errors: bool,
     /// The marks that must each be reached by at least one case. Otherwise the verdict is unknown.
     pub marks: &'static [&'static str],
@@ -30,8 +31,8 @@ pub struct Options {
 
 static CURRENT: OnceLock<Options> = OnceLock::new();
 
-/// Sets the options of this process's trial. They can be global because only the process that cargo
-/// starts has more than one trial.
+/// Sets the options of this process's trial. A global is enough, because each trial runs in its own
+/// process, apart from the other tests that cargo runs.
 pub fn configure(options: Options) {
     CURRENT.get_or_init(|| options);
 }

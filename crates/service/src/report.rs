@@ -20,7 +20,8 @@ pub(crate) const AS_PROGRAM: &str = " (program)";
 
 /// The internal mark that records that a system call got an injected I/O error.
 pub(crate) const IO_ERROR: &str = "$I/O error";
-/// With `io_errors`, a campaign of at least this many cases is vacuous if no error hit a call.
+/// With `io_errors`, a campaign of at least this many cases proves nothing if no system call got an
+/// injected error.
 const IO_ERROR_CASES: u64 = 100;
 
 /// The maximum number of paths in a warning.
@@ -29,8 +30,8 @@ const MAX_PATHS: usize = 5;
 const DISK_FAULTS: [FaultKind; 4] =
     [FaultKind::PowerLoss, FaultKind::Reboot, FaultKind::FailedSync, FaultKind::FullDisk];
 
-/// The fault kinds that must affect a client's call, each with a threshold. A campaign is vacuous
-/// if at least that many cases contain the kind and it never has an effect.
+/// The fault kinds that must affect a client's call, each with a threshold. A campaign proves
+/// nothing if at least that many cases contain the kind and it never has an effect.
 const MUST_HIT: [(FaultKind, u64); 7] = [
     (FaultKind::Crash, 12),
     (FaultKind::Restart, 12),
@@ -86,7 +87,8 @@ pub fn vacuous(report: &Report) -> Vec<String> {
     reasons
 }
 
-/// Returns the lines that count the cases in which each mark was reached and each site fired.
+/// Returns report lines that say in how many cases each mark was reached, and in how many each
+/// `buggify` site fired.
 pub fn coverage(report: &Report) -> Vec<String> {
     let (mut marks, mut sites) = (Vec::new(), Vec::new());
     for (label, cases) in &report.marks {
@@ -117,7 +119,8 @@ fn stray_writes(report: &Report) -> Option<String> {
     stray_warning(report.marks.keys().filter_map(|label| label.strip_prefix(STRAY_WRITE)))
 }
 
-/// Returns the lines that say what a campaign has not tested, on any host or on this one.
+/// Returns report lines that list what a campaign has not tested, either because trials never test
+/// it or because this host cannot.
 pub fn limits(report: &Report) -> Vec<String> {
     let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
     let has_closures = report.marks.contains_key(CLOSURE);
@@ -131,7 +134,8 @@ pub fn limits(report: &Report) -> Vec<String> {
     stray.into_iter().chain(always).chain(here).collect()
 }
 
-/// Returns a note for a violation that may be due to closure nodes sharing their statics.
+/// Returns a warning to print with a violation that may be an artifact of running nodes as
+/// closures, which share their statics and keep them across restarts.
 pub fn note(exhibit: &Exhibit) -> Option<String> {
     let boots = exhibit.events.iter().filter(|event| event.what == Happening::Boot);
     let boots: Vec<_> = boots.filter(|event| !event.text.ends_with(AS_PROGRAM)).collect();

@@ -10,7 +10,8 @@ use crate::trial::Client;
 #[non_exhaustive]
 pub struct Request {
     /// The request id. All attempts at an operation share it, and no other operation of the case
-    /// has it, so it can serve as an idempotency key. The history has it as `Operation::call`.
+    /// has it, so it can serve as an idempotency key. In the history, it appears as
+    /// `Operation::call`.
     #[doc(alias("request_id", "idempotency_key"))]
     pub id: u32,
     /// The number of this attempt, from 1.

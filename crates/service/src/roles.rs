@@ -1,5 +1,5 @@
-//! The roles of a test program. The test that cargo runs starts the same program again for its
-//! campaign, and that process starts it again for each case.
+//! The roles in which a test binary can run. The test that cargo runs starts the same binary again
+//! to run its campaign. The campaign's process starts the binary once more to run the cases.
 
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write as _};
@@ -72,7 +72,7 @@ pub enum Target {
     Test(&'static str),
 }
 
-/// Strips the crate's name from a test's path, which gives libtest's name for it.
+/// Returns libtest's name for a test, which is the test's path without the crate's name.
 pub fn within(name: &str) -> &str {
     name.split_once("::").map_or(name, |(_, rest)| rest)
 }
@@ -90,7 +90,8 @@ pub fn open(role: &str) -> io::Result<Host> {
     Host::connect(role)
 }
 
-/// Ends this process. Unlike std's `exit`, this works after a simulated node has called that.
+/// Ends this process. Unlike `std::process::exit`, this still works after a simulated node has
+/// called that function.
 pub fn exit(status: i32) -> ! {
     let _closed = io::stdout().flush();
     crate::stage::exit(status)

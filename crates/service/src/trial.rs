@@ -23,7 +23,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use world::case::MAX_CLIENTS;
 
-/// A run of one case: its nodes, its clients, and the end of its faults.
+/// A handle to one run of a case. The test uses it to start nodes, run clients and wait for the
+/// faults to end.
 ///
 /// The test function runs once per case, each time from scratch. It starts nodes, runs clients,
 /// waits for the faults to end, and checks the result.
@@ -175,12 +176,12 @@ impl Trial {
         ids.map(|id| Machine { stage: self.stage.clone(), id }).collect()
     }
 
-    /// Runs the case's operations and waits for them to end. There are up to the given number of
-    /// clients, each on its own machine. Call this once.
+    /// Runs the case's operations and waits for them to end. They are divided among at most the
+    /// given number of clients, each on its own machine. Call this once.
     ///
     /// `ops` returns the strategy for operations, such as `|| any::<Op>()`. Operations are saved in
-    /// case files, so they must survive serialization unchanged. `ask` performs one operation. Its
-    /// answer is recorded as ok; an error or a timeout is recorded as info.
+    /// case files, so they must survive serialization unchanged. `ask` performs one operation. The
+    /// history records its answer as `ok`, and an error or a timeout as `info` (outcome unknown).
     ///
     /// Use [`requests`](Self::requests) if `ask` needs a request id.
     ///
@@ -206,10 +207,10 @@ impl Trial {
     /// Like [`clients`](Self::clients), but `ask` also gets the request id, to send as an
     /// idempotency key. Call one of the two, once.
     ///
-    /// If the trial names the faults `retry` or `duplicate_request`, `ask` may be called several
+    /// If the test enables the faults `retry` or `duplicate_request`, `ask` may be called several
     /// times for one operation, with the same [`Request::id`] and possibly another server. The
-    /// history has one operation for all attempts. Its result is the first answer; without one, it
-    /// is a failure if every attempt returned [`Failure::Fail`], and otherwise unknown.
+    /// history has one operation for all attempts, whose result is the first answer. If no attempt
+    /// is answered, the result is unknown, unless every attempt returned [`Failure::Fail`].
     ///
     /// # Panics
     /// As [`clients`](Self::clients) does.
@@ -256,8 +257,8 @@ impl Trial {
     /// Waits until all faults have ended: links work, crashed nodes have restarted, and paused ones
     /// have resumed. A node that was just disturbed gets a second to recover and listen.
     ///
-    /// If the faults lasted for more than two seconds, it then waits for the excess, because
-    /// retransmissions and retries have backed off for that long.
+    /// If the faults lasted longer than two seconds, this also waits for their duration minus two
+    /// seconds, because retransmissions and retries may have backed off for that long.
     pub async fn heal(&self) {
         self.stage.healed().await;
     }
@@ -271,8 +272,8 @@ impl Machine {
     }
 
     /// Returns the machine's disk: a folder that starts empty. Synced data survives every crash;
-    /// other data may be lost in a power loss. The path differs between runs, so keep it out of
-    /// answers.
+    /// other data may be lost in a power loss. The path differs between runs, so do not include it
+    /// in the answers that clients record.
     #[must_use]
     pub fn folder(&self) -> PathBuf {
         self.stage.folder(self.id)

@@ -26,10 +26,10 @@ pub struct Budget {
     pub only: Option<Seed>,
     /// The number from which all seeds derive. The default is a hash of the scenario's name.
     pub campaign: Option<u64>,
-    /// Restrictions on the cases, and the planted bug.
+    /// The restrictions on the generated cases, and the planted bug to enable, if any.
     pub narrow: Narrow,
-    /// The number of threads. By default the engine chooses: one per core on the heap engine. The
-    /// report does not depend on it.
+    /// The number of threads, which does not affect the report. By default the engine chooses; the
+    /// heap engine uses one per core.
     pub jobs: Option<NonZero<usize>>,
     /// Whether to stop at the first violation.
     #[doc(alias = "fail_fast")]
@@ -42,8 +42,8 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Creates a budget of `seeds` cases of the default [`Strategy`], the same ones each time,
-    /// run on all cores.
+    /// Creates a budget that runs `seeds` cases on all cores, with the default [`Strategy`]. The
+    /// cases are the same each time.
     pub fn seeds(seeds: u64) -> Self {
         Self {
             seeds,
@@ -63,8 +63,8 @@ impl Budget {
         self.campaign.unwrap_or_else(|| campaign_of(&scenario.name()))
     }
 
-    /// Returns the strategy to use. Falls back to random if the budget is too restrictive for the
-    /// others.
+    /// Returns the strategy to use: the configured one, or `Random` if the configured one does not
+    /// support the budget's other settings, such as a limit on the number of faults.
     pub(crate) fn effective_strategy(&self) -> Strategy {
         let needs_heap = self.strategy == Strategy::Sweep;
         let narrowed = self.narrow.limits_size() || needs_heap && self.narrow.engine.is_some();
@@ -91,8 +91,8 @@ pub struct Progress {
     pub steps: AtomicU64,
     /// Violations so far, including repeats.
     pub violations: AtomicU64,
-    /// One case per signature, added as soon as a thread finds it. It may not be the earliest case,
-    /// and the list is unordered.
+    /// One failing case per signature, added as soon as a thread finds it. The list is unordered,
+    /// and an entry need not be the earliest case with its signature.
     pub found: Mutex<Vec<Finding>>,
     /// Set this to stop the campaign. It still reports its results so far.
     pub stop: AtomicBool,

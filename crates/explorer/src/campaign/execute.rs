@@ -32,7 +32,8 @@ pub(super) struct Executed {
     pub(super) interrupted: bool,
 }
 
-/// Runs the cases. `shard` maps the total number of cases to the range that this machine runs.
+/// Runs a campaign's cases. If given, `shard` maps the total number of cases to the range of
+/// indices that this machine runs.
 #[expect(clippy::disallowed_methods, reason = "the time limit and the elapsed time")]
 pub(super) fn execute(
     scenario: &dyn Erased,
@@ -48,7 +49,8 @@ pub(super) fn execute(
     let deadline = budget.time.and_then(|time| started.checked_add(time));
     let sweep = (budget.effective_strategy() == Strategy::Sweep)
         .then(|| Sweep::new(runner, &budget.narrow, campaign));
-    // A sweep ends on its own, so it may have no limit. The end of the last block must fit a `u64`.
+    // A sweep ends on its own, so its budget may be `u64::MAX`. Cap it, so that computing the end
+    // of the last block cannot overflow.
     let seeds = if sweep.is_some() { seeds.min(u64::MAX / 2) } else { seeds };
     let blocks = match engine {
         Some(_) => Blocks { size: 1, large_from: u64::MAX },
@@ -96,20 +98,21 @@ fn is_over(progress: &Progress, deadline: Option<Instant>) -> bool {
     progress.stop.load(Ordering::Relaxed) || deadline.is_some_and(|end| Instant::now() >= end)
 }
 
-/// The number of random cases that a thread takes at once: small enough to balance the load, and
-/// large enough to avoid contention. On other engines cases are so slow that each is its own block.
+/// The number of random cases that a thread takes at once on the heap engine: small enough to
+/// balance the load, and large enough to avoid contention. On other engines, cases are so slow that
+/// each is its own block.
 pub(super) const BLOCK: u64 = 32;
 
 /// How many of a campaign's first cases are checked for a round trip through TOML.
 const ROUND_TRIP_CASES: u64 = 100;
 
-/// The division of a campaign's cases into blocks.
+/// The division of a campaign's cases into blocks: small ones first, and then large ones.
 #[derive(Clone, Copy)]
 struct Blocks {
-    /// The size of the first blocks.
+    /// The number of cases in a small block.
     size: u64,
-    /// The first case of the large blocks. Each of those holds all cases that share a pool of
-    /// operations.
+    /// The index of the case at which the large blocks begin. A large block holds all the cases
+    /// that select their operations from the same pool.
     large_from: u64,
 }
 
@@ -169,7 +172,8 @@ impl Workers<'_> {
         }
     }
 
-    /// Returns `end`, or the end of the sweep if that is earlier. `None` if the campaign is over.
+    /// Limits the case index `end` to the size of the sweep, if there is one. Returns `None` if the
+    /// campaign is stopped or times out while that size is being computed.
     fn reach(&self, end: u64) -> Option<u64> {
         let Some(sweep) = &self.sweep else { return Some(end) };
         sweep.reach(self.runner, &self.budget.narrow, end, &|| self.is_over())
@@ -234,8 +238,8 @@ impl Workers<'_> {
         stats
     }
 
-    /// Runs a case again to check determinism, if it is repeatable. Returns the second run, which
-    /// also samples pending work.
+    /// Runs a case again to check determinism. Returns the outcome of the second run, which also
+    /// has measurements of pending work, or `None` if the case is not repeatable.
     fn check_determinism(
         &self,
         case: &AnyCase,
@@ -246,8 +250,8 @@ impl Workers<'_> {
         }
         let lossy = |reason| Broken::File { seed: case.seed, reason };
         let again = self.runner.monitor(case).map_err(lossy)?;
-        // The second run also samples pending work, which can itself fail. So compare the verdicts
-        // only if the first run failed.
+        // Only the second run measures pending work, and measuring can itself fail. So compare the
+        // verdicts only if the first run failed.
         let lost = outcome.verdict.is_violated() && !repeat::agree(outcome, &again);
         if lost || again.digest != outcome.digest {
             let event = repeat::explain(self.runner, case, outcome, &again);

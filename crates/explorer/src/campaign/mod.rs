@@ -1,9 +1,10 @@
 //! Campaigns: many cases, run on all cores.
 //!
-//! Threads take whole blocks of cases, and the results are merged in seed order, so the report
-//! does not depend on the number of threads. A time limit or an interrupt stops each thread where
-//! it is: the cases then have gaps, but no failure is dropped. The first 20 cases, every 20th after
-//! them and every new failure run twice, to detect nondeterminism.
+//! Threads take whole blocks of cases, and the results are merged in seed order, so the report does
+//! not depend on the number of threads. A time limit or an interrupt stops each thread where it is.
+//! Some cases may then be skipped, but every failure that was found is reported. To detect
+//! nondeterminism, these cases run twice: the first 20, every 20th after that, and each one that
+//! fails in a new way.
 
 mod budget;
 mod execute;

@@ -40,7 +40,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Returns the text of a repro for this finding, without shrinking it.
+    /// Returns the text of a repro file for this finding's case, which is not shrunk.
     ///
     /// # Errors
     /// If the case was not kept.
@@ -107,11 +107,11 @@ pub struct Report {
     pub operations: (u64, u64),
     /// The counts for each kind of fault that was generated, by name.
     pub faults: BTreeMap<&'static str, Tally>,
-    /// The number of cases that reached each mark. The shape's marks are listed even if never
-    /// reached.
+    /// The number of cases that reached each mark. Marks that the scenario's shape declares are
+    /// listed even if no case reached them.
     pub marks: BTreeMap<String, u64>,
-    /// Marks first reached in the last tenth of the cases, which suggests that more cases would
-    /// reach more. Empty below 100 cases.
+    /// The marks that were first reached in the last tenth of the cases. They suggest that a longer
+    /// campaign would reach further marks. Empty if fewer than 100 cases ran.
     pub late: Vec<String>,
     /// The size of the sweep, if that was the strategy.
     pub swept: Option<Swept>,
@@ -131,9 +131,10 @@ pub struct Report {
     pub broken: Option<Broken>,
     /// Whether the campaign was interrupted.
     pub interrupted: bool,
-    /// The elapsed wall-clock time. No other field depends on it.
+    /// The elapsed wall-clock time. No other field depends on this value.
     pub elapsed: Duration,
-    /// The expected verdict. A planted bug must be found, unless it is a harmless control.
+    /// The expected verdict. With a planted bug, a violation is expected, unless the planted change
+    /// is a harmless one that serves as a control.
     pub expected: Expected,
 }
 
@@ -165,8 +166,8 @@ impl Report {
     }
 
     /// Returns `n` such that fewer than 1 in `n` random cases fail, at 95 % confidence. Only random
-    /// cases count. Returns `None` if a case failed or was undecided, or if there were fewer than
-    /// 30.
+    /// cases count. Returns `None` if a case failed or had an unknown verdict, or if fewer than 30
+    /// random cases ran.
     pub fn bound(&self) -> Option<u64> {
         let green = self.verdict().holds() && self.known.is_empty();
         // The rule of three: at a failure rate of 3 in `n`, all `n` cases pass only 5 % of the
@@ -183,7 +184,8 @@ impl Report {
         rare.map(|(mark, _)| mark.clone()).collect()
     }
 
-    /// Summarizes a sweep in one sentence. Returns `None` if a case failed or was undecided.
+    /// Summarizes a sweep in one sentence. Returns `None` if a case failed or had an unknown
+    /// verdict.
     pub fn shown_by_sweep(&self) -> Option<String> {
         let green = self.verdict().holds() && self.known.is_empty();
         self.swept.filter(|_| green).map(|swept| swept.shown(self.cases))

@@ -42,7 +42,8 @@ impl Shard {
         (1..=self.of).map(move |number| Self { number, ..self })
     }
 
-    /// Returns this shard's range out of `cases` cases, before it is aligned to blocks.
+    /// Returns the range of case indices that this shard runs in a campaign of `cases` cases. The
+    /// range is not yet aligned to block boundaries.
     fn case_range(self, cases: u64) -> (u64, u64) {
         let part = |number: u16| u128::from(cases) * u128::from(number) / u128::from(self.of);
         (part(self.number - 1) as u64, part(self.number) as u64)
@@ -82,7 +83,7 @@ impl From<Shard> for String {
     }
 }
 
-/// A shard's result, which can be saved. It does not depend on the machine.
+/// A shard's result, which can be saved. It is the same whichever machine runs the shard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Share {
     /// The shard.

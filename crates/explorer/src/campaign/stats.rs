@@ -16,7 +16,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use world::{Faults, Uses};
 
-/// How many cases reached a mark, and how many cases came before the first of them.
+/// The statistics of one mark: how many cases reached it, and how many cases ran before the first
+/// one that did.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Reached {
     cases: u64,
@@ -33,7 +34,8 @@ pub(super) struct Stats {
     steps: u64,
     deliveries: u64,
     operations: (u64, u64),
-    /// The reasons why operations failed, in cases in which none succeeded.
+    /// The reasons why operations failed, with their counts. Only cases in which no operation
+    /// succeeded contribute.
     errors: Map<String, u64>,
     faults: Vec<Tally>,
     marks: Map<Cow<'static, str>, Reached>,
@@ -48,8 +50,9 @@ pub(super) struct Stats {
     pub(super) last: bool,
 }
 
-/// Returns the key that groups failures into one finding. Panics are grouped by source line,
-/// because panics on two lines can share a signature, and one line can produce several.
+/// Returns the key that groups failures into one finding: the signature, or the source line for a
+/// panic. Signatures do not suit panics, because panics on two lines can share a signature, and one
+/// line can produce several signatures.
 fn group(anomaly: &Anomaly, known: bool) -> String {
     match panic_location(anomaly) {
         Some(line) => format!("panic / panic / {line}{}", if known { " (known)" } else { "" }),
@@ -68,7 +71,8 @@ impl Stats {
         verdict.anomaly().is_some_and(|found| !self.findings.contains_key(&group(found, known)))
     }
 
-    /// Returns the finding of this case, if it was the first with its signature.
+    /// Returns the finding of the case at `index`, if that case was the first in this block to fail
+    /// with its signature.
     pub(super) fn latest(&self, index: u64) -> Option<&Finding> {
         self.findings.values().find(|finding| finding.index == index)
     }
@@ -262,7 +266,8 @@ impl Stats {
                 reasons.push(format!("vacuous: {kind} was drawn in {drawn} cases without effect"));
             }
         }
-        // A single strategy may not cover everything that random cases do.
+        // A strategy that runs no random cases may miss faults or marks that they would cover, so
+        // the messages below name it.
         let strategy = budget.effective_strategy();
         let alone = (strategy.random_prefix() == 0).then(|| strategy.name());
         let allowed = shape.kinds().only(budget.narrow.faults.unwrap_or(Faults::ALL));
@@ -305,8 +310,9 @@ impl Stats {
     }
 }
 
-/// Merges blocks in seed order, whichever thread finishes first. The contiguous prefix is merged at
-/// once, so memory does not grow with the campaign.
+/// Merges the results of blocks in seed order, regardless of the order in which they finish. A
+/// block is merged as soon as all earlier ones have been, so memory use does not grow with the
+/// campaign.
 pub(super) struct Merged {
     pub(super) total: Stats,
     /// The digest of each block, kept only for shards.
@@ -349,7 +355,8 @@ impl Merged {
 mod tests {
     use super::*;
 
-    /// Creates a block of `cases` cases, with the index at which each mark was reached.
+    /// Creates a block of `cases` cases. `marks` pairs each mark with the index of the case that
+    /// reached it.
     fn block(cases: u64, marks: &[(&'static str, u64)]) -> Stats {
         let reached = |&(mark, first)| (Cow::Borrowed(mark), Reached { cases: 1, first });
         Stats { cases, marks: marks.iter().map(reached).collect(), ..Stats::default() }

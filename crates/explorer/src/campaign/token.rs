@@ -15,7 +15,8 @@ use std::time::Duration;
 use world::{FaultKind, Seed};
 
 /// Identifies one case of a scenario. This is the "seed" that a failure prints, and that `--seed`
-/// and `TRIBUNAL_SEED` accept. It gives the same case at the same commit, with the same [`Narrow`].
+/// and `TRIBUNAL_SEED` accept. A token yields the same case as long as the code and the [`Narrow`]
+/// are unchanged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum SeedToken {
@@ -26,7 +27,7 @@ pub enum SeedToken {
     Swept {
         /// The case's index in the campaign.
         index: u64,
-        /// The campaign's number, unless it is the scenario's default.
+        /// The number from which the campaign's seeds derive, or `None` for the scenario's default.
         campaign: Option<u64>,
     },
 }
@@ -58,7 +59,8 @@ impl SeedToken {
         given.flatten().collect()
     }
 
-    /// Generates the case. For a scheduled case, this runs the protocol.
+    /// Generates the case. This runs the protocol if the case is a scheduled one, because its times
+    /// and faults are chosen during a run.
     pub(crate) fn case(self, runner: Runner<'_>, narrow: &Narrow) -> Result<AnyCase, String> {
         let scenario = runner.scenario();
         let (index, campaign) = match self {
@@ -102,8 +104,8 @@ impl SeedToken {
 }
 
 impl Report {
-    /// Returns the token that reruns a finding of this campaign. Except in a sweep,
-    /// [`Finding::seed`] is enough.
+    /// Returns the token that reruns a finding of this campaign. Unless the campaign was a sweep,
+    /// the token is just [`Finding::seed`].
     pub fn token(&self, finding: &Finding) -> SeedToken {
         SeedToken::of(finding, &self.scenario, self.campaign, self.strategy)
     }

@@ -10,7 +10,7 @@ pub(crate) trait Choices {
     /// Returns a number below `bound`, which must be at least 1.
     fn below(&mut self, bound: u64) -> u64;
 
-    /// Returns the runner that generates the next operation or configuration.
+    /// Returns the proptest runner with which to generate the next operation or configuration.
     fn runner(&mut self) -> &mut TestRunner;
 
     fn pick<T: Copy>(&mut self, all: &[T]) -> T {

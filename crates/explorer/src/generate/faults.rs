@@ -1,4 +1,5 @@
-//! Generates the placed faults of a case.
+//! Generates a case's placed faults: those that it lists one by one, each with the point at which
+//! it fires. Random message faults come from the network settings instead.
 
 use super::choices::Choices;
 use crate::case::erased::AnyCase;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use world::fault::{Direction, EffectPattern};
 use world::{Address, Edge, Fault, FaultKind, Faults, Kind, Origin, Place, SyncFailure};
 
-/// The kinds that are placed at a time or at an effect.
+/// The fault kinds that fire either at a given time or when a node performs a given effect.
 const PLACED: Faults = Faults::of(&[
     FaultKind::Cut,
     FaultKind::SlowLink,
@@ -26,7 +27,7 @@ const PLACED: Faults = Faults::of(&[
     FaultKind::WallJump,
     FaultKind::Reboot,
 ]);
-/// The kinds that are usually placed at a write.
+/// The disk fault kinds, which usually fire when a node performs a synced write.
 const DISKS: Faults = Faults::of(&[
     FaultKind::TornWrite,
     FaultKind::BitRot,
@@ -50,7 +51,7 @@ pub(super) struct PlanBuilder<'a> {
     pub(super) shape: &'a Shape,
     pub(super) kinds: Faults,
     pub(super) busy: Duration,
-    /// Whether the engine supports only faults placed at times.
+    /// Whether the engine can inject faults only at given times, and not at a node's effects.
     pub(super) timed: bool,
     pub(super) losable: Vec<NodeId>,
     pub(super) lost: u16,
@@ -62,10 +63,11 @@ impl PlanBuilder<'_> {
         self.plan.push(Fault { id: self.plan.len() as u32, place, kind });
     }
 
-    /// Adds a full plan: timed and effect faults, clock errors and client faults.
+    /// Adds a case's full set of faults: clock errors, client faults, and faults that fire at a
+    /// given time or effect.
     pub(super) fn add_plan(&mut self, case: &AnyCase, c: &mut impl Choices) {
-        // Sometimes retire as many nodes as allowed at the heal, so that the smallest possible
-        // cluster has to recover.
+        // Sometimes, at the heal, permanently remove as many nodes as the scenario allows, so that
+        // the smallest possible cluster has to recover.
         if self.kinds.has(FaultKind::Retire) && c.per_mille(250) {
             while let Some(node) = self.lose(c) {
                 self.add(Place::At(case.heal_at), Kind::Retire { node });
@@ -162,7 +164,8 @@ impl PlanBuilder<'_> {
         self.add(Place::Call(call), kind);
     }
 
-    /// Adds a fault at a time, or at an effect of the affected node.
+    /// Adds a fault that fires either at a random moment or when the affected node performs a
+    /// chosen effect.
     fn add_placed(&mut self, case: &AnyCase, kind: FaultKind, c: &mut impl Choices) {
         let nodes = case.nodes.len();
         let node = c.node(nodes);

@@ -12,7 +12,7 @@ pub(crate) const POOL_CASES: u64 = 128;
 const TAG: u64 = 0x5ced << 48;
 const TAG_MASK: u64 = 0xffff << 48;
 
-/// Returns the default campaign number for a scenario's name.
+/// Hashes a scenario's name into the default number from which its campaign's seeds derive.
 pub fn campaign_of(name: &str) -> u64 {
     name.bytes().fold(0x7472_6962_756e_616c, |hash, byte| mix(hash, byte.into()))
 }
@@ -29,7 +29,8 @@ pub(crate) fn scheduled_seed(campaign: u64, index: u64) -> Seed {
     Seed(TAG | pool | (index % POOL_CASES))
 }
 
-/// Returns the key of a scheduled case's pool, or `None` for the seed of a random case.
+/// Returns the key of the pool from which a scheduled case selects its operations, or `None` for
+/// the seed of a random case.
 pub(crate) fn pool_of(Seed(seed): Seed) -> Option<u64> {
     (seed & TAG_MASK == TAG).then_some(seed / POOL_CASES)
 }

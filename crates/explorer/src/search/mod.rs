@@ -2,13 +2,15 @@
 //! and replaying do not depend on them.
 //!
 //! - A random case is generated from its seed, by [`generate`](crate::generate).
-//! - A *scheduled* case gets a contended `workload`, and a `scheduler` chooses its times and faults
-//!   during the run. The result is an ordinary case, which replays on its own. Only the heap engine
-//!   can be scheduled. On the others, such a case keeps the times and faults of a random one.
-//! - The `sweep` enumerates the schedules of a few small workloads.
+//! - A *scheduled* case gets a `workload` of conflicting operations, and a `scheduler` chooses its
+//!   times and faults during the run. The result is an ordinary case, which replays without the
+//!   scheduler. Only the heap engine supports the scheduler. On other engines, such a case keeps
+//!   the times and faults of a random one.
+//! - The `sweep` systematically tries faults and message orders on a few small workloads.
 //!
 //! No case depends on the outcome of another, so threads and shards can divide a campaign freely.
-//! Coverage feedback, with or without hints, found bugs no sooner than fresh cases did.
+//! There is no coverage feedback: in experiments, it found bugs no sooner than independent cases
+//! did.
 
 mod scheduled;
 mod scheduler;
@@ -33,8 +35,9 @@ use world::Seed;
 /// A method of choosing a campaign's cases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Strategy {
-    /// Mixes random cases with scheduled ones, whose faults and calls respond to the run. The first
-    /// 128 cases are all random. Up to case 2,048, half are random, and after that a third.
+    /// Mixes random cases with scheduled ones, whose faults and calls are chosen during the run in
+    /// response to its events. The first 128 cases are all random. Up to case 2,048, half are
+    /// random, and after that a third.
     #[default]
     Portfolio,
     /// Generates each case independently from its seed.
@@ -47,8 +50,9 @@ pub enum Strategy {
     Reacting,
     /// An alias of [`Strategy::Portfolio`].
     Lanes,
-    /// Tries every schedule of a few small workloads with one deviation (a fault or a reordered
-    /// delivery), then with two, then with three. It ends on its own.
+    /// Tries every schedule of a few small workloads: first those with one deviation (a fault or a
+    /// reordered delivery), then those with two, and then those with three. The campaign ends when
+    /// all have run.
     Sweep,
 }
 
@@ -89,10 +93,11 @@ impl FromStr for Strategy {
     }
 }
 
-/// The number of random cases at the start of a portfolio. They find the common bugs.
+/// The number of random cases with which the portfolio strategy starts. They find the common bugs.
 const RANDOM_PREFIX: u64 = POOL_CASES;
 
-/// The number of cases after which a portfolio's share of random ones falls from half to a third.
+/// The number of cases after which the portfolio strategy reduces its share of random cases from
+/// half to a third.
 const EVEN_SHARE: u64 = 2048;
 
 /// The size of a scheduled case's pool of operations, as a multiple of the number of calls.
@@ -135,7 +140,8 @@ pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> Any
     Search::new(scenario, narrow).generate(seed).0
 }
 
-/// Generates and runs cases. Each thread has one, which caches what consecutive cases share.
+/// Generates and runs cases. Each thread has its own `Search`, which caches the data that
+/// consecutive cases share.
 pub(crate) struct Search<'a> {
     runner: Runner<'a>,
     space: Space<'a>,

@@ -1,5 +1,5 @@
-//! Scheduled cases: a contended workload on a fast network, whose times and faults the
-//! [`Scheduler`] chooses during the run.
+//! Scheduled cases, whose times and faults the [`Scheduler`] chooses during the run. Their
+//! operations conflict with each other, and their network is usually fast.
 
 use super::scheduler::Scheduler;
 use super::space::{Space, place_fault};
@@ -12,7 +12,7 @@ use node::{NodeId, mix};
 use std::time::Duration;
 use world::{Call, FaultKind, Kind, Place, Profile, Seed};
 
-/// A time that no run reaches, for the events that the scheduler has yet to place.
+/// A placeholder time for events that the scheduler has yet to place. No run reaches it.
 const UNDECIDED: Duration = Duration::from_secs(10_000_000);
 
 /// Creates and runs the scheduled case of a seed. Returns `None` if the scenario rejects it.
@@ -54,7 +54,8 @@ fn unscheduled(space: &Space<'_>, pool: &Pool, seed: Seed, c: &mut SeededChoices
     }
     let network = &mut case.network;
     network.tail = MAX_DELAY;
-    // If messages are much faster than timers, the scheduler decides which timers expire.
+    // Usually make messages much faster than timers. A timeout then fires only if the scheduler
+    // causes it.
     if let Some(micros) = c.pick(&[Some(100), Some(100), Some(1000), None]) {
         network.fastest = Duration::from_micros(micros);
         network.slowest = network.fastest + Duration::from_millis(1);

@@ -1,4 +1,5 @@
-//! The cases that a strategy may propose: fault-free ones, and the faults that can be added.
+//! The space of cases that a strategy may propose. Generates fault-free cases, and limits the
+//! faults that can be added to them.
 
 use crate::case::erased::{AnyCase, Erased};
 use crate::generate::{MAX_DELAY, Narrow, from_seed};
@@ -29,7 +30,7 @@ impl<'a> Space<'a> {
         faults.count() <= MOST_FAULTS && self.scenario.valid(case) && case.check().is_ok()
     }
 
-    /// Returns whether a case may also lose this node permanently.
+    /// Returns whether a fault that permanently removes this node may be added to a case.
     pub(super) fn may_lose(&self, case: &AnyCase, node: NodeId) -> bool {
         self.allowed.has(FaultKind::Retire)
             && case.lost().count() < self.shape.may_lose.into()
@@ -53,8 +54,8 @@ impl<'a> Space<'a> {
     }
 }
 
-/// Adds a fault. Scenarios tolerate only the delays of random cases, so delays are capped, and no
-/// link is slowed twice.
+/// Adds a fault to a case. A scenario need not tolerate longer delays than random cases have, so
+/// this caps the fault's delay, and skips a fault that would slow a link for a second time.
 pub(super) fn place_fault(case: &mut AnyCase, place: Place, mut kind: Kind) {
     let link = |kind: &Kind| match kind {
         Kind::SlowLink { from, to, .. } => Some((*from, *to)),

@@ -1,6 +1,6 @@
-//! Contended workloads. Most rare bugs need a few operations of the right types on one key, and a
-//! read that shows the damage. Operations are always drawn from the scenario's strategy. They are
-//! only selected here, by what their `Debug` text reveals.
+//! Workloads whose operations conflict. Most rare bugs need a few operations of the right types on
+//! one key, and a read that shows the damage. This module never constructs operations: it draws
+//! them from the scenario's proptest strategy, and selects among them by their `Debug` text.
 
 use super::space::Space;
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp};
@@ -46,12 +46,12 @@ pub(super) struct Pool {
     ops: Vec<(AnyOp, Traits)>,
     /// Each variant, with the number of its operations.
     variants: Vec<(u64, usize)>,
-    /// The variants of the operations that look like reads, with repeats.
+    /// The variant of each operation that looks like a read. A variant can appear more than once.
     reads: Vec<u64>,
 }
 
 impl Pool {
-    /// Draws `size` operations, which must be at least one.
+    /// Draws a pool of `size` operations. `size` must be at least 1.
     pub(super) fn new(space: &Space<'_>, size: usize, c: &mut SeededChoices) -> Self {
         let describe = |op: AnyOp| (op.clone(), Traits::of(&space.scenario.op_text(&op)));
         let ops: Vec<_> = unfitted_ops(space.scenario, size, c).into_iter().map(describe).collect();
@@ -64,7 +64,8 @@ impl Pool {
         Self { variants, reads: reads.map(|traits| traits.variant).collect(), ops }
     }
 
-    /// Selects `count` operations. They are usually on one key, and often of a few variants.
+    /// Selects `count` operations. They usually share one key, and are often limited to a few
+    /// variants.
     pub(super) fn select(
         &self,
         space: &Space<'_>,
@@ -88,14 +89,14 @@ impl Pool {
         self.take(space, nodes, c.below(4) != 0, &variants, c)
     }
 
-    /// Replaces the operations of a case with a selection.
+    /// Replaces the operations of a case with conflicting ones selected from the pool.
     pub(super) fn contend(&self, space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
         let ops = self.select(space, &case.nodes, case.calls.len(), c);
         replace_ops(space, case, ops);
     }
 
-    /// Takes one operation for each wanted variant, as far as the pool has them. None is taken
-    /// twice, because a scenario may need unique values.
+    /// Takes one operation for each entry of `variants`, of that variant if the pool has one left.
+    /// No operation is taken twice, because a scenario may need unique values.
     fn take(
         &self,
         space: &Space<'_>,

@@ -4,7 +4,8 @@ use crate::case::erased::{AnyCase, Erased};
 use node::NodeId;
 use world::{Address, Fault, Kind, Origin, Place};
 
-/// Returns the case without a node and its calls and faults, if the scenario allows that.
+/// Returns a copy of the case with a node removed, along with that node's calls and faults. Returns
+/// `None` if the scenario does not allow the removal.
 pub(super) fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) -> Option<AnyCase> {
     let mut case = AnyCase { nodes: scenario.without_node(&case.nodes, node)?, ..case.clone() };
     case.faults.retain(|fault| !depends_on(fault, node));
@@ -17,7 +18,8 @@ pub(super) fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) 
     Some(case)
 }
 
-/// Removes calls, and the faults placed on them or their consequences.
+/// Removes a range of calls, along with the faults placed on those calls or on the messages and
+/// effects that they cause.
 pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
     let gone: Vec<u32> = case.calls.drain(range).map(|call| call.id).collect();
     case.faults.retain(|fault| match fault.place {

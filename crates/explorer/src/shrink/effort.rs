@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// The shrinker's time limit, and its progress for another thread to watch.
+/// The shrinker's time limit, and counters through which another thread can watch its progress.
 #[derive(Debug)]
 pub struct Effort {
     /// The wall-clock time after which the shrinker returns its best case so far.
@@ -19,7 +19,7 @@ pub struct Effort {
 }
 
 impl Default for Effort {
-    /// Returns a limit of one minute, which most cases do not reach.
+    /// Returns a limit of one minute. Most cases finish shrinking sooner.
     fn default() -> Self {
         Self {
             time: Duration::from_secs(60),

@@ -1,13 +1,14 @@
-//! Shrinks a failing case while its signature stays the same.
+//! Shrinks a failing case, keeping only changes after which it still fails with the same signature.
 //!
-//! The shrinker first turns random message faults into placed ones. It then removes calls, faults,
-//! nodes and clients, in chunks, singly and in pairs. Last, it moves faults to named effects and
-//! simplifies values, within what the scenario's strategies can draw. It only edits the given case
+//! The shrinker first turns random message faults into placed ones, which the case lists one by
+//! one. It then removes calls, faults, nodes and clients: first in chunks, then singly, and then in
+//! pairs. Last, it ties faults to specific effects, such as the sending of one type of message, and
+//! simplifies values within what the scenario's strategies can draw. It only edits the given case
 //! and never substitutes another, which might have a different bug with the same signature.
 //!
-//! The result is 1-minimal: removing any call, fault, client or removable node loses the signature.
-//! If a limit is reached first (40,000 runs, 100 million steps, or the time in [`Effort`]), the
-//! result is the best case so far.
+//! The result is 1-minimal: without any one of its calls, faults, clients or removable nodes, it no
+//! longer fails with the signature. If a limit is reached first (40,000 runs, 100 million steps, or
+//! the time in [`Effort`]), the result is the best case so far.
 
 mod edit;
 mod effort;
@@ -68,8 +69,8 @@ const MAX_STEPS: u64 = 100_000_000;
 /// engine's step limit, candidates get that limit divided by this factor.
 const STEP_FACTOR: u64 = 16;
 
-/// Shrinks a case while its signature stays the same. A case that does not fail with `signature` is
-/// returned unchanged.
+/// Shrinks a case to a smaller one that still fails with `signature`. A case that does not fail
+/// with `signature` is returned unchanged.
 #[doc(alias = "minimize")]
 pub fn shrink<S: Scenario>(scenario: &S, case: CaseFor<S>, signature: &str) -> Shrunk<CaseFor<S>> {
     let (runner, effort) = (Runner::new(scenario, None), Effort::default());
@@ -105,7 +106,7 @@ pub(crate) fn shrink_case(
     };
     shrinker.run();
     if !shrinker.best_fails(runner) {
-        // The truncated runs were misleading, so start over with full runs.
+        // The result fails only under the reduced step limit, so start over without that limit.
         (shrinker.runner, shrinker.best) = (runner, case);
         shrinker.run();
     }
@@ -183,7 +184,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Lets the scenario simplify the choices that it keeps in its configurations.
+    /// Lets the scenario simplify any random choices that it stores in the nodes' configurations.
     fn shrink_configs(&mut self, is_minimal: bool) {
         let (runner, case) = (self.runner, self.best.clone());
         let with = ConfigShrinker {
@@ -212,8 +213,9 @@ impl Shrinker<'_> {
         });
     }
 
-    /// Moves faults from effects to the times of those effects, so that effect counts no longer tie
-    /// them to unrelated calls. `name_places` later moves them back.
+    /// Makes each fault that is placed at an effect fire at that effect's time instead. An effect
+    /// is identified by a count, which would change if an unrelated call were removed.
+    /// `name_places` later moves the faults back to effects.
     fn pin_faults(&mut self) {
         let (_, record) = self.runner.record(&self.best);
         for index in 0..self.best.faults.len() {
@@ -227,7 +229,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Tries to remove every pair of calls and faults, since some can only be removed together.
+    /// Tries to remove two items at once, for every pair among the calls and faults, since some can
+    /// only be removed together.
     fn drop_pairs(&mut self) {
         let mut first = 0;
         while first < self.best.calls.len() + self.best.faults.len() {
@@ -328,7 +331,8 @@ impl Shrinker<'_> {
         self.drop_chunks(|case| case.faults.len(), |case, range| drop(case.faults.drain(range)));
     }
 
-    /// Turns random message faults into placed ones, which can be removed individually.
+    /// Replaces the network's random message faults with an explicit list of those that occurred,
+    /// so that they can be removed individually.
     fn place_fates(&mut self) {
         if self.best.network.fates().is_empty() {
             return;
@@ -407,8 +411,9 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Moves each fault that is placed at a time or an unnamed effect to a nearby named effect. The
-    /// repro is then easier to read, and survives changes in timing.
+    /// Moves faults to a nearby effect that names its type of message or record, unless they are at
+    /// such an effect already. Applies to faults placed at a time or at an effect. The repro is
+    /// then easier to read, and survives changes in timing.
     fn name_places(&mut self) {
         for index in 0..self.best.faults.len() {
             let fault = self.best.faults[index].clone();

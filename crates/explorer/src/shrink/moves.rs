@@ -40,7 +40,8 @@ impl<'a> Moves<'a> {
         Self { runner, shape, dice: Dice::new(seed.0), drawn, events }
     }
 
-    /// Returns the case with a few random changes. Half of the time, it also removes a part.
+    /// Returns a copy of the case with a few random changes. About half of the time, this also
+    /// removes a fault, a call or a node.
     pub(super) fn near(&mut self, case: &AnyCase) -> AnyCase {
         let mut case = case.clone();
         if (1..=2).contains(&case.faults.len()) && self.below(5) == 0 {
@@ -120,8 +121,8 @@ impl<'a> Moves<'a> {
         Some(())
     }
 
-    /// Keeps two faults, and moves them to one node early in the run. The others may only have
-    /// caused an election, which a cluster holds at startup anyway.
+    /// Keeps two faults, and moves them to one node early in the run. The removed faults may have
+    /// served only to trigger an election, and a cluster holds one at startup anyway.
     fn focus_faults(&mut self, case: &mut AnyCase) {
         while case.faults.len() > 2 {
             case.faults.remove(self.below(case.faults.len()));
@@ -133,7 +134,8 @@ impl<'a> Moves<'a> {
                     (*nodes, *direction) = (vec![node], self.direction());
                     fault.place = Place::At(self.around(Duration::ZERO).min(case.heal_at));
                 }
-                // Do not move a permanent loss: the scenario may not allow losing that node.
+                // Do not move a fault that loses a node permanently: the scenario may not allow
+                // losing the new node.
                 Kind::BitRot { permanent: true, .. } => continue,
                 kind if self.runner.engine().is_none() && RESTARTS.has(kind.kind()) => {
                     if let [only] = &mut kind.nodes_mut()[..] {
@@ -265,7 +267,7 @@ impl<'a> Moves<'a> {
         [Direction::Both, Direction::Both, Direction::Into, Direction::OutOf][self.below(4)]
     }
 
-    /// Replaces a fault by a partition or a slow link around the affected machine.
+    /// Replaces a fault by a partition that isolates the affected machine, or by a slow link.
     pub(super) fn partition(&mut self, case: &mut AnyCase, index: usize) -> Option<()> {
         let mut fault = case.faults[index].clone();
         let at =

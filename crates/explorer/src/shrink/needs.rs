@@ -1,5 +1,5 @@
-//! The classes of faults that a failure depends on. A candidate that fails without one of them has
-//! a different bug, even if its signature is the same.
+//! The classes of faults that a failure depends on. If a candidate case still fails without one of
+//! those classes, it shows a different bug, even if its signature is the same.
 
 use crate::case::erased::AnyCase;
 use world::FaultKind::{
@@ -21,7 +21,7 @@ const CAUSES: [Faults; 3] = [
     Faults::of(&[WallOffset, WallDrift, WallJump]),
 ];
 
-/// Returns the classes that a case contains.
+/// Returns the fault classes, out of `CAUSES`, that a case contains.
 pub(super) fn causes(case: &AnyCase) -> Vec<Faults> {
     CAUSES.into_iter().filter(|cause| !case.drawn().only(*cause).is_empty()).collect()
 }

@@ -6,7 +6,7 @@
 //!
 //! 1. If the case's seed drew the operation, its own tree is shrunk as proptest would.
 //! 2. The operation is then replaced by similar but simpler ones from a pool of other trees. This
-//!    also covers cases that a strategy, a fuzzer or a file supplied.
+//!    also covers operations that came from a search strategy, a fuzzer or a file.
 
 use super::Shrinker;
 use crate::case::erased::{AnyCase, AnyOp, Erased, test_runner};
@@ -46,8 +46,9 @@ impl Words {
         (self.0.len(), &self.0)
     }
 
-    /// Counts the words of `self` that differ from `other`: position by position if the lengths
-    /// match, and otherwise outside the common prefix and suffix.
+    /// Counts the words of `self` that differ from `other`. If both have the same length, compares
+    /// them position by position. Otherwise counts the words outside their common prefix and
+    /// suffix.
     fn distance(&self, other: &Self) -> usize {
         let (a, b) = (&self.0, &other.0);
         if a.len() == b.len() {
@@ -59,7 +60,8 @@ impl Words {
     }
 }
 
-/// Operations that the strategy drew or reached by simplifying, simplest first.
+/// Candidate operations, simplest first. Each was drawn from the scenario's strategy, or obtained
+/// by simplifying one that was.
 pub(super) struct Pool(Vec<(Words, AnyOp)>);
 
 impl Pool {
@@ -86,8 +88,8 @@ impl Pool {
         Self(ops)
     }
 
-    /// Returns operations that are simpler than `op`: the simplest, the most similar, and then a
-    /// series that approaches `op`, in case the failure needs a large value.
+    /// Returns operations that are simpler than `op`: first the simplest, then the most similar,
+    /// and then a series of increasingly complex ones, in case the failure needs a large value.
     fn candidates(&self, op: &Words, similar: usize) -> Vec<AnyOp> {
         let count = self.0.partition_point(|(other, _)| other.complexity() < op.complexity());
         let (simplest, rest) = self.0[..count].split_at(count.min(TRIES.1));
@@ -128,7 +130,7 @@ pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> Map<u32, TestRunn
 }
 
 impl Shrinker<'_> {
-    /// Replaces the operation of a call by a simpler one of the scenario's strategy.
+    /// Replaces the operation of a call by a simpler one that the scenario's strategy can generate.
     pub(super) fn simplify_op(&mut self, index: usize) {
         if let Some(state) = self.draws.get(&self.best.calls[index].id).cloned() {
             let _exhausted = catch(|| self.shrink_tree(index, state));

@@ -1,4 +1,4 @@
-//! Finds the effects at which a timed fault can be placed instead.
+//! Finds nearby effects that can trigger a fault, so that it need not fire at a fixed time.
 
 use node::EffectKind;
 use world::{Edge, EffectPattern, Fault, Happening, Origin, Place, TraceEvent};
@@ -9,7 +9,8 @@ pub(super) fn injection_event(events: &[TraceEvent], fault: &Fault) -> Option<us
     events.iter().position(|event| event.what == Happening::Fault && event.origin == origin)
 }
 
-/// Returns the effects just before and after a fault's injection, as places for it.
+/// Returns alternative places for a fault, at the node's effects just before and just after the
+/// fault was injected.
 pub(super) fn adjacent_places(events: &[TraceEvent], fault: &Fault) -> Vec<Place> {
     let Some(at) = injection_event(events, fault) else { return Vec::new() };
     let node = events[at].node;
@@ -31,7 +32,8 @@ pub(super) fn adjacent_places(events: &[TraceEvent], fault: &Fault) -> Vec<Place
     let place = |index: usize, edge: Edge| -> Option<Place> {
         let kind = effect(&events[index])?;
         let variant = name(&events[index]);
-        // Counting within one call makes the place independent of other calls.
+        // Count only the effects that the same call caused, so that removing other calls does not
+        // move the place.
         let origin = events[index].origin.filter(|origin| matches!(origin, Origin::Call(_)));
         let same = events[..=index]
             .iter()

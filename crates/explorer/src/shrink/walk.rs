@@ -2,8 +2,8 @@
 //! its faults often serve only to set the timing. They become removable once a call starts a little
 //! earlier, or one partition replaces ten lost messages.
 //!
-//! The walk makes small changes, and continues from each case that still fails. It moves calls and
-//! faults and replaces faults by simpler ones, but never adds any.
+//! The walk makes small changes, and continues from each case that still fails. A change can move a
+//! call or a fault, or replace a fault by a simpler one, but never adds a call or a fault.
 
 use super::moves::Moves;
 use super::needs::{causes, without};
@@ -20,12 +20,13 @@ const MAX_IDLE_TRIES: usize = 1_500;
 /// The fault count above which most faults are assumed to be incidental to the bug.
 pub(super) const FEW_FAULTS: usize = 3;
 
-/// Returns the size to minimize, most important component first.
+/// Returns the size to minimize: first the number of faults, and then that of calls and nodes.
 fn size(case: &AnyCase) -> (usize, usize) {
     (case.faults.len(), case.calls.len() + case.nodes.len())
 }
 
-/// Scores the features that lengthen a story: slow syncs, varying latency and verbose faults.
+/// Scores the features that make a failure's printed story longer: slow syncs, varying latency, and
+/// faults that produce many events.
 fn clutter(case: &AnyCase) -> usize {
     let long = |kind: &Kind| matches!(kind, Kind::CrashLoop { .. } | Kind::FullDisk { .. });
     let uneven = case.network.fastest != case.network.slowest;
@@ -34,14 +35,14 @@ fn clutter(case: &AnyCase) -> usize {
 }
 
 impl Shrinker<'_> {
-    /// Scales a number of tries to the engine. A run that starts a process costs a hundred times
-    /// more.
+    /// Reduces a number of tries for engines that start a process for each run, because their runs
+    /// cost about a hundred times more.
     fn tries(&self, tries: usize) -> usize {
         let expensive = self.runner.engine().is_some_and(|engine| !engine.sees_effects());
         if expensive { tries / 100 } else { tries }
     }
 
-    /// Searches nearby for a smaller case, or one with a shorter run.
+    /// Searches among similar cases for one that is smaller or has a shorter run.
     pub(super) fn walk(&mut self) {
         let (outcome, record) = self.runner.record(&self.best);
         if !self.is_same_failure(&outcome) || outcome.steps >= STEP_LIMIT / STEP_FACTOR {
@@ -86,8 +87,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Returns the fault classes that the best case needs. Before that, tries a partition in place
-    /// of each such fault, since it may only serve to make a node unreachable.
+    /// Returns the fault classes that the best case needs. First tries to replace each fault of
+    /// those classes with a partition, since the fault may serve only to make a node unreachable.
     fn needs(&mut self, moves: &mut Moves<'_>) -> Vec<Faults> {
         if self.best.faults.len() > FEW_FAULTS {
             return Vec::new();
@@ -107,8 +108,9 @@ impl Shrinker<'_> {
         causes(&self.best)
     }
 
-    /// Retries `found` with new seeds and lower message fault rates. This helps when each message
-    /// fault changes everything after it, so that none can be removed individually.
+    /// Retries the original failing case, `found`, with new seeds and lower message fault rates.
+    /// This helps when each message fault changes everything after it, so that none can be removed
+    /// individually.
     pub(super) fn reduce_fault_rates(&mut self, found: &AnyCase) {
         let (mut dice, stuck) = (Dice::new(found.seed.0), self.best.clone());
         let (mut here, mut fewest) = (found.clone(), usize::MAX);

@@ -1,4 +1,5 @@
-//! A machine's configuration in a case: its name, its schedule, its `buggify` sites and its disk.
+//! A machine's configuration in a case: its name, its thread preemptions, its `buggify` sites and
+//! its disk's behavior.
 
 use super::ServiceCase;
 use crate::options::Options;
@@ -31,7 +32,8 @@ pub(crate) struct Choices {
     /// If set, threads are preempted at random, on average once per this many system calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) preempt_one_in: Option<u32>,
-    /// Explicit preemptions. The first machine's list also holds those of the clients.
+    /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'
+    /// threads.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) preempt: Vec<Preemption>,
     /// If set, `buggify` sites fire at random, with this seed.
@@ -42,8 +44,9 @@ pub(crate) struct Choices {
     /// Whether the disk has only the guarantees of POSIX.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) posix: bool,
-    /// If set, this seed picks a bug-prone disk state for each power loss. If neither this nor
-    /// `lost` is set, a random part of each file's changes survives.
+    /// If set, this seed picks which unsynced writes each power loss discards, favoring outcomes
+    /// that tend to expose bugs. If neither this nor `lost` is set, a random part of each file's
+    /// changes survives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) loss_seed: Option<u32>,
     /// If set, power losses discard only these writes, and those that depend on them.
@@ -59,7 +62,7 @@ pub(crate) struct Choices {
 pub(crate) struct LostWrite {
     /// The id of the fault that cuts the power.
     pub(crate) fault: u32,
-    /// Its position among the disk's unsynced writes, from 0.
+    /// The write's position among the disk's unsynced writes, from 0.
     pub(crate) write: u32,
     /// How many of its leading sectors survive.
     pub(crate) sectors: u32,
@@ -69,8 +72,8 @@ pub(crate) struct LostWrite {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PlacedError {
-    /// The id of the client's call at whose start the count of system calls begins. `None` counts
-    /// from the first boot.
+    /// The id of a client's call. `nth` counts system calls from the start of that call, or from
+    /// the machine's first boot if this is `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) since_call: Option<u32>,
     pub(crate) syscall: Syscall,
@@ -148,12 +151,12 @@ impl Preemption {
     }
 }
 
-/// The calls of one `buggify` site that return `true`.
+/// Selects the calls of one `buggify` site that return `true`: either one call, or all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Firing {
     pub(crate) site: String,
-    /// The call, counted from 1 over all of the machine's processes. `None` means every call.
+    /// The call, counted from 1 across restarts of the machine's process. `None` means every call.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) nth: Option<u32>,
 }
@@ -174,8 +177,8 @@ impl Firing {
 impl Choices {
     /// Returns whether the `nth` call of a site fires, in the case with this seed.
     ///
-    /// A site is enabled on all machines or on none. No other site or call affects the result, so
-    /// shrinking does not disturb it.
+    /// A site is enabled on all machines or on none. The result does not depend on any other site
+    /// or call, so it stays the same when the shrinker removes those.
     pub(crate) fn fires(&self, seed: u64, site: &str, nth: u32) -> bool {
         let listed = |it: &Firing| it.site == site && it.nth.is_none_or(|it| it == nth);
         self.buggify.iter().any(listed)

@@ -19,7 +19,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 use world::{Case, FaultKind, Faults};
 
-/// A placeholder [`Node`] that gives a service's cases their types. It never runs.
+/// A placeholder [`Node`] that only supplies the type parameters of a service's cases. It never
+/// runs.
 pub struct Served;
 
 impl Node for Served {
@@ -42,7 +43,7 @@ impl Node for Served {
 /// A case of a service.
 pub type ServiceCase = Case<Data, Config>;
 
-/// The machines that share a name.
+/// A group of machines that share a name.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Group {
     pub(crate) name: String,
@@ -154,7 +155,8 @@ impl Scenario for Service {
     }
 }
 
-/// A scenario that accepts any service's saved cases, to read one without running its test's body.
+/// A scenario that accepts the saved cases of any service, so that a case can be read without
+/// running its test's body.
 pub(crate) struct AnyService;
 
 impl Scenario for AnyService {
@@ -182,7 +184,8 @@ pub(crate) fn names(nodes: &[Config]) -> Vec<Name> {
     nodes.iter().map(|node| node.name.clone()).collect()
 }
 
-/// Returns a node's name in stories, with a number if its group has several machines.
+/// Returns a node's display name: its group's name, plus a number if the group has several
+/// machines.
 pub(crate) fn role(nodes: &[Name], node: NodeId) -> String {
     let Some(name) = nodes.get(node.index()) else { return node.to_string() };
     let same = |nodes: &[Name]| nodes.iter().filter(|other| *other == name).count();

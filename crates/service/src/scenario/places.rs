@@ -1,8 +1,8 @@
 //! Places faults at system calls.
 //!
-//! A fault at a random time rarely falls between two calls, such as an unlink and a rename. A place
-//! names the call instead: a node's nth write, sync, creation, rename, unlink or send since a
-//! client's call began, or since the restart that another fault caused.
+//! A fault at a random time rarely falls between two system calls, such as an unlink and a rename.
+//! So a fault can name a system call instead: a node's nth write, sync, creation, rename, unlink or
+//! send. The count starts when a client's call begins, or when another fault restarts the node.
 
 use super::ServiceCase;
 use node::{Dice, mix};
@@ -46,7 +46,8 @@ pub(super) fn draw(case: &mut ServiceCase) {
     case.faults.extend(second_crashes);
 }
 
-/// Picks a random system call for a fault. Returns `None` if its kind gains nothing from that.
+/// Picks a random system call at which to inject a fault. Returns `None` if this kind of fault
+/// gains nothing from such precise timing.
 fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Place> {
     use Edge::{After, Before, During};
     let (effect, edges): (_, &[_]) = match kind {
@@ -72,8 +73,9 @@ fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Pl
     Some(Place::Effect { edge, node, effect, origin, nth })
 }
 
-/// Returns fault places at a node's system calls just before and after `events[index]`. A trace
-/// omits failed calls, so a count can be off; the shrinker checks each place.
+/// Returns places for a fault at the node's system calls just before and just after
+/// `events[index]`. A trace omits failed system calls, so a place's count can be wrong. That is
+/// harmless, because the shrinker tests each place.
 pub(crate) fn near(events: &[TraceEvent], index: usize) -> Vec<Place> {
     let node = events[index].node;
     let call = |at: usize| syscall(&events[at]).filter(|_| events[at].node == node);

@@ -1,5 +1,5 @@
-//! Shrinks the machines' choices: to none, or to the few preemptions, `buggify` calls, I/O errors
-//! and lost writes that a failure needs.
+//! Shrinks the machines' nondeterministic choices: preemptions, `buggify` calls, I/O errors and
+//! lost writes. Only those that the failure needs are kept.
 
 use super::config::{Choices, Config, Firing, LostWrite, Preemption};
 use explorer::scenario::ConfigShrinker;
@@ -69,8 +69,9 @@ impl Choice for Firing {
 }
 
 impl Choice for LostWrite {
-    /// Returns false once the lost writes are listed. Minimizing them again would add the writes
-    /// that depend on them, which the trace also shows as lost.
+    /// Returns false once the lost writes are listed explicitly, so that they are minimized only
+    /// once. The trace also shows the writes that depend on them as lost, so a second pass would
+    /// add those to the list.
     fn is_used(choices: &Choices) -> bool {
         choices.lost.is_none()
     }
@@ -93,7 +94,8 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Tries exactly these choices of one kind, and returns whether the case still fails.
+    /// Replaces all choices of one kind with `list`, and keeps the change if the case still fails.
+    /// Returns whether it does.
     fn list<T: Choice>(&mut self, list: &[Placed<T>]) -> bool {
         let mut nodes = self.best.clone();
         for (index, node) in nodes.iter_mut().enumerate() {

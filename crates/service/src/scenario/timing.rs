@@ -1,7 +1,8 @@
 //! Varies the time scales of generated cases.
 //!
-//! The generator places calls and faults within about two seconds, which keeps cases fast but never
-//! outlasts a lease or a session timeout. So some cases are stretched, as a whole or at one fault.
+//! The generator places calls and faults within about two seconds. That keeps cases fast, but no
+//! fault then outlasts a lease or a session timeout. So some cases are stretched, either by scaling
+//! all their times or by lengthening one fault.
 
 use super::ServiceCase;
 use crate::options::Options;
@@ -23,7 +24,8 @@ const KEY: u64 = u64::from_be_bytes(*b"timescal");
 /// before it starts its clients.
 pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
     let dice = &mut Dice::new(mix(case.seed.0, KEY));
-    // Usually move the calls after the heal closer to it, to offset the cost of stretched cases.
+    // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets
+    // the cost of stretched cases.
     let (heal_at, sooner) = (case.heal_at, pick(dice, &[1, 2, 5, 5]));
     for call in case.calls.iter_mut().filter(|call| call.at > heal_at) {
         call.at = heal_at + Duration::from_micros((call.at - heal_at).as_micros() as u64 / sooner);
@@ -41,7 +43,8 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
         case.clients.give_up *= pick(dice, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
     }
     case.end_at = case.heal_at + setup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
-    // A quarter of the cases are timed from boot, so that faults also hit the service's startup.
+    // In three quarters of the cases, calls and faults wait until the setup is done. In the rest,
+    // faults can also hit the service's startup.
     if dice.below(4) > 0 {
         postpone(case, setup);
     }
@@ -49,9 +52,9 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
 
 /// Returns how long `Trial::heal` waits after the faults have ended.
 ///
-/// TCP and most services back off exponentially, so their next attempt after a long outage can be
-/// as far away as the outage was long. Without the wait, a test that is right for short faults
-/// would report a correct service as stuck.
+/// TCP and most services back off exponentially, so after an outage, their next attempt can take as
+/// long to come as the outage lasted. Without this wait, a test that allows enough time for short
+/// faults would report a correct service as stuck after a long one.
 pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
     let lasting = case.faults.iter().filter(|fault| length(&mut fault.kind.clone()).is_some());
     let earliest = |fault: &Fault| match fault.place {
@@ -130,7 +133,8 @@ fn prolong_one_fault(case: &mut ServiceCase, dice: &mut Dice) -> Option<()> {
     Some(())
 }
 
-/// Postpones the calls, the faults and the heal. Faults at time zero, such as clock errors, stay.
+/// Postpones the calls, the faults and the heal. Faults at time zero, such as clock errors, are not
+/// moved.
 fn postpone(case: &mut ServiceCase, by: Duration) {
     case.heal_at += by;
     case.calls.iter_mut().for_each(|call| call.at += by);

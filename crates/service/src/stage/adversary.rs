@@ -1,8 +1,9 @@
 //! Applies faults to the kernel's machines.
 //!
-//! A fault is effective if a call was in progress while it lasted. A fault that ends a process is
-//! effective if a call had started since the process did, or if it was placed at a system call. A
-//! disk fault is effective if a system call has met it.
+//! The report counts how often each kind of fault was *effective*. In general, a fault is effective
+//! if a client's call was in progress while it lasted. A fault that ends a process is effective if
+//! a call had started during that process's lifetime, or if the fault was placed at a system call.
+//! A disk fault is effective if it affected a system call.
 
 use super::state::{Code, SharedRun, State};
 use crate::options;
@@ -13,8 +14,8 @@ use std::time::Duration;
 use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, act, nanos};
 use world::{Fault, FaultKind, Faults, Happening, Kind, Origin};
 
-/// How long to keep running a body that has exceeded the default time limit, in case it is only
-/// sleeping.
+/// How long to keep running a test's body that has exceeded the default time limit, in case it is
+/// only sleeping.
 const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A scheduled action.
@@ -28,8 +29,8 @@ pub(super) enum Due {
     End,
 }
 
-/// An action on a machine. It runs after the state is unlocked, because the machine's threads lock
-/// it too.
+/// An action on a machine. It is deferred until the run's state is unlocked, because the machine's
+/// threads also lock that state.
 #[derive(Clone, Debug)]
 pub(super) enum Deed {
     Boot(NodeId),
@@ -38,8 +39,8 @@ pub(super) enum Deed {
     LosePower { node: NodeId, machine: kernel::Id, cause: Origin, loss: Loss },
 }
 
-/// Performs the scheduled actions in order, until none is left. In between, whenever a thread stops
-/// at a system call that has a fault placed on it, injects that fault.
+/// Performs the scheduled actions in order, until none is left. Between actions, a thread may stop
+/// at a system call that has a fault placed on it. This function then injects that fault.
 pub(super) fn drive(stage: &SharedRun) {
     loop {
         let next = stage.state().agenda.first_key_value().map(|((at, _), _)| *at);
@@ -160,8 +161,8 @@ impl State {
         }
     }
 
-    /// Passes a node's disk faults to the kernel. A failed sync is followed by a power loss, once
-    /// the node has had time to react, which exposes any data that it wrongly assumed durable.
+    /// Passes a node's disk faults to the kernel. After a failed sync, the node gets time to react
+    /// and then loses power. The power loss exposes any data that the node wrongly assumed durable.
     fn set_disk(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
         machine.allow_startup();
@@ -235,7 +236,8 @@ impl Cluster for State {
         self.deeds.push(deed);
     }
 
-    /// The kernel discards the unsynced data later, when the process has ended.
+    /// Only records that the node loses power. The kernel discards the unsynced data later, when
+    /// the process has ended.
     fn strike_disk(&mut self, node: NodeId, _: usize, end: Ending) -> bool {
         let machine = &mut self.machines[node.index()];
         if machine.up && end != Ending::Crash {

@@ -62,7 +62,8 @@ impl<'a> Attempts<'a> {
     }
 
     /// Waits for the operation's outcome: the first answer, or a failure once every attempt has
-    /// ended. The operation has failed for certain only if every attempt has.
+    /// ended. The failure is definite only if every attempt failed definitely. Otherwise the
+    /// outcome is unknown.
     pub(super) async fn outcome(&mut self) -> Answered {
         poll_fn(|cx| self.poll_outcome(cx)).await
     }
@@ -115,8 +116,9 @@ impl<'a> Attempts<'a> {
         self.running.push(Attempt { number: self.started, task });
     }
 
-    /// Starts another attempt because of a fault. Half of them go to the next machine of the same
-    /// name; machines of other names may run another service.
+    /// Starts another attempt because of a fault. Half of such attempts go to the next machine with
+    /// the same name as the last server. Machines with other names are skipped, because they may
+    /// run a different service.
     fn repeat(&mut self, index: usize) {
         let (is_retry, name) = {
             let mut state = self.stage.state();
@@ -131,7 +133,8 @@ impl<'a> Attempts<'a> {
             }
             (matches!(fault.kind, Kind::Retry { .. }), crate::scenario::role(names, self.server))
         };
-        // A timeout drops the request's future, which usually closes its connection.
+        // A retry models a timeout, so drop the previous attempt's future. That usually closes its
+        // connection.
         if is_retry && self.running.pop().is_some() {
             self.unknown = Some("an attempt timed out".into());
         }
@@ -147,7 +150,8 @@ impl<'a> Attempts<'a> {
 pub(super) struct Stragglers(Vec<Task<()>>);
 
 impl Stragglers {
-    /// Takes over the running attempts of an operation, for at most `limit`.
+    /// Takes over an operation's attempts that are still running. Each is cancelled if it runs for
+    /// longer than `limit`.
     pub(super) fn adopt(&mut self, attempts: Attempts<'_>, limit: Duration) {
         for attempt in attempts.running {
             let task = timeout(limit, attempt.task);
@@ -201,7 +205,7 @@ impl SharedRun {
         repeats
     }
 
-    /// Adds a line about an attempt to the story.
+    /// Adds a note about an attempt to the trace.
     fn note_attempt(&self, call: &Call<Data>, text: String) {
         let mut state = self.state();
         let node = state.client(call.client);

@@ -1,4 +1,5 @@
-//! Shortens a trace, because one source line can make a database write to a file many times.
+//! Shortens a trace by merging repeated file events. A single source line can make a database write
+//! to a file many times.
 
 use world::{Happening, TraceEvent};
 

@@ -25,7 +25,7 @@ impl SharedRun {
             assert!(!state.groups.is_empty(), "create a node before starting the clients");
             state.workload = Some(workload);
             state.last_call = kernel::now();
-            // This run only collects the declarations, which are now complete.
+            // This run only collects what the test's body declares, and the clients come last.
             state.stir();
             let clients = state.case.as_ref().map(|case| case.clients.count);
             state.working = clients.unwrap_or(1).into();
@@ -106,7 +106,8 @@ impl SharedRun {
         number
     }
 
-    /// Records the end of a call, and returns the client's logical process for its next one.
+    /// Records the end of a call. Returns the process id under which the history will record the
+    /// client's next call.
     fn end(
         &self,
         call: &Call<Data>,

@@ -1,4 +1,5 @@
-//! Passes a case's faults at system calls to the kernel, and carries out its power losses.
+//! Tells the kernel which system calls trigger a case's faults, and carries out the case's power
+//! losses.
 
 use super::state::State;
 use crate::scenario::config::PlacedError;
@@ -15,7 +16,7 @@ pub(super) struct LostEvent {
 }
 
 impl State {
-    /// Sets up the disks, and arms the faults that count from the first boot.
+    /// Sets up the disks, and arms the faults whose count of system calls starts at the first boot.
     pub(super) fn set_disks(&self) {
         let nodes = self.case.iter().flat_map(|case| &case.nodes);
         for (machine, _) in self.machines.iter().zip(nodes).filter(|(_, it)| it.choices.posix) {
@@ -24,7 +25,8 @@ impl State {
         self.arm(None, None);
     }
 
-    /// Arms the faults that count system calls from `origin`, on the node `only` or on all nodes.
+    /// Arms the faults whose count of system calls starts at `origin`. If `only` is given, arms
+    /// just the faults of that node.
     pub(super) fn arm(&self, origin: Option<Origin>, only: Option<NodeId>) {
         let Some(case) = self.case.as_ref().filter(|_| !self.healed) else { return };
         for (index, fault) in case.faults.iter().enumerate() {
@@ -47,7 +49,8 @@ impl State {
         }
     }
 
-    /// Returns what a node's power loss discards. `usual` applies unless the case says otherwise.
+    /// Returns which writes a node's power loss discards: those that the case selects, or else
+    /// `usual`.
     pub(super) fn loss(&self, node: NodeId, cause: Origin, usual: Loss) -> Loss {
         let Some(case) = &self.case else { return usual };
         let choices = &case.nodes[node.index()].choices;
@@ -81,7 +84,8 @@ impl State {
         let Some(case) = &self.case else { return };
         for LostEvent { index, write } in &self.lost {
             let event = &mut events[*index];
-            // Stories show every fault, so use `Fault` only if the case lists its lost writes.
+            // A failure's printed story shows every `Fault` event. To keep it short, use `Fault`
+            // only if the case lists its lost writes explicitly.
             if case.nodes[event.node.index()].choices.lost.is_some() {
                 event.what = Happening::Fault;
             }

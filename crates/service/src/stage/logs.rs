@@ -1,7 +1,7 @@
 //! Captures the `tracing` events of a service, and merges them into its trace.
 //!
-//! The subscriber is each simulated thread's default and not the global one, which stays free for
-//! the service's own.
+//! The capturing subscriber is installed as each simulated thread's default, so the service can
+//! still install its own global subscriber.
 
 use explorer::logs::Capture;
 use node::NodeId;

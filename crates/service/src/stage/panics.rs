@@ -2,8 +2,8 @@
 //!
 //! - A panic in the harness makes the verdict unknown.
 //! - A node's panic after an injected disk error ends its process, as an error return does.
-//! - Any other panic is a violation. With `allow_caught_panics`, only one that ends a node's
-//!   future, a client's or the body is.
+//! - Any other panic is a violation. With `allow_caught_panics`, a panic is a violation only if it
+//!   ends the main future of a node, a client or the test's body.
 //!
 //! A process has one panic hook, which the service may replace. [`install`] wraps the replacement.
 
@@ -24,7 +24,8 @@ type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
 /// The address of the harness's newest hook, or 0 if that hook may have been dropped.
 static HOOK: AtomicUsize = AtomicUsize::new(0);
-/// The run's panics. Kept outside [`SharedRun`], because a thread can panic while holding its lock.
+/// The run's panics. They are kept outside [`SharedRun`], because a thread can panic while holding
+/// the `SharedRun` lock.
 static PANICS: Mutex<Panics> = Mutex::new(Panics { failure: None, seen: Vec::new(), body: None });
 
 struct Panics {
@@ -60,10 +61,11 @@ impl Drop for Reinstall {
     }
 }
 
-/// Makes the harness's hook the outermost one, during a run.
+/// Makes the harness's panic hook the active one, wrapping any hook that the service has set. Does
+/// nothing outside a run.
 ///
-/// A service that keeps the hook from `take_hook` does not trigger [`Reinstall`], so this is also
-/// called whenever a runtime yields.
+/// [`Reinstall`] is not triggered if the service keeps the old hook that `take_hook` returns, so
+/// this is also called whenever a runtime yields.
 pub(super) fn install() {
     // A panicking thread may not change the hook.
     if std::thread::panicking() || SharedRun::current().is_none() {
@@ -88,7 +90,8 @@ pub(super) fn install() {
     set_hook(hook);
 }
 
-/// Handles the start of a panic. Returns whether the run goes on as if nothing had happened.
+/// Handles the start of a panic. Returns whether the harness ignores it, in which case the wrapped
+/// hook should run.
 fn observe(info: &PanicHookInfo<'_>) -> bool {
     let (file, line) = info.location().map_or(("", 0), |at| (at.file(), at.line()));
     let (file, message) = (file.to_owned(), message(info.payload()));

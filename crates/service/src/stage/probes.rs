@@ -27,7 +27,7 @@ fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
 impl State {
     fn mark(&mut self, machine: kernel::Id, label: &str) {
         *self.marks.entry(label.to_owned()).or_default() += 1;
-        // The body has no column in the story.
+        // The test's body is neither a node nor a client, so its marks are not traced.
         if let Some(node) = self.column(machine) {
             self.note(Happening::Mark, node, self.cause(), &label, || label.to_owned());
         }
@@ -45,7 +45,8 @@ impl State {
         if !choices.fires(case.seed.0, site, nth) {
             return false;
         }
-        // Stories show every fault, so use `Fault` only if the case lists the calls that fire.
+        // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
+        // if the case explicitly lists the calls that fire.
         let what = if choices.buggify_seed.is_some() { Happening::Mark } else { Happening::Fault };
         *self.marks.entry(format!("{BUGGIFY}{site}")).or_default() += 1;
         self.note(what, node, self.cause(), &(site, nth), || Firing::describe(site, nth));
@@ -58,8 +59,8 @@ impl State {
         nodes.chain(&self.clients).position(|id| *id == machine).map(|at| NodeId(at as u16))
     }
 
-    /// Returns the latest call as an event's origin, if any call is in progress. Stories prefer to
-    /// show events that a call caused.
+    /// Returns the origin to give a new event: the latest client call, if any call is in progress.
+    /// This matters because a failure's printed story favors events that a call caused.
     fn cause(&self) -> Option<Origin> {
         self.lines.last().filter(|_| self.open > 0).map(|line| Origin::Call(line.call))
     }

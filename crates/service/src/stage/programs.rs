@@ -1,4 +1,5 @@
-//! Nodes that are unmodified programs: how they start and stop, and what they have read.
+//! Nodes that are unmodified programs: how they start and stop, and which host files they have
+//! read.
 
 use super::state::{Code, Machine, SharedRun, State};
 use crate::scenario::role;
@@ -19,7 +20,7 @@ const LINKER_CACHE: &str = "/etc/ld.so.cache";
 /// A program that has been sent `SIGTERM`, and has not ended yet.
 #[derive(Clone, Copy)]
 pub(super) struct Stopping {
-    /// Whether its next incarnation is already due.
+    /// Whether a restart became due while it was stopping. If so, it restarts as soon as it ends.
     pub(super) restart: bool,
 }
 
@@ -117,7 +118,8 @@ impl State {
     }
 }
 
-/// Returns an event for each file, whose text is a hash of its contents, a space and its path.
+/// Returns one event for each input file. The event's text is the hash of the file's contents and
+/// the file's path, separated by a space.
 pub(super) fn fingerprints(inputs: &BTreeMap<String, PathBuf>) -> Vec<TraceEvent> {
     let fingerprint = |(path, host): (&String, &PathBuf)| {
         let mut digest = Digest::default();

@@ -21,7 +21,8 @@ use std::time::Duration;
 use tokio::runtime::Builder;
 use world::Faults;
 
-/// How often a body may wake up after the default time limit, before it counts as stuck.
+/// How many times the test's body may wake up after the default time limit, before it counts as
+/// stuck.
 const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 
 /// Runs a test's body without faults until it starts its clients, to learn what it declares.
@@ -122,7 +123,8 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     }
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
-    // Resolving symbols takes longer than most cases, so the shrinker's runs do without.
+    // Resolving symbols takes longer than running most cases, so the shrinker's runs skip the
+    // stacks.
     if stacks
         && let Verdict::Violated(anomaly) = &mut verdict
         && anomaly.checker == "progress"

@@ -7,7 +7,8 @@ use std::time::Duration;
 use world::{Happening, TraceEvent};
 
 impl State {
-    /// Sets the schedule of each node and client. Clients take theirs from the first node.
+    /// Sets the preemption schedule of each node and client. The clients' schedules are stored in
+    /// the first node's configuration.
     pub(super) fn set_schedules(&self) {
         let Some(case) = &self.case else { return };
         for (machine, node) in self.machines.iter().zip(&case.nodes) {
@@ -19,10 +20,12 @@ impl State {
         }
     }
 
-    /// Fills in each preemption's trace event with the details that the shrinker needs to list it.
+    /// Adds details to each preemption's trace event, so that the shrinker can turn the event into
+    /// an explicit preemption.
     pub(super) fn describe_preemptions(&self, events: &mut [TraceEvent]) {
         let Some(case) = &self.case else { return };
-        // Stories show every fault, so use `Fault` only if the case lists its preemptions.
+        // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
+        // if the case lists its preemptions explicitly.
         let listed = case.nodes.iter().all(|node| node.choices.preempt_one_in.is_none());
         for (index, (_, it)) in self.preempted.iter().zip(&self.preemptions) {
             let kernel::Preemption { incarnation, thread, call, after, delay } = *it;

@@ -47,7 +47,7 @@ pub(super) struct Machine {
     pub(super) id: kernel::Id,
     folder: PathBuf,
     pub(super) code: Option<Code>,
-    /// How long its program has to exit after `SIGTERM`. Without this, it is killed at once.
+    /// How long its program has to exit after `SIGTERM`. If `None`, the program is killed at once.
     pub(super) grace: Option<Duration>,
     pub(super) stopping: Option<Stopping>,
     pub(super) up: bool,
@@ -80,12 +80,13 @@ pub(super) struct State {
     pub(super) errors: BTreeMap<String, u32>,
     /// The number of calls in progress.
     pub(super) open: u32,
-    /// When a call last started or ended, or else when the clients started.
+    /// When a call last started or ended. Before the first call, when the clients started.
     pub(super) last_call: u64,
     pub(super) next_process: u32,
     /// How often each mark was reached.
     pub(super) marks: BTreeMap<String, u32>,
-    /// Set once the body has exceeded the default time limit: how often it has woken up since.
+    /// How many times the test's body has woken up since it exceeded the default time limit. `None`
+    /// until it exceeds that limit.
     pub(super) overtime: Option<u32>,
     pub(super) agenda: BTreeMap<(u64, u64), Due>,
     pub(super) scheduled: u64,
@@ -101,7 +102,8 @@ pub(super) struct State {
     pub(super) steps: u64,
     /// The number of sends by nodes.
     pub(super) sent: u64,
-    /// The index in the trace of each event that is a kernel record, and the record's number.
+    /// For each trace event that came from a kernel record: its index in the trace, and the
+    /// record's number.
     pub(super) records: Vec<(usize, u64)>,
     /// The index in the trace of each preemption.
     pub(super) preempted: Vec<usize>,
@@ -232,7 +234,7 @@ impl SharedRun {
                 machine.allow_startup();
             }
             let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
-            // Origins exist only in runs with a case.
+            // `origins` is filled only in runs that have a case.
             let known = state.case.is_some();
             let origin = if known { state.origins.get(boot) } else { Origin::Boot(id.0) };
             if let Origin::Fault(_) = origin {
@@ -278,8 +280,8 @@ impl SharedRun {
         });
     }
 
-    /// Handles a node's exit. That is a failure, unless its disk returned an error: the node is
-    /// then restarted, as a supervisor would.
+    /// Handles a node's exit. An exit fails the test, unless the node's disk had returned an error.
+    /// In that case the node is restarted, as a supervisor would restart it.
     fn ended(&self, id: NodeId, why: &str) {
         let mut state = self.state();
         let machine = state.machines[id.index()].id;
@@ -360,7 +362,8 @@ impl Machine {
 }
 
 impl State {
-    /// Returns the machines with this name. Without a case, creates the maximum number.
+    /// Returns the machines with this name. In the run that only collects declarations, first
+    /// creates as many as `count` allows.
     fn named(&mut self, name: &str, count: RangeInclusive<u16>) -> Vec<NodeId> {
         let known = self.groups.iter().any(|group| group.name == name);
         if !known {
@@ -405,7 +408,7 @@ impl State {
 
     /// Wakes every task that waits for the state to change.
     pub(super) fn stir(&mut self) {
-        // A thread that is preempted here could be killed before it has woken them all.
+        // Prevent preemption: a preempted thread could be killed before it has woken every task.
         kernel::uninterrupted(|| self.waiting.drain(..).for_each(Waker::wake));
     }
 

@@ -1,7 +1,8 @@
 //! The trace of a run, and its digest.
 //!
-//! Every run builds the whole trace, even if nobody asks for it. Otherwise a recorded run would
-//! allocate differently, and a program that hashes addresses would behave differently in it.
+//! Every run builds the whole trace, even if nobody asks for it. Otherwise a run that records its
+//! trace would allocate differently from one that does not, and code that hashes addresses would
+//! behave differently in the two.
 
 use super::state::State;
 use crate::report::{DISK_WRITE, IO_ERROR};
@@ -47,7 +48,8 @@ impl State {
                 Activity::Send => Happening::Send,
                 Activity::Receive => Happening::Receive,
             };
-            // A client's calls and results are traced separately, and the body has no column.
+            // A client's calls and results are traced separately, and the test's body is not
+            // traced.
             let is_shown = |node: &NodeId| match activity {
                 Activity::Preempt => true,
                 Activity::Send | Activity::Receive if peer.is_none() => false,
@@ -77,8 +79,8 @@ impl State {
         }
     }
 
-    /// Takes the events, and adds to each the source line in `package` that caused it. Call this
-    /// after the run.
+    /// Takes the events. To each, adds the source line that caused it, among the lines in
+    /// `package`. Call this after the run.
     pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<TraceEvent> {
         let mut events = self.trace.events.take().unwrap_or_default();
         self.describe_preemptions(&mut events);

@@ -16,7 +16,7 @@ pub(super) struct Calls {
     entries: Vec<Vec<NodeId>>,
     /// The clients, ordered by when they last started a call, oldest first.
     clients: Vec<u16>,
-    /// The number of calls that may start now.
+    /// The number of calls that may still start in the current phase: before the heal, or after it.
     left: usize,
     /// The number of calls reserved for after the heal, or `None` after the heal.
     probes: Option<usize>,
@@ -36,7 +36,7 @@ impl Calls {
         self.left > 0
     }
 
-    /// Returns whether the heal has happened, and a call is still to start.
+    /// Returns whether the heal has happened and a call reserved for after it has yet to start.
     pub(super) fn has_probes(&self) -> bool {
         self.probes.is_none() && self.has_more()
     }
@@ -45,18 +45,19 @@ impl Calls {
         self.left = self.probes.take().unwrap_or(0);
     }
 
-    /// Returns the clients that have an open call, oldest first.
+    /// Returns the clients that have a call in progress, starting with the one that has waited
+    /// longest.
     pub(super) fn open<'a>(&'a self, run: &'a dyn Control) -> impl Iterator<Item = u16> + 'a {
         self.clients.iter().copied().filter(|client| run.is_calling(*client))
     }
 
-    /// Returns the number of clients that have no open call.
+    /// Returns the number of clients that have no call in progress.
     pub(super) fn idle(&self, run: &dyn Control) -> usize {
         self.clients.len() - self.open(run).count()
     }
 
-    /// Picks the clients to isolate together with a node, idle ones first: half of them, or `least`
-    /// if that is more.
+    /// Picks the clients to isolate together with a node, preferring idle ones. Picks half of all
+    /// clients, or `least` clients if that is more.
     pub(super) fn companions(&self, least: usize, run: &dyn Control) -> Vec<u16> {
         let mut clients = self.clients.clone();
         clients.sort_by_key(|client| run.is_calling(*client));
@@ -66,7 +67,8 @@ impl Calls {
 }
 
 impl Scheduler {
-    /// Returns the number of clients that ordinary moves leave idle.
+    /// Returns the number of clients to keep idle, so that they can call a node once it is
+    /// isolated.
     pub(super) fn reserve(&self) -> usize {
         self.style.reserve.min(self.calls.clients.len().saturating_sub(1))
     }
@@ -101,7 +103,8 @@ impl Scheduler {
         true
     }
 
-    /// Crashes the client that has waited longest, if too few are idle. Returns whether it did.
+    /// Crashes the client that has waited longest, if too few clients are idle to start more calls.
+    /// Returns whether it crashed one.
     pub(super) fn evict(&mut self, at: u64, run: &mut dyn Control) -> bool {
         let idle = self.calls.idle(run);
         let is_needed = self.allowed.has(FaultKind::ClientCrash)
@@ -112,7 +115,7 @@ impl Scheduler {
         true
     }
 
-    /// Makes a random client resend its open call.
+    /// Makes a random client resend the call that it is waiting on.
     pub(super) fn retry(&mut self, at: u64, run: &mut dyn Control) {
         let open: Vec<u16> = self.calls.open(run).collect();
         if self.allowed.has(FaultKind::Retry) && !open.is_empty() {

@@ -87,8 +87,9 @@ impl Faults {
         is_total && self.isolates(client) != self.isolates(node)
     }
 
-    /// Returns whether the outage holds a message between two nodes. Incoming messages are held
-    /// even before the outage's start time, so the node can send its requests but gets no replies.
+    /// Returns whether the outage holds back a message between two nodes. Messages to the isolated
+    /// side are held even before the outage's start time, so a node there can still send requests
+    /// but gets no replies.
     pub(super) fn holds(&self, Arrival { from, to, .. }: Arrival, at: u64) -> bool {
         let Some(Outage { method: Method::Hold, direction, since, .. }) = self.outage else {
             return false;
@@ -100,15 +101,16 @@ impl Faults {
         }
     }
 
-    /// Arranges a restart of the first node in this bit set that acts by `until`.
+    /// Arranges to restart whichever node in the bit set `nodes` acts first, if one acts by
+    /// `until`.
     pub(super) fn restart_next(&mut self, nodes: u64, until: u64) {
         self.doomed = Some((nodes, until));
     }
 }
 
 impl Scheduler {
-    /// Returns whether a broadcast shows that its sender has become leader. If so, decides when its
-    /// term ends.
+    /// Returns whether a broadcast shows that its sender has become leader. If so, also decides
+    /// when an outage will end the new leader's term.
     pub(super) fn begins_term(&mut self, activity: Activity) -> bool {
         let Outages::Leaders { nth, writes, usual, steady } = self.style.outages else {
             return false;
@@ -188,7 +190,8 @@ impl Scheduler {
             |(nodes, until): &mut (u64, u64)| now <= *until && *nodes >> node.0 & 1 == 1;
         if self.faults.doomed.take_if(is_doomed).is_some() {
             self.restart(node, (now + sync + 2).min(self.times.last_move), run);
-            // Other calls should overtake the stalled one before it resumes.
+            // Skip the usual follow-up to a restart, so that other calls can overtake the stalled
+            // call before it resumes.
             self.faults.restarted = None;
         }
         // A restart matters most if a message to the node is being held, or if the node has told
@@ -200,7 +203,8 @@ impl Scheduler {
         }
     }
 
-    /// Counts a notable step, and returns whether an outage of its node is due.
+    /// Counts a notable step toward the next outage, and returns whether the node that took the
+    /// step should now have that outage.
     fn ends_term(&mut self, Activity { node, answers, .. }: Activity) -> bool {
         let counts = match self.style.outages {
             Outages::Never => false,
@@ -222,8 +226,9 @@ impl Scheduler {
         counts && self.faults.term.take_if(is_over).is_some()
     }
 
-    /// Handles outages when the cluster is idle: starts one that was waiting for idleness, or ends
-    /// one that has not caused a failover. Returns whether it did either.
+    /// Handles outages while the cluster is idle. Starts an outage that was planned for this
+    /// moment, or ends the current one if it has not caused a failover. Returns whether it did
+    /// either.
     pub(super) fn continue_outages(&mut self, at: u64, run: &mut dyn Control) -> bool {
         if let (Some(Term::Idle), Some(leader)) = (self.faults.term, self.faults.leader) {
             self.faults.term = None;
@@ -241,8 +246,8 @@ impl Scheduler {
         is_over
     }
 
-    /// Randomly follows a node's restart by sending it held messages or a call. Returns whether it
-    /// did.
+    /// If a node has just restarted, sometimes releases held messages to it or sends it a call.
+    /// Returns whether it did either.
     pub(super) fn follow_restart(&mut self, at: u64, run: &mut dyn Control) -> bool {
         let Some(node) = self.faults.restarted.take().filter(|_| self.chance(40)) else {
             return false;
@@ -260,7 +265,8 @@ impl Scheduler {
         self.pick(&[any, any, self.last_active, self.last_active, self.hub])
     }
 
-    /// Restarts a node, preferably one with unsynced writes or held messages.
+    /// Restarts a node, preferably one that has unsynced writes or is the receiver of a held
+    /// message.
     pub(super) fn restart_some(&mut self, at: u64, run: &mut dyn Control) {
         let dirty: Vec<NodeId> =
             (0..self.nodes).map(NodeId).filter(|node| run.is_dirty(*node)).collect();
@@ -303,7 +309,7 @@ impl Scheduler {
         }
     }
 
-    /// Ends the outage, or moves it to another node.
+    /// Either ends the current outage, or replaces it with an outage of a random node.
     pub(super) fn change_outage(&mut self, at: u64, run: &mut dyn Control) {
         if self.faults.has_outage() && self.chance(24) {
             return self.end_outage(at, run);
@@ -345,7 +351,8 @@ impl Scheduler {
         let mut side = if is_partition { self.side_of(node) } else { vec![node] };
         let direction = match self.dice.below(8) {
             0 => Direction::OutOf,
-            // A leader that can still send is never replaced.
+            // Do not block only incoming messages once there is a leader: a leader that can still
+            // send is never replaced.
             1 if !self.faults.has_leader() => Direction::Into,
             _ => Direction::Both,
         };
@@ -375,8 +382,8 @@ impl Scheduler {
         }
     }
 
-    /// Picks the nodes to isolate: `node` and some others, at most half of the cluster. The
-    /// previous victim is never added, because it should rejoin.
+    /// Picks the nodes to isolate: `node` and some others, at most half of the cluster. The others
+    /// never include the node that had the previous fault, because that node should rejoin.
     fn side_of(&mut self, node: NodeId) -> Vec<NodeId> {
         let mut side = vec![node];
         for _ in 0..self.dice.below(u64::from(self.nodes / 2)) {

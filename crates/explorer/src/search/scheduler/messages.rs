@@ -49,8 +49,8 @@ pub(super) struct Messages {
     longest: u64,
     /// The time of the latest release.
     released_at: u64,
-    /// For each node: a bit set of the nodes that miss its last broadcast, and when that set
-    /// expires.
+    /// For each node: a bit set of the receivers that miss its last broadcast, and the time until
+    /// which they miss its messages.
     missing: Vec<(u64, u64)>,
 }
 
@@ -58,8 +58,8 @@ impl Messages {
     pub(super) fn new(case: &AnyCase, key: u64) -> Self {
         let is_stream = case.network.profile == Profile::Stream;
         let missing = vec![(0, 0); case.nodes.len()];
-        // Stay below `MAX_DELAY`: a duplicate's delay includes its latency, and a release may be
-        // postponed to avoid a tie.
+        // Keep the total delay below `MAX_DELAY`. Leave a margin, because a duplicate's delay
+        // includes its latency, and because a release may be postponed to avoid a tie.
         let longest = nanos(MAX_DELAY.saturating_sub(case.network.slowest)).saturating_sub(100_000);
         Self { key, is_stream, held: Vec::new(), longest, released_at: 0, missing }
     }
@@ -68,13 +68,13 @@ impl Messages {
         self.held.is_empty()
     }
 
-    /// Returns whether a message is held for this node.
+    /// Returns whether a message to this node is being held.
     pub(super) fn awaits(&self, node: NodeId) -> bool {
         self.held.iter().any(|held| held.message.to == node)
     }
 
-    /// Returns whether an answer at `answered_at` has overtaken a held message, and no message has
-    /// been released since.
+    /// Returns whether the call answered at `answered_at` has overtaken a message that is still
+    /// held, with no message released since that answer.
     pub(super) fn is_overtaken(&self, answered_at: u64) -> bool {
         self.released_at < answered_at && self.originals().any(|held| held.since < answered_at)
     }
@@ -83,7 +83,8 @@ impl Messages {
         self.held.iter().filter(|held| held.cause != Cause::Duplicate)
     }
 
-    /// Delivers a held message. On a stream, earlier messages on the same link are delivered first.
+    /// Delivers a held message. If links are ordered streams, earlier messages on the same link are
+    /// delivered first.
     fn release(&mut self, index: usize, at: u64, run: &mut dyn Control) {
         let last = self.held[index];
         self.held.retain(|held| {
@@ -148,8 +149,8 @@ impl Scheduler {
         self.messages.missing[sender.index()] = (missing, now + self.times.hop + self.times.sync);
     }
 
-    /// Decides the fate of the next event, at time `at`, if it is a message's arrival. Returns
-    /// whether that changed which event is next.
+    /// If the next event, due at `at`, is a message's arrival, decides whether to deliver, hold,
+    /// lose or duplicate the message. Returns whether a different event is now next.
     pub(super) fn intercept(&mut self, at: u64, run: &mut dyn Control) -> bool {
         let Some(message) = run.arrival() else { return false };
         if self.messages.is_stream && self.messages.keep_order(message, at, run) {
@@ -207,8 +208,8 @@ impl Scheduler {
             && self.allowed.has(FaultKind::Duplicate)
     }
 
-    /// Delivers old messages just before a new one of the same type, so that the receiver may
-    /// confuse them. Returns whether it did.
+    /// Sometimes delivers held messages just before a new message of the same type, so that the
+    /// receiver may mistake one for another. Returns whether it delivered any.
     fn echo(&mut self, new: Arrival, at: u64, run: &mut dyn Control) -> bool {
         let recent = at.saturating_sub(2 * self.times.hop);
         let is_alike = |held: &Held| {
@@ -262,7 +263,8 @@ impl Scheduler {
         some.nth(self.dice.below(count as u64) as usize)
     }
 
-    /// Releases the messages to a node, or only those of one origin.
+    /// Releases the held messages to `node`. If `origin` is given, releases only those that it
+    /// caused.
     pub(super) fn release_to(
         &mut self,
         node: NodeId,

@@ -1,13 +1,14 @@
 //! The scheduler: an adversary that chooses calls and faults while the case runs.
 //!
 //! A random case fixes its times in advance, so most of its faults hit an idle cluster, and few
-//! interact. The scheduler is driven by events instead. It reacts to *notable* steps: those that
-//! write, answer a call, or are of a kind not seen since its last move. When those stop, the
-//! cluster is *idle*, and the scheduler makes its next [`Move`]. It needs no hints: it sees only
-//! the types of messages and records.
+//! interact. The scheduler is driven by events instead. It reacts to *notable* steps of nodes:
+//! those that write to disk, answer a call, or are of a kind not seen since the scheduler's last
+//! move. When notable steps stop, the cluster is *idle*, and the scheduler makes its next [`Move`].
+//! It needs no knowledge of the protocol: it sees only the types of messages and log records.
 //!
-//! It stays within what random cases can do, because scenarios promise no more: the allowed kinds
-//! of faults, `Shape::plan` of them, none after `Shape::trouble`, and no delay above [`MAX_DELAY`].
+//! The scheduler stays within the limits of random cases, because a scenario need not tolerate
+//! more. It injects only the allowed kinds of faults, at most `Shape::plan` of them, and none later
+//! than `Shape::trouble`. No delay exceeds [`MAX_DELAY`].
 //!
 //! `style` draws a run's parameters. `messages`, `faults` and `calls` each implement the decisions
 //! of one kind, and this file decides when they are made.
@@ -33,7 +34,7 @@ use std::time::Duration;
 use style::{Move, Odds, Style};
 use world::parts::{Activity, Control, START, nanos};
 
-/// The number of moves between the last regular call and the heal.
+/// The number of moves that the scheduler makes before the heal, once no more calls may start.
 const FINAL_MOVES: u32 = 4;
 
 /// The times that a run's decisions depend on, in virtual nanoseconds.
@@ -64,9 +65,9 @@ pub(super) struct Scheduler {
     calls: Calls,
     /// The time of the next move, unless a notable step postpones it.
     due: u64,
-    /// When the current burst of steps began, or `None` during a wait.
+    /// When the current burst of steps began, or `None` while the scheduler is letting time pass.
     burst: Option<u64>,
-    /// The kinds of steps that each node has taken since the last move other than a wait.
+    /// The kinds of steps that each node has taken. Every move except `Move::Wait` clears the list.
     seen: Vec<u64>,
     /// Whether a wait has begun, and nothing notable has happened since.
     is_quiet: bool,
@@ -76,9 +77,10 @@ pub(super) struct Scheduler {
     answered_at: Option<u64>,
     /// The node that took the last notable step.
     last_active: NodeId,
-    /// The node that last broadcast or answered, outside an outage.
+    /// The likely leader: the node that last broadcast or answered a call while it was not
+    /// isolated.
     hub: NodeId,
-    /// The node that last had a fault. Calls and releases favor it.
+    /// The node that last had a fault. New calls and released messages are more likely to go to it.
     focus: Option<NodeId>,
     final_moves: u32,
     healed_at: Option<u64>,
@@ -116,7 +118,7 @@ impl Schedule for Scheduler {
 }
 
 impl Scheduler {
-    /// Creates the scheduler for a case that has its calls, but no times for them.
+    /// Creates the scheduler for a case whose calls have operations but no start times yet.
     pub(super) fn new(space: &Space<'_>, case: &AnyCase, c: &mut SeededChoices) -> Self {
         let (latency, sync) = (nanos(case.network.slowest), nanos(case.sync));
         let (hop, trouble) = (latency + sync + 10_000, nanos(space.shape.trouble));
@@ -162,7 +164,7 @@ impl Scheduler {
         self.due = at.min(self.times.last_move);
     }
 
-    /// Reacts to one run of a handler.
+    /// Reacts to one step, in which a node has run one of its handlers.
     fn react(&mut self, activity: Activity, run: &mut dyn Control) {
         let Activity { node, signature, writes, answers, sends, .. } = activity;
         let (now, hop) = (run.now(), self.times.hop);
@@ -205,7 +207,7 @@ impl Scheduler {
         }
     }
 
-    /// Makes one move in an idle cluster.
+    /// Makes one move. Called when the cluster is idle.
     fn make_move(&mut self, at: u64, run: &mut dyn Control) {
         let at = at + 1 + self.dice.below(1000);
         if at >= self.times.last_move || !self.calls.has_more() && self.final_moves == 0 {
@@ -236,7 +238,8 @@ impl Scheduler {
     }
 
     fn should_wait(&mut self, at: u64) -> bool {
-        // Calls made before the first leader exists would use up the clients reserved for it.
+        // Wait for the first leader. Earlier calls would tie up the clients that are reserved for
+        // calling it.
         let is_early = self.style.reserve > 1 && !self.faults.has_leader();
         is_early && self.answered_at.is_none() && at < self.times.trouble / 4
             || self.is_pending && self.chance(self.style.patience)
@@ -305,7 +308,7 @@ impl Scheduler {
     }
 
     /// Starts the calls reserved for after the heal. Returns whether they have ended and the
-    /// cluster has had time to settle. That time doubles with each check.
+    /// cluster has had time to settle. Each time this returns true, the settling time doubles.
     fn has_settled(&mut self, healed_at: u64, at: u64, run: &mut dyn Control) -> bool {
         let deadline = nanos(self.times.deadline);
         if at >= healed_at + deadline / 2 {

@@ -1,11 +1,12 @@
 //! The parameters of one scheduled run.
 //!
-//! A run with a little of every fault makes no progress and builds up no rare state. So each run
-//! draws one theme, which turns most faults off (swarm testing), and varies within it.
+//! A run with a little of every fault makes no progress, so it never reaches rare states. Each run
+//! therefore draws one theme, which turns most faults off (swarm testing), and then draws its
+//! parameters from that theme's ranges.
 
 use crate::generate::{Choices, SeededChoices};
 
-/// A probability, in 64ths.
+/// A probability, as a number out of 64.
 pub(super) type Odds = u64;
 
 /// The rule that selects the messages to hold back or lose.
@@ -17,7 +18,7 @@ pub(super) enum Omit {
     Rounds {
         /// The odds that a broadcast is affected.
         affected: Odds,
-        /// The odds that most receivers miss it, and not only a minority.
+        /// The odds that most receivers miss an affected broadcast. Otherwise only a minority does.
         stalled: Odds,
     },
     /// Some types of messages are unreliable throughout the run.
@@ -55,9 +56,9 @@ pub(super) enum Outages {
         nth: usize,
         /// Whether only broadcasts that follow a write are counted.
         writes: bool,
-        /// The usual end of a term.
+        /// The usual moment at which a leader's outage starts.
         usual: Term,
-        /// The odds that a term has the usual end, and not a random one.
+        /// The odds that an outage starts at the `usual` moment rather than at a random one.
         steady: Odds,
     },
     /// Whichever node is active gets an outage, after a random number of steps below this limit.
@@ -87,7 +88,7 @@ pub(super) enum Move {
     Retry,
 }
 
-/// The held messages that are released together with a chosen one.
+/// The rule that selects which other held messages are released together with a chosen one.
 #[derive(Clone, Copy)]
 pub(super) enum Batch {
     Single,
@@ -105,30 +106,33 @@ pub(super) struct Style {
     pub(super) one_at_a_time: bool,
     /// Whether clients' messages can be omitted.
     pub(super) clients: bool,
-    /// The odds that all messages of a call are duplicated.
+    /// The odds that a call is picked for duplication, which applies to all messages that it
+    /// causes.
     pub(super) copies: Odds,
     /// The odds that held messages are delivered just before a new one of their type.
     pub(super) echo: Odds,
     pub(super) batch: Batch,
-    /// Whether releases are rare until a call has overtaken a held message.
+    /// Whether the scheduler rarely releases messages until a call has overtaken a held one.
     pub(super) overtake: bool,
     pub(super) outages: Outages,
     pub(super) methods: &'static [Method],
     /// The number of calls sent to a node when it is isolated.
     pub(super) visitors: usize,
-    /// The odds that a fault waits until the step's own messages have arrived.
+    /// The odds that a fault triggered by a step is delayed, so that the messages that the step
+    /// sent can arrive first.
     pub(super) late: Odds,
     /// The odds that a node restarts after a write.
     pub(super) restart_writer: Odds,
-    /// The odds that a node restarts after a broadcast that others have missed.
+    /// The odds that, when some nodes miss a broadcast, a node that received it restarts.
     pub(super) restart_receiver: Odds,
-    /// On reliable links, the odds that a broadcast's sender crashes in the middle of it.
+    /// The odds that a node crashes partway through sending a broadcast. Applies only if the
+    /// scenario does not allow message loss.
     pub(super) interrupt: Odds,
-    /// The odds that a call goes to the node that last led or answered.
+    /// The odds that a call goes to the likely leader: the node that last broadcast or answered.
     pub(super) to_leader: Odds,
     /// The odds of waiting for an answer or a failover before the next move.
     pub(super) patience: Odds,
-    /// The number of clients that are kept idle for `visitors`.
+    /// The number of clients that are kept idle, so that they can make the `visitors` calls.
     pub(super) reserve: usize,
     /// The weight of each move, indexed by [`Move`].
     pub(super) weights: [u64; 6],
@@ -185,8 +189,8 @@ impl Style {
         self
     }
 
-    /// A theme in which most broadcasts reach a bare quorum, and calls follow each other without a
-    /// timeout.
+    /// A theme in which most broadcasts reach only a bare quorum, and the next call usually starts
+    /// before any timeout fires.
     fn thin_quorums(self, c: &mut SeededChoices) -> Self {
         let style = Self {
             omit: unreliable(c.pick(&[48, 64]), c.pick(&[8, 16, 24]), c),
@@ -206,8 +210,8 @@ impl Style {
         style.weigh(&weights, c)
     }
 
-    /// A theme in which broadcasts stall until timeouts start recovery, during which nodes lose
-    /// unsynced writes.
+    /// A theme in which broadcasts stall until a timeout starts the protocol's recovery. Nodes
+    /// restart along the way, and lose their unsynced writes.
     fn timeouts(self, c: &mut SeededChoices) -> Self {
         let style = Self {
             omit: unreliable(c.pick(&[48, 64]), c.pick(&[16, 32, 48, 48]), c),
@@ -244,8 +248,8 @@ impl Style {
         style.weigh(&weights, c)
     }
 
-    /// A theme in which each new leader is soon isolated, together with clients whose calls only it
-    /// has seen.
+    /// A theme in which each new leader is soon isolated together with some clients, so that no
+    /// other node sees those clients' calls.
     fn short_terms(self, c: &mut SeededChoices) -> Self {
         let outages = Outages::Leaders {
             nth: c.pick(&[0, 1, 1, 1, 1, 1, 2]),
@@ -313,8 +317,8 @@ impl Style {
     }
 }
 
-/// Picks a rule that omits messages by broadcast, or sometimes by type, because replies and
-/// messages along a chain are not broadcasts.
+/// Picks a rule for omitting messages. The rule usually targets broadcasts. Sometimes it targets
+/// message types instead, to also reach replies and messages forwarded along a chain.
 fn unreliable(affected: Odds, severity: Odds, c: &mut SeededChoices) -> Omit {
     match c.below(10) {
         0..3 => Omit::Types { affected, each: severity },

@@ -158,7 +158,8 @@ impl Scenario for Agreement {
     }
 }
 
-/// Every case replays as it ran, and stays within the limits of its shape.
+/// Every scheduled case gives the same run when it is replayed without the scheduler, and stays
+/// within the limits of the scenario's shape.
 #[test]
 fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
     use FaultKind::{Crash, Cut, Loss, Pause, Retire};
@@ -211,7 +212,7 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
     }
 }
 
-/// Programs rebuild a failing case from nothing but its seed.
+/// The seed alone must be enough to rebuild a failing case, because tools rely on that.
 #[test]
 fn a_seed_identifies_a_scheduled_case() {
     let scenario = Agreement { shape: Shape::default() };

@@ -1,4 +1,5 @@
-//! Lists the ways in which a run can deviate after its last deviation.
+//! Lists the deviations (faults or reordered deliveries) that can be added to a schedule after its
+//! last one.
 
 use super::places::{self, Position, REPEATS, Site};
 use super::{MOST_DEVIATIONS, Schedule, Tree};
@@ -8,7 +9,7 @@ use std::time::Duration;
 use world::fault::Direction;
 use world::{Address, Edge, FaultKind, Kind, Origin, Outline, Place, Profile, Sent, SyncFailure};
 
-/// The kinds of deviations, in the order in which single ones are tried.
+/// The kinds of deviations, in the order in which schedules with a single deviation try them.
 pub(super) const KINDS: [FaultKind; 15] = [
     FaultKind::Loss,
     FaultKind::Cut,
@@ -27,7 +28,8 @@ pub(super) const KINDS: [FaultKind; 15] = [
     FaultKind::SlowSync,
 ];
 
-/// The number of leading [`KINDS`] that are basic. The others are variations of them.
+/// The number of basic kinds at the start of [`KINDS`]. The remaining kinds are variations of the
+/// basic ones.
 pub(super) const BASIC_KINDS: usize = 9;
 
 /// The maximum number of later inputs that may overtake a delayed message at its receiver.
@@ -40,7 +42,8 @@ pub(super) struct Deviation {
     pub(super) kind: Kind,
 }
 
-/// Returns the deviations of one kind that can follow a schedule whose run has this outline.
+/// Returns the deviations of one kind that can be added to `parent`. `outline` summarizes the
+/// parent's run.
 pub(super) fn list(
     tree: Tree<'_>,
     parent: &Schedule,
@@ -83,26 +86,27 @@ impl List<'_> {
         }
     }
 
-    /// Returns whether deviations that are equivalent to one of `kind` can be skipped, because the
-    /// sweep tries that kind.
+    /// Returns whether the sweep tries faults of `kind`, and may therefore skip other deviations
+    /// that have the same result.
     fn is_covered_by(&self, kind: FaultKind) -> bool {
         self.tree.prunes && self.tree.space.allowed.has(kind)
     }
 
-    /// Runs the parent schedule with a fault that holds messages back, and returns the outline. A
-    /// run with any shorter delay is identical until the messages arrive, so this one run shows the
-    /// timeouts and retries that they can be delayed past.
+    /// Runs the parent schedule with a fault that delays messages for as long as possible, and
+    /// returns the run's outline. A run with a shorter delay is identical until the messages
+    /// arrive, so this one run shows every timeout and retry that can overtake them.
     fn probe(&self, position: Position, place: Place, kind: Kind) -> Outline {
         let mut case = self.parent.with(&Deviation { position, place, kind }).case;
         if !self.tree.space.admits(&case) {
             return self.outline.clone();
         }
-        // An outline ends at the heal, and the verdict is not used.
+        // Stop at the heal, because the outline covers nothing later and the verdict is not used.
         case.end_at = case.heal_at;
         self.tree.runner.sketch(&case).1
     }
 
-    /// Delivers a message just after each later input of its receiver, and as late as possible.
+    /// Adds deviations that delay a message: one for each later input of its receiver, which
+    /// delivers the message just after that input, and one with the maximum delay.
     fn delay(&mut self, position: Position, sent: &Sent) {
         let place = Place::Message(sent.address);
         let mut delays = Vec::new();
@@ -115,7 +119,8 @@ impl List<'_> {
         }
     }
 
-    /// Delivers a copy just after the message, and just after each later input of its receiver.
+    /// Adds deviations that duplicate a message. The copy arrives either just after the original,
+    /// or just after one of the receiver's later inputs.
     fn duplicate(&mut self, position: Position, sent: &Sent) {
         let case = &self.parent.case;
         // Streams never duplicate, and clients ignore a copy of an answer.
@@ -153,7 +158,8 @@ impl List<'_> {
         }
     }
 
-    /// Adds the faults of one kind that strike a node at one edge of an effect.
+    /// Adds the faults of one kind that hit a node before, during or after an effect, as `edge`
+    /// selects.
     fn at_effect(&mut self, kind: FaultKind, site: &Site, edge: Edge) {
         let (start, end) = (Position::before(site.index), Position::after(site.index));
         let position = if edge == Edge::After { end } else { start };
@@ -187,8 +193,8 @@ impl List<'_> {
             (FaultKind::SlowSync, true) => vec![Kind::SlowSync { node, by: long, lasts: long }],
             _ => return,
         };
-        // A node that stops never reaches the end of the effect, so no later deviation can go
-        // there.
+        // A node that the fault stops never completes the effect. So record the deviation at the
+        // effect's end, which keeps later deviations from being placed within the effect.
         let goes_on = matches!(kind, FaultKind::Cut | FaultKind::Pause | FaultKind::SlowSync);
         for fault in faults {
             self.add(if goes_on { position } else { end }, site.place(edge), fault);
@@ -206,9 +212,11 @@ impl List<'_> {
             _ if !self.tree.prunes => false,
             // A fault before an effect is the same as one after the handler's previous effect.
             _ if edge == Edge::Before && !site.is_first => true,
-            // A partition acts when messages arrive, so one place in each handler is enough.
+            // A partition only matters when a message arrives, so it has the same result anywhere
+            // in a handler. Keep only the one before the handler's first effect.
             FaultKind::Cut => edge == Edge::After,
-            // With no other unsynced record, these equal a crash before or after the effect.
+            // If the node has no other unsynced record, these faults have the same result as a
+            // crash just before or just after the effect.
             FaultKind::PowerLoss | FaultKind::TornWrite | FaultKind::FailedSync => {
                 !is_dirty && self.is_covered_by(FaultKind::Crash)
             }
@@ -216,9 +224,10 @@ impl List<'_> {
         }
     }
 
-    /// Returns the delays, measured from `start`, that deliver a message just after each input that
-    /// its receiver handles at or after the original arrival. A sender's background inputs count
-    /// only [`REPEATS`] times in a row.
+    /// Returns one delay for each input that a message's receiver handles at or after the message's
+    /// original arrival. Each delay is measured from `start`, and delivers the message just after
+    /// that input. Inputs that no call caused, such as heartbeats, count only [`REPEATS`] times in
+    /// a row for each sender.
     fn delays_past_inputs(&self, outline: &Outline, sent: &Sent, start: u64) -> Vec<Duration> {
         // The margin halves with each deviation, so that a later deviation still fits in between.
         let margin = 1 << (MOST_DEVIATIONS - 1 - self.parent.case.faults.len());

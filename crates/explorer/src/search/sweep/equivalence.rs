@@ -1,13 +1,15 @@
-//! Detects runs whose children can be skipped, because an equivalent run was already expanded.
+//! Detects runs whose children can be skipped, because an equivalent run was already expanded. To
+//! expand a run is to list its children, each of which adds one deviation.
 //!
 //! Two runs of a workload are equivalent if they agree in all of these:
 //!
-//! - the inputs of each node until the heal, in order, and the log at each of its starts;
+//! - the inputs of each node until the heal, in order, and its log each time it starts;
 //! - the types of each node's effects, in order;
 //! - the messages in flight at the heal, and the history;
-//! - the faults that last, such as a partition, even if no event has met them.
+//! - the faults that have a duration, such as a partition, even if they affected no event.
 //!
-//! Times are not compared. So this assumes that they matter only through the order of events.
+//! Times are not compared. This assumes that times affect a run only through the order of its
+//! events.
 
 use super::Schedule;
 use super::places::Position;
@@ -24,16 +26,18 @@ pub(super) struct Expanded(FxHashMap<u64, Representative>);
 /// The run that is expanded on behalf of all equivalent runs.
 struct Representative {
     index: u64,
-    /// For each machine, the number of its positions up to the last deviation.
+    /// For each machine, how many of its positions lie at or before the run's last deviation. The
+    /// run's children cannot deviate at those positions.
     closed: Box<[u32]>,
 }
 
 impl Expanded {
-    /// Returns whether the schedule with this index must be expanded. Schedules must come in order
-    /// of depth, so that a representative has at least as many deviations left.
+    /// Returns whether the schedule with this index must be expanded. Schedules must be passed in
+    /// order of depth, so that a representative can take at least as many further deviations as the
+    /// runs that it stands for.
     ///
-    /// Children deviate only after their parent's last deviation. So an equivalent run can replace
-    /// this one only if its last deviation is no later, on any machine.
+    /// Children deviate only after their parent's last deviation. So an equivalent run can stand
+    /// for this one only if, on every machine, its last deviation comes no later than this run's.
     pub(super) fn admit(&mut self, index: u64, schedule: &Schedule, outline: &Outline) -> bool {
         let closed = closed(schedule, outline);
         let new = || Representative { index, closed: closed.clone() };
@@ -87,8 +91,8 @@ fn hash_lasting(fault: &Fault, digest: &mut Digest) {
         | Kind::TornWrite { node, .. }
         | Kind::FailedSync { node, .. } => ("down", node).hash(digest),
         Kind::PowerLoss { nodes, .. } => nodes.iter().for_each(|node| ("down", node).hash(digest)),
-        // A retired node's log is never read again, so only the fault's place identifies its
-        // contents.
+        // A retired node never restarts, so the fingerprint does not cover its log. Hash the
+        // fault's place instead, which determines the log's contents.
         Kind::Retire { .. } => fault.place.hash(digest),
         kind => kind.hash(digest),
     }

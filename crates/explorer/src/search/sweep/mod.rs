@@ -1,9 +1,11 @@
 //! The sweep: a bounded exhaustive search of the schedules of a few small workloads.
 //!
-//! The schedules form a tree. Its roots are the fault-free `workloads`. A child adds one of the
-//! `deviations` later in the run than its parent's last one, so no set of them is listed twice. The
-//! `plan` numbers the tree breadth first, and skips the children of a run if `equivalence` shows
-//! that another run stands for it. `swept` states the bound that a campaign exhausted.
+//! A schedule is a workload plus some deviations, each of which is a fault or a reordered delivery.
+//! The schedules form a tree, whose roots are the fault-free `workloads`. A child adds one of the
+//! `deviations`, always later in the run than its parent's last one, so no set of deviations is
+//! listed twice. The `plan` numbers the tree breadth first, and skips the children of a run if
+//! `equivalence` finds an equivalent run whose children are already listed. `swept` reports how
+//! much of the tree a campaign covered.
 //!
 //! Every schedule is an ordinary case that runs from the start, so nodes are never copied or
 //! compared. The plan stores no cases either: a thread rebuilds one by running its ancestors.
@@ -50,7 +52,7 @@ struct Tree<'a> {
     prunes: bool,
 }
 
-/// A workload with deviations, which are the faults of its case.
+/// A workload plus some deviations. The deviations are stored as the faults of `case`.
 #[derive(Clone)]
 struct Schedule {
     /// The index of the workload.
@@ -60,8 +62,8 @@ struct Schedule {
     last: Position,
 }
 
-/// A per-thread cache of the last siblings listed at each depth. Consecutive cases usually share
-/// them.
+/// A per-thread cache of the group of sibling schedules that was last listed at each depth.
+/// Consecutive cases usually belong to the same groups.
 #[derive(Default)]
 pub(super) struct Cursor([Option<(Siblings, Schedule, Vec<Deviation>)>; MOST_DEVIATIONS]);
 
@@ -119,8 +121,9 @@ impl Sweep {
         cursor.schedule(self.tree(runner, space), index, &|index| self.plan().siblings(index)).case
     }
 
-    /// Summarizes a campaign that ran the cases below `end`, except for some from `gap` on. The
-    /// result does not depend on how far other threads have extended the plan.
+    /// Summarizes a campaign that ran the cases with indices below `end`. If it skipped some of
+    /// them, `gap` is the first one skipped. The result does not depend on how far other threads
+    /// have extended the plan.
     pub(crate) fn swept(
         &self,
         runner: Runner<'_>,
@@ -129,7 +132,8 @@ impl Sweep {
         gap: Option<u64>,
         is_over: &dyn Fn() -> bool,
     ) -> Swept {
-        // Look for one more case, which is the only way to tell that a depth is exhausted.
+        // Try to number one more case, which is the only way to tell whether any remain at this
+        // depth.
         let is_complete = self.reach(runner, narrow, end + 1, is_over).is_some_and(|n| n <= end);
         let swept = self.plan().swept(end);
         let is_amid_triples = !is_complete && swept.pairs.is_some() && end > swept.cases();

@@ -1,22 +1,24 @@
-//! The effects and messages of a run at which it can deviate, and their order.
+//! The points in a run at which a deviation can be placed, which are effects and messages, and the
+//! order of those points.
 
 use node::{EffectKind, Map, NodeId, Set};
 use world::fault::EffectPattern;
 use world::{Acted, Edge, Origin, Outline, Place, Sent};
 
-/// The maximum number of effects in a run that get deviations.
+/// The maximum number of effects in a run at which deviations are placed.
 pub(super) const MOST_EFFECTS: usize = 256;
 
-/// How many repetitions of a background event get deviations. Heartbeats would otherwise yield
-/// endless ones.
+/// The number of repetitions of a background event at which deviations are placed. Without this
+/// limit, heartbeats would yield an endless number of deviations.
 pub(super) const REPEATS: u32 = 2;
 
-/// A point in a run. A deviation changes nothing before its position, so that position means the
-/// same in the runs of all its descendants. The default is before the run.
+/// A point in a run. A deviation changes nothing before its own position, so that position refers
+/// to the same point in every schedule that adds later deviations. The default position is before
+/// the start of the run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct Position {
-    /// The slot number. Each effect has four slots: the requests before it, its start, its message,
-    /// and its end.
+    /// The slot number. Each effect has four consecutive slots: one for the client requests sent
+    /// before it, and one each for its start, the message that it sends, and its end.
     slot: usize,
     /// The message's number, counted from 1, or 0 if this position is not a message.
     message: usize,
@@ -46,7 +48,7 @@ pub(super) struct Site {
     pub(super) kind: EffectKind,
     /// The effect's number among those of its node, from 1.
     nth: u32,
-    /// Whether this is the first site of its handler.
+    /// Whether this is the first site in the handler invocation that performs the effect.
     pub(super) is_first: bool,
     /// Whether the node has unsynced records before the effect.
     pub(super) is_dirty: bool,
@@ -59,12 +61,13 @@ impl Site {
     }
 }
 
-/// Returns the sites of a run in a cluster of `nodes` nodes. A background effect, which no call
-/// caused, counts only [`REPEATS`] times until the next call.
+/// Returns the sites of a run in a cluster of `nodes` nodes. If no call caused an effect, only its
+/// first [`REPEATS`] repetitions are sites. That count restarts with each new call.
 pub(super) fn sites(outline: &Outline, nodes: usize) -> Vec<Site> {
     use EffectKind::{Force, Persist, Reply, Send, Snapshot};
     let (mut counts, mut is_first) = (vec![0; nodes], vec![true; nodes]);
-    // For each node, the incarnation that has unsynced records, if any. A start syncs the log.
+    // For each node, the incarnation that has unsynced records, if any. A new incarnation has none,
+    // because a node's log is synced when it starts.
     let mut dirty = vec![None; nodes];
     let (mut calls, mut repeats) = (Set::new(), Map::new());
     let (mut inputs, mut sites) = (outline.inputs.iter().peekable(), Vec::new());
@@ -109,7 +112,8 @@ fn receiver(outline: &Outline, effect: usize) -> Option<NodeId> {
     (sent.address.from == outline.effects[effect].node).then_some(sent.address.to)
 }
 
-/// Returns the clients' requests and the messages that sites send, each with its position and site.
+/// Returns the messages that can deviate: those sent at a site, and the clients' requests. Each
+/// comes with its position, and with its site if it has one.
 pub(super) fn messages<'a>(
     outline: &'a Outline,
     sites: &'a [Site],

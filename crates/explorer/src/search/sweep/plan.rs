@@ -1,9 +1,9 @@
 //! Numbers the schedules breadth first, one parent at a time.
 //!
-//! Each depth is divided into passes. A pass adds one kind of deviation to the schedules of one
-//! pass of the previous depth, so it covers one sequence of kinds, such as a loss and then a crash.
-//! Any pass may contain a bug, so the smallest come first. Kinds that mostly resemble a crash or a
-//! partition are penalized, so their passes come later.
+//! Each depth is divided into passes. A pass takes the schedules from one pass of the previous
+//! depth, and adds one kind of deviation to them. So it covers one sequence of kinds, such as a
+//! loss and then a crash. Any pass may contain a bug, so the smallest come first. Kinds that mostly
+//! resemble a crash or a partition are penalized, so their passes come later.
 
 use super::deviations::{self, BASIC_KINDS, Deviation, KINDS};
 use super::equivalence::Expanded;
@@ -12,7 +12,8 @@ use node::{Map, Set};
 use std::ops::Range;
 use world::{FaultKind, Place};
 
-/// The factor by which the estimated size of a pass is inflated for a kind that is not basic.
+/// The factor by which the estimated size of a pass is inflated, so that it runs later, for each of
+/// its kinds that is not among the first `BASIC_KINDS`.
 const HANDICAP: u64 = 8;
 
 /// The children of one schedule that add the same kind of deviation.
@@ -27,7 +28,7 @@ pub(super) struct Siblings {
 struct Pass {
     /// The parents that remain to be expanded.
     parents: Range<u64>,
-    /// The kinds of their deviations.
+    /// The kinds of the deviations that those parents already have.
     before: Vec<FaultKind>,
     kind: FaultKind,
 }
@@ -37,23 +38,25 @@ struct Pass {
 pub(super) struct Plan {
     /// The number of cases so far.
     cases: u64,
-    /// All cases but the workloads, in order.
+    /// The cases in order, grouped into siblings. Excludes the roots of the tree, which are the
+    /// fault-free workloads.
     siblings: Vec<Siblings>,
-    /// The end index of each completed depth, starting with the workloads.
+    /// The exclusive end of the case indices of each completed depth. Depth 0 holds the fault-free
+    /// workloads.
     depth_ends: Vec<u64>,
     /// The end index and the deviation kinds of each finished pass of the current depth.
     finished: Vec<(u64, Vec<FaultKind>)>,
     /// The remaining passes of the current depth, in reverse order.
     passes: Vec<Pass>,
     expanded: Expanded,
-    /// The number of single deviations of each kind.
+    /// For each kind, the number of schedules whose only deviation is of that kind.
     singles: Map<FaultKind, u64>,
-    /// The numbers of effects and messages that have single deviations.
+    /// The number of effects, and the number of messages, at which a first deviation is placed.
     places: (u64, u64),
 }
 
 impl Plan {
-    /// Numbers the workloads and the schedules with one deviation.
+    /// Numbers the fault-free workloads, and then the schedules that have one deviation.
     pub(super) fn new(tree: Tree<'_>) -> Self {
         let cases = tree.workloads.len() as u64;
         let mut plan = Self { cases, finished: vec![(cases, Vec::new())], ..Self::default() };
@@ -81,12 +84,13 @@ impl Plan {
     }
 
     /// Returns the siblings that include the case at `index`. The case must be numbered already,
-    /// and must not be a workload.
+    /// and must not be a root of the tree (a fault-free workload), because roots have no parent.
     pub(super) fn siblings(&self, index: u64) -> Siblings {
         self.siblings[self.siblings.partition_point(|siblings| siblings.cases.end <= index)].clone()
     }
 
-    /// Does the next piece of work. If that expands a parent, returns its index and its children.
+    /// Advances the numbering by one step. If the step expands a parent, returns the parent's index
+    /// and the deviation that each of its children adds.
     pub(super) fn step(
         &mut self,
         tree: Tree<'_>,
@@ -141,7 +145,8 @@ impl Plan {
     /// Estimates the factor by which a kind multiplies the size of a pass.
     fn cost(&self, kind: FaultKind) -> u64 {
         let handicap = if KINDS[..BASIC_KINDS].contains(&kind) { 1 } else { HANDICAP };
-        // A kind without single deviations seldom has deeper ones, so its passes come last.
+        // A kind that never occurs as a first deviation seldom occurs as a later one, so its passes
+        // come last.
         self.singles.get(&kind).map_or(u64::MAX, |singles| singles * handicap)
     }
 

@@ -19,19 +19,20 @@ const _: () = assert!(WORKLOADS as u64 != EARLIER_WORKLOADS);
 pub struct Swept {
     /// The number of fault-free workloads.
     pub calm: u64,
-    /// The number of their effects at which faults are placed: writes, messages and answers.
+    /// The number of effects (writes, sends and answers) in those workloads at which faults are
+    /// placed.
     pub effects: u64,
-    /// The number of their messages that are lost, duplicated and delayed.
+    /// The number of messages in those workloads that the sweep loses, duplicates or delays.
     pub messages: u64,
-    /// The kinds of faults among the single deviations.
+    /// The kinds of faults that occur in the cases with one deviation.
     pub kinds: Faults,
     /// The number of cases with one deviation.
     pub singles: u64,
     /// The number of cases with two deviations, or `None` if the campaign did not finish them.
     pub pairs: Option<u64>,
-    /// The first skipped case, if the sweep was stopped after running later cases, or partway
-    /// through the cases with three deviations. So if there is no gap and more than
-    /// [`Swept::cases`] cases ran, the sweep is complete.
+    /// The index of the first case that did not run. It is set if the sweep skipped that case but
+    /// ran later ones, or if it stopped partway through the cases with three deviations. So the
+    /// sweep is complete if this is `None` and more than [`Swept::cases`] cases ran.
     pub gap: Option<u64>,
 }
 

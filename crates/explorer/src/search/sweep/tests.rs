@@ -1,4 +1,5 @@
-//! Compares the pruned tree with the whole one.
+//! Checks that skipping equivalent schedules loses no outcome, by comparing a sweep that skips them
+//! with one that does not.
 
 use super::*;
 use crate::run::scenario::{Run, Scenario};
@@ -9,7 +10,8 @@ use proptest::prelude::{Just, Strategy};
 use std::collections::BTreeSet;
 use world::{FaultKind, Faults, Observed};
 
-/// One of two counters. Each logs an increment, tells the other, and answers with its own count.
+/// A node in a cluster of two counters. It logs an increment, notifies the other node, and answers
+/// with its own count.
 struct Counter {
     other: NodeId,
     count: usize,

@@ -1,4 +1,5 @@
-//! Chooses the fault-free workloads: a few calls that contend, and later ones that see the result.
+//! Chooses the sweep's fault-free workloads. Each has a few calls that conflict, followed by calls
+//! that observe the result.
 
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
@@ -14,19 +15,19 @@ use world::{Observed, Outline, Seed};
 /// When a call starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Start {
-    /// At once, from its own client.
+    /// At time zero, from a client of its own.
     Now,
-    /// One round trip later, from its own client.
+    /// After one network round trip, from a client of its own.
     Soon,
     /// From the first client, when its previous call has ended.
     Next,
-    /// While an early fault still lasts, and an early message can still be in flight.
+    /// Later, but while an early fault can still be active and an early message still in flight.
     Later,
     /// After the heal. Such a call observes the result, and adds no schedules.
     Last,
 }
 
-/// The starts of the calls in each type of workload.
+/// The types of workloads, each given as the list of when its calls start.
 const PATTERNS: [&[Start]; 6] = {
     use Start::{Last, Later, Next, Now, Soon};
     [
@@ -45,7 +46,8 @@ pub(super) const WORKLOADS: usize = 3 * PATTERNS.len();
 /// The number of candidates from which each workload is chosen.
 const CANDIDATES: usize = 8;
 
-/// The recipe for a workload. Unlike its case, it can be shared between threads.
+/// The inputs from which a workload's case is generated. Unlike the case, they can be shared
+/// between threads.
 #[derive(Clone, Copy)]
 pub(super) struct Workload {
     seed: Seed,
@@ -65,8 +67,9 @@ pub(super) fn choose(runner: Runner<'_>, space: &Space<'_>, campaign: u64) -> Ve
     (0..WORKLOADS).filter_map(best).collect()
 }
 
-/// Rates a workload by its number of writes, and then by the variety of its effects. If removing
-/// one call changes another's result, the first counts as a write and the second as a read.
+/// Rates a workload by its number of writes, and then by the variety of its effects. A call counts
+/// as a write if removing it changes another call's result. That other call is a read, and is
+/// counted too if `counts_reads` is set.
 fn score(runner: Runner<'_>, space: &Space<'_>, case: &AnyCase, counts_reads: bool) -> [usize; 3] {
     let ends = |outline: Outline| outline.history.into_iter().filter(|event| event.ends.is_some());
     let outline = runner.sketch(case).1;
@@ -87,12 +90,13 @@ fn score(runner: Runner<'_>, space: &Space<'_>, case: &AnyCase, counts_reads: bo
 }
 
 impl Workload {
-    /// Generates the case. Each step is skipped if the scenario rejects its result.
+    /// Generates the workload's case by adjusting a random one. An adjustment is skipped if the
+    /// scenario rejects its result.
     pub(super) fn case(&self, space: &Space<'_>) -> AnyCase {
         let (shape, c) = (&space.shape, &mut SeededChoices::new(!self.seed.0));
         let mut case = space.calm(self.seed, self.pattern.len() as u16);
         space.unorder(&mut case);
-        // Some bugs need two keys.
+        // Usually make all calls use one key, but not always, because some bugs need two.
         if c.below(4) != 0 {
             hot_key(space, &mut case, c);
         }
@@ -123,7 +127,7 @@ impl Workload {
         }
     }
 
-    /// Gives the calls different clients, and the contending ones different entry nodes.
+    /// Assigns the calls to different clients, and sends the concurrent calls to different nodes.
     fn spread(&self, space: &Space<'_>, case: &mut AnyCase, c: &mut SeededChoices) {
         let first = c.below(case.nodes.len() as u64) as usize;
         for (nth, (call, start)) in case.calls.iter_mut().zip(self.pattern).enumerate() {
