@@ -13,7 +13,8 @@ use std::process::Command;
 const PAGE: &str = include_str!("../../../docs/first-bug.md");
 const README: &str = include_str!("../../../README.md");
 
-/// `cargo test` compiles and runs the file that the README quotes.
+/// The README's Rust example must match a test file exactly, so that `cargo test` compiles and runs
+/// it.
 #[test]
 fn the_readme_quotes_its_test_exactly() {
     let block = README.split_once("```rust\n").and_then(|(_, rest)| rest.split_once("```"));
@@ -80,7 +81,8 @@ fn metadata() -> serde_json::Value {
     serde_json::from_slice(&output.stdout).expect("JSON")
 }
 
-/// The README's first command names no binary, and the workspace has several.
+/// A bare `cargo run` must start `tribunal`, although the workspace has several binaries, because
+/// the README's first command names none.
 #[test]
 fn cargo_run_starts_tribunal() {
     let metadata = metadata();

@@ -1,6 +1,6 @@
-//! Runs the same cases on the heap engine, on madsim and in real processes; all must hold. The
-//! cases are generated for the real engine, because its faults are triggered by time, and only such
-//! faults mean the same on every engine.
+//! Runs the same cases on the heap engine, on madsim and in real processes, and expects no
+//! violation. The cases are generated for the real engine, because that engine triggers faults by
+//! time, and only timed faults mean the same on every engine.
 
 use engine_madsim::{Madsim, Profile};
 use explorer::real::Real;

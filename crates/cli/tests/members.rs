@@ -18,7 +18,7 @@ fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("a directory");
     for entry in fs::read_dir(from).expect("a directory").flatten() {
         let (from, to) = (entry.path(), to.join(entry.file_name()));
-        // A running node may rename a temporary file meanwhile.
+        // Ignore copy errors, because a running node may rename a temporary file meanwhile.
         if from.is_dir() { copy(&from, &to) } else { drop(fs::copy(from, to)) }
     }
 }

@@ -1,5 +1,5 @@
-//! Nodes as processes: the real engine passes correct protocols and catches an exhibit, `serve`
-//! starts and stops a cluster, and no process is left behind.
+//! Tests nodes that run as processes: the real engine passes correct protocols and catches a broken
+//! one, `serve` starts and stops a cluster, and no process is left behind.
 
 mod common;
 
@@ -76,13 +76,13 @@ fn correct_protocols_survive_kills_stops_and_cuts() {
     }
 }
 
-/// The engine compares each log with the earlier writes, at every start and at the end. Its own
-/// tests show that this detects lost records.
+/// At every node start and at the end of a run, the engine checks that each log still has the
+/// earlier writes. The engine's own tests show that this check detects lost records.
 #[test]
 fn nothing_acknowledged_is_lost_by_crashes() {
     let arguments = ["bank", "--faults", "crash_loop,restart", "--max-faults", "80"];
-    // Run many cases: a kill counts only after the process has handled an event, which a busy
-    // machine makes rare.
+    // Run many cases: a kill counts only if the process has already handled an event, and on a busy
+    // machine few kills come that late.
     let arguments = [&arguments[..], &["--seeds", "24"]].concat();
     let reports = holds(explored("real-crashes", &arguments), 1);
     assert!(effective(&reports, "restart") + effective(&reports, "crash_loop") > 0, "no kill");

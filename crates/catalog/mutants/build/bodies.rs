@@ -34,8 +34,8 @@ impl Split {
     }
 
     /// Returns merged source code in which each function runs the active bug's version of its body.
-    /// `patched` pairs each bug's number with its version of this file, which may differ only in
-    /// bodies.
+    /// `patched` pairs each bug's number with that bug's version of this file, which must be
+    /// identical to this one outside function bodies.
     pub fn merge(&self, patched: &[(usize, Self)]) -> String {
         let mut text = self.around[0].clone();
         for (index, (body, after)) in self.bodies.iter().zip(&self.around[1..]).enumerate() {

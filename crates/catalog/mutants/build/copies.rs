@@ -1,4 +1,4 @@
-//! Writes the patched copies of a protocol, and the node type that can be any of them.
+//! Generates the patched copies of a protocol, and one node type that wraps any of those copies.
 
 use crate::bodies::Split;
 use crate::{Patch, Protocol, patch, stem};

@@ -19,7 +19,8 @@ struct Protocol {
     name: &'static str,
     /// The path of its node type in `protocols`.
     node: &'static str,
-    /// The module that defines its operations and configuration, or empty for its own `shared.rs`.
+    /// The module that defines the protocol's operations and configuration. Empty if they are in
+    /// the protocol's own `shared.rs`.
     shared: &'static str,
 }
 
@@ -53,7 +54,8 @@ const PROTOCOLS: &[Protocol] = &[
     protocol("pipeline", "PartitionedLog", ""),
 ];
 
-/// The header fields of a patch, after its first line `<id>: <what it does>`. `also` is optional.
+/// The header fields that follow a patch's first line, `<id>: <what it does>`. The field `also` is
+/// optional.
 const KEYS: [&str; 6] = ["schedule", "expected", "also", "class", "scenario", "source"];
 const CLASSES: [(&str, &str); 5] =
     [("E", "E"), ("M", "M"), ("H", "H"), ("V", "V"), ("control", "Control")];

@@ -5,11 +5,13 @@ use node::{Cx, Effect, Node};
 use std::cell::Cell;
 
 thread_local! {
-    /// The active bug, among those that share a copy.
+    /// The number of the active bug. Several bugs can share one compiled copy of a protocol, and
+    /// this number selects among them.
     static ON: Cell<u16> = const { Cell::new(0) };
 }
 
-/// Returns the active bug. Merged function bodies dispatch on it.
+/// Returns the number of the active bug. Generated functions match on it to choose between their
+/// original and patched bodies.
 pub fn on() -> u16 {
     ON.get()
 }
@@ -46,8 +48,8 @@ pub fn hand_over<C: Node, N: Node<Op = C::Op, Ret = C::Ret>>(
     to.context = from.context;
 }
 
-/// Defines an enum over the copies' messages, records or timers. It formats and hashes like the
-/// inner value, so faults, digests and traces are the same as for the copy alone.
+/// Defines an enum that wraps the messages (or records, or timers) of all copies. It formats and
+/// hashes like the inner value, so wrapping a copy does not change its faults, digests or traces.
 macro_rules! one_of {
     ($Name:ident: $($Copy:ident $on:literal $Inner:ty),+) => {
         #[doc = concat!("A `", stringify!($Name), "` of one of the copies.")]
@@ -156,7 +158,8 @@ macro_rules! any_of {
 
             fn durable(log: &[Record]) -> Self::Durable {
                 match log.first() {
-                    // All copies agree on an empty log.
+                    // An empty log does not say which copy wrote it, but all copies give the same
+                    // result for it.
                     None => <$Right>::durable(&[]),
                     $(Some(Record::$Copy(_)) => {
                         put_on($on);

@@ -30,7 +30,7 @@ pub struct Bug {
     /// A schedule that exposes it.
     pub schedule: &'static str,
     /// The failure signatures (`checker / class`), at least one of which a campaign must report.
-    /// Empty for a control.
+    /// Empty for a harmless change (`Class::Control`).
     pub expected: &'static [&'static str],
     /// Other signatures that a campaign may report first, because their checks run earlier.
     pub also: &'static [&'static str],
@@ -49,7 +49,7 @@ pub enum Class {
     M,
     /// At least 1 in 20,000.
     H,
-    /// Rarer than that, so a saved case demonstrates the bug.
+    /// Less than 1 in 20,000. That is too rare to search for, so a saved case demonstrates the bug.
     V,
     /// Never: the change looks like a bug but is harmless.
     Control,
@@ -67,8 +67,8 @@ impl Class {
         }
     }
 
-    /// Returns how many cases a campaign may take to find the bug. For a control, that many must
-    /// pass.
+    /// Returns how many cases a campaign may take to find the bug. For `Control`, this is the
+    /// number of cases that must pass.
     pub fn budget(self) -> u64 {
         match self {
             Self::E => 100,

@@ -17,7 +17,8 @@ macro_rules! plant {
 }
 pub(crate) use plant;
 
-/// Adds bugs that run a patched copy, of the node type `M`, under the scenario's own checks.
+/// Adds runnable bugs to a scenario. Each one runs a patched copy of the protocol, whose node type
+/// is `M`, under the scenario's own checks.
 #[cfg(feature = "copies")]
 pub(crate) fn with_copies<N, M, S>(
     mut scenario: Trial<N, S>,

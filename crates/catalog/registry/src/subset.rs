@@ -1,4 +1,4 @@
-//! Selects the scenarios of a build with the feature `subset`.
+//! Selects which scenarios are compiled when the feature `subset` is enabled.
 
 #[cfg(feature = "subset")]
 const ONLY: Option<&str> = option_env!("TRIBUNAL_ONLY");

@@ -63,7 +63,7 @@ fn shape() -> Shape {
     Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() }
 }
 
-/// The marks that a wound-wait campaign must reach.
+/// The coverage marks that a wound-wait campaign must reach.
 const WAITING: &[&str] = &[
     "a wounded transaction began again",
     "a younger transaction waited",
@@ -77,7 +77,8 @@ const WAITING: &[&str] = &[
     "retry found its operation applied",
 ];
 
-/// Draws an operation. A `read_all` starts as one Read, which [`Scenario::fit`] expands.
+/// Draws an operation. A `read_all` is drawn as a single `Read`, which [`Scenario::fit`] later
+/// expands to every account.
 fn op(dice: &mut Dice) -> Op {
     let amount = 1 + dice.below(9) as i64;
     let account = |dice: &mut Dice| (dice.below(4) as u16, Key(dice.below(ACCOUNTS.into()) as u16));
@@ -126,8 +127,8 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
         })
     }
 
-    /// Adapts an operation to the cluster: makes a transfer a matching debit and credit at two
-    /// participants, and expands a `read_all` to every account.
+    /// Adapts an operation to the cluster. A transfer becomes a debit at one participant and an
+    /// equal credit at another, and a `read_all` is expanded to every account.
     fn fit(&self, op: &mut Op, nodes: &[Config]) {
         if is_read_all(op) {
             *op = Op::read_all(accounts(nodes).map(|(at, key, _)| (at, key)));

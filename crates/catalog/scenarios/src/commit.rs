@@ -1,8 +1,9 @@
 //! Cluster setup and checks for atomic commitment, built on [`checkers::commit`], which defines the
 //! properties AC1 to AC5, and on [`checkers::conservation`].
 //!
-//! During a run, [`Judge`] checks AC1 to AC3, effects and balances against logs, volatile state and
-//! client responses. It checks every step, because a later repair could hide a violation.
+//! During a run, [`Judge`] reads the logs, the volatile state and the client responses. From them
+//! it checks AC1 to AC3, the effects of operations, and the balances. It checks every step, because
+//! a later repair could hide a violation.
 //!
 //! At the end, [`agreed`] checks AC1 on volatile state, and [`settled`] checks AC5. [`verdicts`]
 //! compares responses and balances with the logs, and checks AC4 in fault-free cases.
@@ -32,10 +33,11 @@ impl<N> Commit for N where
 {
 }
 
-/// The faults that commit protocols tolerate: all but wall-clock faults and permanent failures.
+/// The faults injected into commit protocols: every kind except permanent failures and wall-clock
+/// faults.
 pub const FAULTS: Faults = NO_WALL_CLOCKS.without(Faults::of(&[FaultKind::Retire]));
 
-/// The marks that a campaign of a correct protocol must reach.
+/// The coverage marks that a campaign of a correct protocol must reach.
 pub const MARKS: &[&str] = &[
     "coordinator restarted with a commit to finish",
     "in-doubt participant inquired",
@@ -59,7 +61,8 @@ pub fn timing(dice: &mut Dice) -> Config {
     }
 }
 
-/// Builds a cluster: the coordinators, then participants that each have these balances.
+/// Builds a cluster: first the coordinators, then the participants. Every participant starts with
+/// the given balances.
 pub fn cluster(
     coordinators: u16,
     participants: u16,
@@ -100,15 +103,15 @@ pub fn in_doubt<N: Commit>(scene: &dyn Scene<N>) -> Vec<Pending> {
     scene.ids().flat_map(at).collect()
 }
 
-/// Returns the nodes that are allowed to fail permanently, even all together: every coordinator and
-/// participant, and the first F of 2F+1 acceptors.
+/// Returns the nodes that may fail permanently: all coordinators, all participants, and the first F
+/// of the 2F+1 acceptors. Any number of these may fail in the same run.
 pub fn losable(nodes: &[Config]) -> Vec<NodeId> {
     let acceptors = Roles::of(nodes).acceptors;
     let kept = acceptors.get(acceptors.len().saturating_sub(1) / 2..).unwrap_or_default();
     (0..nodes.len() as u16).map(NodeId).filter(|node| !kept.contains(node)).collect()
 }
 
-/// Returns whether a majority of the acceptors, if there are any, survives.
+/// Returns whether a majority of the acceptors survives. Also true if there are no acceptors.
 pub fn has_majority(case: &Case<Op, Config>) -> bool {
     let acceptors = Roles::of(&case.nodes).acceptors;
     let lost = acceptors.iter().filter(|acceptor| case.lost().any(|lost| lost == **acceptor));
@@ -224,7 +227,8 @@ impl Roles {
         )
     }
 
-    /// Returns the node index of participant `at`.
+    /// Converts a position in the list of participants, `at`, to that participant's index among all
+    /// nodes.
     fn party(&self, at: u16) -> usize {
         self.participants[usize::from(at)].index()
     }

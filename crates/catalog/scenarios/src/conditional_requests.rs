@@ -55,7 +55,7 @@ pub fn retried() -> Trial<EtagRetried, Records> {
     Trial::exhibit("naive::etag_retried", about, shape(), Records)
 }
 
-/// Allows one agent to fail permanently.
+/// Returns the scenario's settings, which allow one agent to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -160,8 +160,8 @@ where
     }
 }
 
-/// Returns the history with unknown appends resolved from the origin's log, and a final read of
-/// every record.
+/// Returns the history with two changes: each append whose outcome is unknown is resolved from the
+/// origin's log, and a final read of every record is added.
 fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> History<Op, Ret> {
     let mut records = Map::new();
     for written in &durable.written {
@@ -191,7 +191,8 @@ fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> H
     History { events }
 }
 
-/// The invariant's state: the requests, responses and writes checked so far.
+/// The state of the check that runs at every step: the requests, responses and writes checked so
+/// far.
 #[derive(Default)]
 struct Observed {
     updates: Updates<Op, Ret>,

@@ -31,12 +31,12 @@ const STORE: NodeId = NodeId(SERVERS);
 const ITEMS: u8 = 2;
 const TRANSACTIONS: u8 = 6;
 
-/// The workload: locks and decisions through workers.
+/// The workload: clients ask workers to update items under a lock, and to decide transactions.
 #[derive(Clone, Copy)]
 pub struct Coordination {
     /// Whether lock nodes are ephemeral.
     ephemeral: bool,
-    /// Whether decisions are read after a sync.
+    /// Whether a worker calls ZooKeeper's `sync` before it reads a decision.
     sync: bool,
 }
 
@@ -72,7 +72,7 @@ pub fn plain_nodes() -> Trial<ZooKeeper, Coordination> {
     Trial::exhibit("naive::lock_plain_node", about, shape(), setup)
 }
 
-/// Allows one server or worker to fail permanently.
+/// Returns the scenario's settings, which allow one server or worker to fail permanently.
 fn shape() -> Shape {
     Shape {
         faults: NO_WALL_CLOCKS,
@@ -213,7 +213,8 @@ where
             return judged;
         }
         let violated = |what, message| Verdict::violated("progress", what, message);
-        // Check workers first: a leftover node matters more if a worker waits for it.
+        // Check workers before servers, so that a stuck worker is reported rather than the leftover
+        // znode that it waits for.
         let nodes = workers(&run.case.nodes).chain((0..SERVERS).map(NodeId));
         for (node, view) in nodes.filter_map(|node| Some((node, run.state(node)?.view()))) {
             match view {
@@ -337,7 +338,8 @@ where
         let Some(LockNode { item, .. }) = locks.get(&node).filter(|_| seen <= zxid) else {
             continue;
         };
-        // Any earlier znode that still exists also existed when the worker listed the znodes.
+        // Find this znode's predecessor in the current tree. Any earlier znode that still exists
+        // also existed when the worker listed the znodes, so the worker must have seen it.
         let before = locks.iter().filter(|(other, l)| **other < node && l.item == *item);
         let before = before.map(|(other, _)| *other).max().unwrap_or_default();
         match lock {
@@ -376,7 +378,7 @@ impl Model for Cells {
     type Op = Op;
     type Ret = Ret;
     type State = Cell;
-    /// `(true, item)` or `(false, transaction)`.
+    /// `(true, n)` is item `n`, and `(false, n)` is transaction `n`.
     type Key = (bool, u8);
 
     fn key(&self, op: &Op) -> (bool, u8) {

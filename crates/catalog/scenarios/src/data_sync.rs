@@ -1,5 +1,5 @@
-//! Data synchronization: replicas written during a partition must converge, lose no acknowledged
-//! write, and timestamp causes before effects.
+//! Data synchronization: replicas that accept writes during a partition must converge and lose no
+//! acknowledged write. A cause must also get an earlier timestamp than its effects.
 //!
 //! Clients read, write and edit a few records at any replica. Checks:
 //!
@@ -8,8 +8,9 @@
 //!   satisfy the clock condition across restarts and wall-clock faults.
 //! - **At the end**: all replicas are equal, and no acknowledged write is missing.
 //!
-//! A replica whose timestamps are too far ahead is rejected for as long as its clock is wrong, even
-//! after faults heal. If that lasts to the end, convergence is not required, but safety still is.
+//! Replicas reject the messages of a peer whose timestamps are too far ahead. They do so for as
+//! long as that peer's clock is wrong, even after faults heal. If this lasts to the end of the run,
+//! convergence is not required, but safety still is.
 
 use crate::is_well_formed;
 use crate::trial::{Trial, common_methods};
@@ -51,22 +52,23 @@ pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
     Trial::new("data_sync", about, Shape { marks, ..shape() }, DataSync)
 }
 
-/// Broken: the last writer by wall clock wins.
+/// Broken: last writer wins, ordered by the wall clock.
 pub fn wall_clock() -> Trial<SyncWallClock, DataSync> {
     let about = "the last writer by the wall clock wins: acknowledged writes are lost";
     Trial::exhibit("naive::sync_wall_clock", about, shape(), DataSync)
 }
 
-/// Broken: the last writer wins by a Lamport counter that can tie.
+/// Broken: last writer wins, ordered by a Lamport counter on which two writes can tie.
 pub fn lamport() -> Trial<SyncLamport, DataSync> {
     let about = "last writer wins by a counter with no node id: replicas diverge";
     Trial::exhibit("naive::sync_lamport", about, shape(), DataSync)
 }
 
-/// Allows every clock fault.
+/// Returns the scenario's settings, which allow every clock fault.
 fn shape() -> Shape {
     Shape {
-        // No permanent failures: a write is stored on only one replica when it is acknowledged.
+        // No permanent failures: a write is acknowledged once a single replica has it, so losing
+        // that replica would lose the write.
         faults: Faults::ALL.without(Faults::of(&[FaultKind::Retire])),
         deadline: Duration::from_secs(12),
         ..Shape::default()
@@ -166,7 +168,8 @@ where
                 false => {
                     let (at, _) = durable.merged.iter().find(|(_, seen)| seen.has(dot))?;
                     let local = u64::try_from(at.as_nanos()).ok()?;
-                    // After a reboot it is unknown which clock gave the reading.
+                    // Skip machines that have rebooted: the local time could be from before or
+                    // after the reboot, so it cannot be converted to global time.
                     let clock = run.clock(id).filter(|clock| clock.reboots.is_empty());
                     clock.map(|clock| clock.global(local))
                 }
@@ -190,7 +193,8 @@ where
     }
 }
 
-/// Returns whether a replica rejected a message too late for convergence to be required.
+/// Returns whether a replica rejected a message within `QUIET` of the end of the run. If so, the
+/// replicas are not required to have converged.
 fn rejected_recently<N>(run: &Run<N>) -> bool
 where
     N: Node<Config = Config> + Observe<View = View>,
@@ -257,7 +261,7 @@ impl Facts {
         }
     }
 
-    /// Checks the writes that a replica has accepted since the last call.
+    /// Checks the writes that a replica has accepted since this method last ran.
     fn write(&mut self, node: NodeId, durable: &Durable) -> Judged {
         let before = self.writes.insert(node, durable.writes.len()).unwrap_or(0);
         durable.writes.iter().skip(before).try_for_each(|write| self.written(node, write))
@@ -292,7 +296,7 @@ impl Facts {
         Err(Box::new(Anomaly::new("convergence", "phantom version", message)))
     }
 
-    /// Checks the client responses since the last call.
+    /// Checks the client responses since this method last ran.
     fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {
         let new = &events[self.events..];
         self.events = events.len();

@@ -59,7 +59,7 @@ pub fn key_first() -> Trial<IdempotencyKeyFirst, Payments> {
     Trial::exhibit("naive::idempotency_key_first", about, shape(), Payments)
 }
 
-/// Allows one worker to fail permanently.
+/// Returns the scenario's settings, which allow one worker to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -183,7 +183,8 @@ fn role_of(node: NodeId, config: &Config) -> Config {
     Config { role, ..config.clone() }
 }
 
-/// The invariant's state: the requests, responses and payments checked so far.
+/// The state of the check that runs at every step: the requests, responses and payments checked so
+/// far.
 #[derive(Default)]
 struct Observed {
     credits: Idempotency<Key, Body, Ret>,

@@ -35,8 +35,8 @@ use world::{Kind, Scene};
 const SERVER: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
 
-/// The drift bound ρ of monotonic clocks, in parts per million. Holders and fault injection share
-/// it, since a lease lock guarantees nothing beyond its assumed bound.
+/// The maximum drift ρ of monotonic clocks, in parts per million. Holders assume this bound and
+/// injected faults stay within it, because a lease lock guarantees nothing under larger drift.
 const DRIFT_PPM: u32 = 50_000;
 
 /// The workload: increments through holders that lock, read, work, write and release.
@@ -82,7 +82,8 @@ pub fn first_free_node() -> Trial<Lock<FirstFreeNode>, LeaseLocks> {
     Trial::exhibit("naive::lock_first_free_node", about, shape(), LeaseLocks)
 }
 
-/// Allows one holder to fail permanently, and keeps clock drift within the assumed bound.
+/// Returns the scenario's settings, which allow one holder to fail permanently, and keep clock
+/// drift within the assumed bound.
 fn shape() -> Shape {
     Shape {
         faults: NO_WALL_CLOCKS,
@@ -194,7 +195,7 @@ where
 
     fn progress(&self, run: &Run<N>) -> Verdict {
         // Time spent waiting counts against the requested lease, so holders can livelock unless all
-        // their turns together fit into one lease.
+        // their turns together fit into one lease. If they do not fit, progress is not required.
         let in_line = holders(&run.case.nodes).count() as u32;
         if need(run.case) * in_line > validity(run.case) {
             return Verdict::Holds;
@@ -270,8 +271,9 @@ fn validity<Op>(case: &world::Case<Op, Config>) -> Duration {
     *ttl * (1_000_000 - drift_ppm) / (1_000_000 + drift_ppm)
 }
 
-/// Returns the worst-case time from Acquire to Release without faults: three round trips, the work,
-/// and six syncs (three for this request, each queued behind another).
+/// Returns the worst-case time from `Acquire` to `Release` without faults: three round trips, the
+/// work, and six disk syncs. The request needs three syncs, and each may have to wait for one
+/// other.
 fn need<Op>(case: &world::Case<Op, Config>) -> Duration {
     let Some(Config { work, drift_ppm, .. }) = case.nodes.first() else { return Duration::ZERO };
     let calm = case.network.slowest * 6 + case.sync * 6 + *work;
@@ -309,13 +311,14 @@ fn in_time<N: Node<Config = Config, Op = Op, Ret = Ret>>(run: &Run<N>) -> Verdic
     Verdict::Holds
 }
 
-/// The invariant's state: the log records and client responses checked so far.
+/// The state of the check that runs at every step: the log records and client responses checked so
+/// far.
 #[derive(Default)]
 struct Audit {
     fence: u64,
     leases: Vec<Lease>,
     cells: Map<Object, Cell>,
-    /// What each request wrote.
+    /// The value that each request wrote.
     applied: Map<(RequestId, Object), u64>,
     asked: Map<RequestId, Object>,
     failed: Set<RequestId>,

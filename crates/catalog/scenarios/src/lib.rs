@@ -28,8 +28,8 @@ mod updates;
 use checkers::Verdict;
 use node::{NodeId, RequestId};
 
-/// Returns whether a case could have been generated: `told` derives each node's configuration from
-/// the first node's, and every call goes to one of the nodes in `entries`.
+/// Returns whether a case could have been generated. Each node's configuration must equal the one
+/// that `told` derives from the first node's, and every call must go to a node in `entries`.
 fn is_well_formed<Op, C: Clone + PartialEq>(
     case: &world::Case<Op, C>,
     entries: &[NodeId],

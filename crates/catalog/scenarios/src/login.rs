@@ -48,7 +48,7 @@ pub fn lock() -> Trial<LoginLock, Logins> {
     Trial::exhibit("naive::login_lock", about, shape(), Logins)
 }
 
-/// Allows one device to fail permanently.
+/// Returns the scenario's settings, which allow one device to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -87,7 +87,7 @@ where
         })
     }
 
-    /// Assigns each client one device, which it may share with others.
+    /// Assigns each client one device. Several clients may share a device.
     fn entries(&self, nodes: &[Config], client: u16) -> Vec<NodeId> {
         let devices: Vec<NodeId> = devices(nodes).collect();
         let own = usize::from(client) % devices.len().max(1);
@@ -203,7 +203,8 @@ fn epochs_are_unique(history: &History<Op, Ret>) -> Verdict {
     Verdict::Holds
 }
 
-/// The invariant's state: the log records and client responses checked so far.
+/// The state of the check that runs at every step: the log records and client responses checked so
+/// far.
 #[derive(Default)]
 struct Audit {
     epochs: Map<Account, u64>,
@@ -338,7 +339,8 @@ mod tests {
         RequestId { client: NodeId(9), call }
     }
 
-    /// Audits these actions (epoch, call). The last epoch is 3, and calls 1 to 3 were requested.
+    /// Returns the violation caused by these actions, given as (epoch, call). The audit assumes
+    /// that the latest epoch is 3, that calls 1 to 3 were made, and that call 3 failed.
     fn audited(acts: &[(u64, u32)]) -> Option<String> {
         let act = |&(epoch, call)| Acted { account: U, epoch, request: request(call) };
         let acts: Vec<Acted> = acts.iter().map(act).collect();

@@ -129,14 +129,16 @@ pub fn without_rows() -> Trial<TryWithoutRows, Orders> {
 /// Broken: relies on a lock alone.
 pub fn lock_only() -> Trial<OrderLockOnly, Orders> {
     let about = "only a lock: its lease expires mid-order, and the order runs twice";
-    // No duplicates, so that a repeated step is caused by the lease and not the network.
+    // Do not duplicate messages, so that a repeated step is caused by an expired lease and not by
+    // the network.
     let spared = Faults::of(&[FaultKind::Duplicate]);
     let entry = Entry::Workers;
     let shape = Shape { faults: shape(entry).faults.without(spared), ..shape(entry) };
     Trial::exhibit("naive::order_lock_only", about, shape, Orders { entry })
 }
 
-/// Allows only a worker to fail permanently, since every other node has unreplicated state.
+/// Returns the scenario's settings. Only a worker may fail permanently, since every other node has
+/// unreplicated state.
 fn shape(entry: Entry) -> Shape {
     let shape = Shape { nodes: ROLES.len() as u16, faults: NO_WALL_CLOCKS, ..Shape::default() };
     match entry {
@@ -156,7 +158,7 @@ where
 
     common_methods!();
 
-    /// Draws operations. An order's contents follow from its number.
+    /// Draws operations. An order's contents are derived from its number.
     fn op(&self) -> impl Strategy<Value = Op> {
         (0..12u32, 0..4u32).prop_map(|(number, kind)| match kind {
             0 => Op::Cancel { number },
@@ -259,7 +261,8 @@ where
         move |scene: &dyn Scene<N>| {
             let judged =
                 seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
-                    // With parallel calls, payment can be reserved before the stock, or without it.
+                    // The coordinator calls the services in parallel, so a payment may come before
+                    // the stock reservation, or without one. Skip `paid_is_reserved`.
                     Some(node) if entry == Entry::Coordinator => seen.look_at(scene, node),
                     Some(node) => seen.look_at(scene, node).and_then(|()| seen.paid_is_reserved()),
                     None => Ok(()),
@@ -310,8 +313,8 @@ where
     states.find_map(|state| state.view().open.first().copied())
 }
 
-/// Returns whether a lease, after waiting for the other workers, leaves time for a whole order:
-/// eight round trips and eight syncs at the worst clock drift.
+/// Returns whether a lease is long enough for a worker to wait for the other workers and then
+/// process a whole order: eight round trips and eight syncs, at the worst clock drift.
 fn leases_suffice(case: &Case<Op, Config>) -> bool {
     let Some(locks) = case.nodes.first().and_then(|config| config.locks.as_ref()) else {
         return true; // there are none
@@ -391,7 +394,8 @@ impl Book {
     }
 }
 
-/// The invariant's state: the requests, responses and steps checked so far.
+/// The state of the check that runs at every step: the requests, responses and steps checked so
+/// far.
 #[derive(Default)]
 struct Observed {
     orders: Idempotency<u32, (), Ret>,

@@ -28,15 +28,17 @@ const CUSTOMERS: u16 = 3;
 /// The initial stock of each item, and each customer's initial coins.
 const OPENING: i64 = 6;
 
-/// The participants, by their numbers in operations.
+/// The index of each participant, as operations refer to it.
 const STOCK: u16 = 0;
 const PAYMENT: u16 = 1;
 const BOOK: u16 = 2;
 const PARTICIPANTS: u16 = 3;
 
-/// The key offset of the receiving accounts: sold per item, paid per customer, shipped per order.
+/// The key offset of the accounts that an order adds to. Key `i` holds the free stock of item `i`,
+/// and key `KEPT + i` holds its sold stock. The same offset leads from a customer's coins to the
+/// coins they have paid, and from an open order to the shipped one.
 const KEPT: u16 = 100;
-/// The key offset of cancelled orders.
+/// The offset from an order's key to the key that records its cancellation.
 const CANCELLED: u16 = 200;
 
 /// Balances by participant and key.

@@ -1,5 +1,6 @@
-//! Paxos Commit, with the workload and checks of two-phase commit. In addition, F of the 2F+1
-//! acceptors, the coordinator and any participant may fail permanently without blocking the rest.
+//! Paxos Commit, with the workload and checks of two-phase commit. In addition, nodes may fail
+//! permanently without blocking the rest: the coordinator, any participant, and up to F of the 2F+1
+//! acceptors.
 
 use crate::commit;
 use crate::trial::Trial;
@@ -9,7 +10,7 @@ use node::Dice;
 use protocols::paxos_commit::PaxosCommit;
 use world::{FaultKind, Faults};
 
-/// The marks that a campaign must reach.
+/// The coverage marks that a campaign must reach.
 const MARKS: &[&str] = &[
     "a leader was outbid",
     "a new leader aborts",
@@ -25,7 +26,8 @@ pub fn paxos_commit() -> Trial<PaxosCommit, FreeVotes> {
     Trial::new("paxos_commit", about, shape(), FreeVotes { acceptors, ..FreeVotes::PLAIN })
 }
 
-/// Allows permanent failures, and every other fault except wall-clock faults.
+/// Returns the scenario's settings, which allow every fault except wall-clock faults. Nodes may
+/// fail permanently.
 pub fn shape() -> Shape {
     let lost = Faults::of(&[FaultKind::Retire]);
     Shape { faults: commit::FAULTS.and(lost), may_lose: 3, marks: MARKS, ..Shape::default() }

@@ -65,7 +65,8 @@ pub fn offsets_apart() -> Trial<PartitionedLog, Pipeline> {
     Trial::exhibit("naive::pipeline_offsets_apart", about, shape(), setup)
 }
 
-/// Allows one worker to fail permanently, which may leave a partition unprocessed.
+/// Returns the scenario's settings, which allow one worker to fail permanently. Such a failure may
+/// leave a partition unprocessed.
 fn shape() -> Shape {
     let noise = &["Fetch", "Fetched"];
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, noise, ..Shape::default() }
@@ -251,12 +252,13 @@ fn is_served<N: Node<Config = Config>>(run: &Run<N>, partition: Partition) -> bo
 /// An output: its partition, and its value.
 type Output = (Partition, u32);
 
-/// The invariant's state: the broker logs and client responses checked so far.
+/// The state of the check that runs at every step: the broker logs and client responses checked so
+/// far.
 struct Observed {
     /// The partition and offset of each input.
     inputs: Map<u32, (Partition, u32)>,
-    /// An output counts as delivered once it is committed and visible. Order is checked per pair of
-    /// input and output partitions.
+    /// The delivery checker. An output counts as delivered once it is committed and visible. Order
+    /// is checked separately for each pair of an input partition and an output partition.
     outputs: Delivery<Output, (Partition, Partition)>,
     logs: Map<Partition, Log>,
     /// Whether each finished transaction committed, by transactional id and epoch.
@@ -363,7 +365,7 @@ impl Observed {
         self.settle(partition)
     }
 
-    /// Checks the values that a partition's last entry has made stable.
+    /// Checks the values that have joined a partition's stable prefix because of its latest entry.
     fn settle(&mut self, partition: Partition) -> Judged {
         while let Some(value) = self.logs.get_mut(&partition).and_then(Log::settle) {
             match partition.topic {
@@ -375,8 +377,8 @@ impl Observed {
         Ok(())
     }
 
-    /// Checks that an offset is not ahead of its outputs, which may still await their commit
-    /// marker.
+    /// Checks that every input before a consumer's `offset` has an output. The output may still be
+    /// waiting for its commit marker.
     fn processed(&self, index: u8, offset: u32) -> Judged {
         let inputs = Partition { topic: Topic::Input, index };
         let before =

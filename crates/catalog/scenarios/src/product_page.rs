@@ -1,5 +1,5 @@
-//! A cache in front of a database: reads may be stale, but never wrong, out of order or stale
-//! forever.
+//! A cache in front of a database. A read may be stale for a while, but must never return a wrong
+//! value or go back to an older version.
 //!
 //! Clients read and write more product pages than the caches can hold. Checks:
 //!
@@ -62,7 +62,7 @@ pub fn double_delete() -> Trial<CacheDoubleDelete, ProductPages> {
     Trial::exhibit("naive::cache_double_delete", about, shape(), ProductPages)
 }
 
-/// Allows any node but the database to fail permanently.
+/// Returns the scenario's settings, which allow any node but the database to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -104,7 +104,8 @@ where
         )
     }
 
-    /// Pins each client to one front end, which tracks the versions that it has seen.
+    /// Pins each client to one front end, because the front end tracks which versions the client
+    /// has seen.
     fn entries(&self, nodes: &[Config], client: u16) -> Vec<NodeId> {
         let fronts: Vec<NodeId> = with_role(nodes, Role::Front).collect();
         vec![fronts[usize::from(client) % fronts.len()]]
@@ -228,7 +229,8 @@ where
     Verdict::Holds
 }
 
-/// The invariant's state: the requests, commits and responses checked so far.
+/// The state of the check that runs at every step: the requests, commits and responses checked so
+/// far.
 #[derive(Default)]
 struct Observed {
     /// What each client read and wrote.
@@ -256,7 +258,7 @@ impl Observed {
         self.events[0] = events.len();
     }
 
-    /// Checks the commits since the last call.
+    /// Checks the commits since this method last ran.
     fn check_log(&mut self, durable: &Durable, now: u64) -> Judged {
         for commit in &durable.commits[self.commits..] {
             let Content { version, price } = commit.content;

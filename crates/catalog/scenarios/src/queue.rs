@@ -64,7 +64,7 @@ pub fn acknowledge_first() -> Trial<QueueAcknowledgeFirst, Jobs> {
     Trial::exhibit("naive::queue_acknowledge_first", about, shape(), Jobs)
 }
 
-/// Allows one worker to fail permanently.
+/// Returns the scenario's settings, which allow one worker to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -89,7 +89,8 @@ where
         let roles = (1..=2usize, 2..=3usize);
         let tries = prop_oneof![1 => 1..=2u32, 1 => Just(4)];
         let trouble = prop_oneof![1 => Just(0u8), 1 => Just(30)];
-        // Longer than any duplicate can take: faults end within 2 s, and leases last at most 3.2 s.
+        // The retention must exceed the longest delay of a duplicate: faults end within 2 s, and
+        // leases last at most 3.2 s.
         let retention = 8_000..=12_000u64;
         (roles, 10..=100u64, 10..=100u64, 50..=400u64, tries, trouble, retention, 2..=20u32)
             .prop_map(|(roles, lease, resend, poll, tries, trouble, retention, compact_after)| {
@@ -222,7 +223,8 @@ impl fmt::Debug for Call {
     }
 }
 
-/// The invariant's state: the requests, effects and responses checked so far.
+/// The state of the check that runs at every step: the requests, effects and responses checked so
+/// far.
 struct Observed {
     /// The delivery checker. A job counts as delivered once it is credited to its account.
     jobs: Delivery<Call, ()>,
@@ -254,7 +256,7 @@ impl Observed {
         self.events[0] = events.len();
     }
 
-    /// Checks the effects since the last call, and returns their jobs.
+    /// Checks the effects since this method last ran, and returns their jobs.
     fn check_log(&mut self, durable: &Durable) -> Result<Vec<Call>, Box<Anomaly>> {
         let mut new = Vec::new();
         for (account, lines) in &durable.done {

@@ -48,7 +48,7 @@ impl Profile {
         let messages = [FaultKind::Loss, FaultKind::Delay, FaultKind::Reorder];
         match self {
             Self::Restricted | Self::Amnesia => all,
-            // No crashes or pauses: clock jumps alone break it.
+            // No crashes or pauses: clock jumps alone are enough to break Redlock.
             Self::Jumps => Faults::of(&messages).and(Faults::of(&[FaultKind::WallJump])),
             // No crashes or wall-clock faults: pauses and delays alone can lose an update.
             Self::Effects => {
@@ -102,7 +102,7 @@ pub fn unfenced() -> Trial<Redlock, Redlocks> {
     Trial::exhibit("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
 }
 
-/// Allows the profile's faults, and one permanent failure.
+/// Returns the scenario's settings, which allow the profile's faults, and one permanent failure.
 fn shape(profile: Profile) -> Shape {
     Shape {
         faults: profile.faults(),
@@ -300,9 +300,9 @@ fn holders(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
     (after..nodes.len() as u16).map(NodeId)
 }
 
-/// Returns whether the timeouts allow progress without faults, at the worst clock drift: a round
-/// fits the response timeout, a whole increment fits a key's validity, and the backoff is long
-/// enough for one holder to run alone.
+/// Returns whether the timeouts allow progress without faults, at the worst clock drift. A round
+/// trip must fit within the response timeout, a whole increment must fit within a key's validity,
+/// and the backoff must be long enough for one holder to run alone.
 fn has_time<Op>(case: &world::Case<Op, Config>) -> bool {
     let Some(config) = case.nodes.first() else { return false };
     let on_any_clock = |calm: Duration| calm * (1_000_000 + RATE_PPM) / (1_000_000 - RATE_PPM);
@@ -377,7 +377,8 @@ where
 fn history_of(holds: &[Hold]) -> History<(Object, MutexOp), MutexRet> {
     let mut points = Vec::with_capacity(2 * holds.len());
     for (owner, hold) in (0u64..).zip(holds) {
-        // Break ties so that a hold, even an empty one, ends before the next begins.
+        // Order events at the same instant so that each hold, even a zero-length one, ends before
+        // the next begins.
         let empty = hold.begin == hold.end;
         let (begins, ends) = if empty { (1u8, 1) } else { (2, 0) };
         points.push((hold.begin, begins, owner, hold, MutexOp::Acquire(owner)));
@@ -395,14 +396,14 @@ fn history_of(holds: &[Hold]) -> History<(Object, MutexOp), MutexRet> {
     History { events }
 }
 
-/// The invariant's state: the writes and client responses checked so far.
+/// The state of the check that runs at every step: the writes and client responses checked so far.
 #[derive(Default)]
 struct Audit {
     /// Whether a lost update is a violation.
     effects: bool,
     /// The number of writes already checked, per object.
     seen: Map<Object, usize>,
-    /// What each request wrote.
+    /// The value that each request wrote.
     applied: Map<(RequestId, Object), u64>,
     asked: Map<RequestId, Object>,
     /// The number of history events already checked.

@@ -36,7 +36,7 @@ pub fn without_write_back() -> Trial<RegisterWithoutWriteBack, QuorumRegisters> 
     Trial::exhibit("naive::register_without_write_back", about, shape(), QuorumRegisters)
 }
 
-/// Allows a minority to fail permanently.
+/// Returns the scenario's settings, which allow a minority to fail permanently.
 fn shape() -> Shape {
     Shape { clients: 5, faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -118,8 +118,8 @@ where
     }
 }
 
-/// The invariant's state. It checks that equal timestamps have equal values, that timestamps never
-/// go back, and that an acknowledged write is durable on a majority.
+/// The state of the check that runs at every step. It checks that equal timestamps have equal
+/// values, that timestamps never go back, and that an acknowledged write is durable on a majority.
 #[derive(Default)]
 struct Observed {
     values: Map<(u8, Ts), u32>,
@@ -164,7 +164,7 @@ impl Observed {
         Verdict::Holds
     }
 
-    /// Checks the client responses since the last call.
+    /// Checks the client responses since this method last ran.
     fn check_events(&mut self, events: &[Event<Op, Ret>], nodes: usize) -> Verdict {
         for event in &events[self.heard..] {
             match (&event.what, self.writes.get(&event.op)) {

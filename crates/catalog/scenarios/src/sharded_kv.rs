@@ -51,7 +51,7 @@ pub fn without_epochs() -> Trial<ShardsWithoutEpochs, KeyValue> {
     Trial::exhibit("naive::shards_without_epochs", about, shape(), KeyValue)
 }
 
-/// Allows one router to fail permanently.
+/// Returns the scenario's settings, which allow one router to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -191,7 +191,8 @@ where
     }
 }
 
-/// The invariant's state: the server logs and client responses checked so far.
+/// The state of the check that runs at every step: the server logs and client responses checked so
+/// far.
 #[derive(Default)]
 struct Observed {
     /// Each range's owner, or `None` while it is in transit.

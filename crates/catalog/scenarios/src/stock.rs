@@ -89,13 +89,14 @@ pub fn without_exec() -> Trial<WatchWithoutExec, Stock> {
     Trial::exhibit("naive::watch_without_exec", about, shape(), Stock)
 }
 
-/// Broken: takes a session lock through a connection pool.
+/// Broken: takes a session-level lock over a pooled connection, so all tasks that share the session
+/// get the lock.
 pub fn pooled() -> Trial<RowLockPooled, Stock> {
     let about = "a session lock through a connection pool: tasks that share a session all get it";
     Trial::exhibit("naive::row_lock_pooled", about, shape(), Stock)
 }
 
-/// Allows one worker to fail permanently.
+/// Returns the scenario's settings, which allow one worker to fail permanently.
 fn shape() -> Shape {
     Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
 }
@@ -224,7 +225,8 @@ fn with_final_reads(history: &History<Op, Ret>, durable: &Durable, at: u64) -> H
     History { events }
 }
 
-/// The invariant's state: the requests, responses and writes checked so far.
+/// The state of the check that runs at every step: the requests, responses and writes checked so
+/// far.
 struct Observed {
     updates: Updates<Op, Ret>,
     stock: Ledger<Item>,

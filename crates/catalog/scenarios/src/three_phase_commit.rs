@@ -86,15 +86,17 @@ pub fn version_c() -> Trial<ThreePhaseCommitC, FreeVotes> {
     FreeVotes::exhibit("naive::three_phase_commit_c", about)
 }
 
-/// Draws a bound Δ that covers every generated network and most disks.
+/// Draws the timeouts, based on a delay bound Δ that is large enough for every generated network
+/// latency and most generated disk latencies.
 fn timing(dice: &mut Dice) -> Config {
     let reach = 8 << dice.below(5);
     let bound = Duration::from_millis(30 + dice.below(reach));
     Config { vote_timeout: bound * 2, ..commit::timing(dice) }
 }
 
-/// Returns whether every message is handled within Δ in the worst case: queued behind the initial
-/// sync and two syncs per transaction. Each duplicate request counts as a transaction.
+/// Returns whether every message is handled within Δ. In the worst case, a message waits behind the
+/// node's initial disk sync and two more syncs per transaction. Each duplicate request counts as a
+/// transaction.
 pub fn is_synchronous(case: &Case<Op, Config>) -> bool {
     let copies = |kind: FaultKind| {
         case.faults.iter().filter(|fault| fault.kind.kind() == kind).count() as u32

@@ -64,7 +64,7 @@ enum Workload {
     Patients,
     /// Parcels and warehouses.
     Parcels {
-        /// Whether an event is compared with the parcel's current stage.
+        /// Whether a scan is compared with the parcel's current stage before it is applied.
         looks: bool,
     },
 }
@@ -168,7 +168,7 @@ pub fn last_event() -> Trial<Percolator, Transactions> {
     Trial::exhibit("naive::parcels_last_event", about, shape(), setup)
 }
 
-/// Allows one worker to fail permanently.
+/// Returns the scenario's settings, which allow one worker to fail permanently.
 fn shape() -> Shape {
     let marks = &[
         "a commit found its lock gone",
@@ -414,7 +414,8 @@ where
     }
 }
 
-/// Checks an isolation level. A run too small to prove anything passes rather than being unknown.
+/// Checks the history against an isolation level. If the history is too small to constrain
+/// anything, the verdict is `Holds` rather than `Unknown`.
 fn judged(analysis: &Analysis<'_, Key, i64>, level: Level) -> Verdict {
     match analysis.check(level) {
         Verdict::Unknown(_) if analysis.coverage().constraining == 0 => Verdict::Holds,
@@ -425,7 +426,8 @@ fn judged(analysis: &Analysis<'_, Key, i64>, level: Level) -> Verdict {
 /// The committed writes by timestamp and key: the request and the value written.
 type Written = Map<(Ts, Key), (RequestId, Vec<i64>)>;
 
-/// Collects the committed writes, including locks whose primary has committed.
+/// Collects the committed writes. A write that is still only a lock counts if its transaction's
+/// primary row has committed.
 fn written<N: Observe<Durable = Durable>>(run: &Run<N>) -> Written {
     let durable: Vec<Durable> = run.ids().map(|node| N::durable(run.durable(node))).collect();
     let committed = durable.iter().flat_map(|durable| &durable.committed);

@@ -29,7 +29,7 @@ impl<N: Node, S: Clone> Trial<N, S> {
         Self { name, about, shape, setup, mutants: Vec::new() }
     }
 
-    /// Creates a scenario that is expected to fail, and so need not reach any mark.
+    /// Creates a scenario that is expected to fail. Its campaigns need not reach any coverage mark.
     pub(crate) fn exhibit(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
         Self::new(name, about, Shape { expected: Expected::Violated, marks: &[], ..shape }, setup)
     }
@@ -76,7 +76,8 @@ pub(crate) use common_methods;
 pub(crate) struct LogCursor(Map<NodeId, usize>);
 
 impl LogCursor {
-    /// Returns the durable state of the records that `node` has logged since the last call.
+    /// Returns the durable state built from only those records that `node` has logged since the
+    /// last call.
     pub(crate) fn news<N: Observe>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> N::Durable {
         let log = scene.durable(node);
         let looked = self.0.insert(node, log.len()).unwrap_or_default();

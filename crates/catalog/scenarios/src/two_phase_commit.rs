@@ -20,12 +20,14 @@ const KEYS: u16 = 16;
 /// The initial balance of each key.
 const OPENING: i64 = 10;
 
-/// The workload: transactions through one coordinator, on which any participant may vote No.
+/// The workload: transactions through one coordinator. Any participant may vote No on any
+/// transaction.
 #[derive(Clone, Copy)]
 pub struct FreeVotes {
     /// Draws the number of Paxos Commit acceptors.
     pub(crate) acceptors: fn(&mut Dice) -> u16,
-    /// Draws the timeouts. `keeps` says whether a case meets their assumptions.
+    /// Draws the timeouts. The next field, `keeps`, returns whether a case meets the timing
+    /// assumptions behind them.
     pub(crate) timing: fn(&mut Dice) -> Config,
     pub(crate) keeps: fn(&Case<Op, Config>) -> bool,
 }
@@ -105,7 +107,8 @@ fn op(dice: &mut Dice) -> Op {
     let count = 1 + dice.below(4);
     let item = |dice: &mut Dice| Item {
         at: dice.below(4) as u16,
-        // Use the hot key rarely: a conflict aborts a transaction, and most should have none.
+        // Use the hot key rarely: a conflict aborts a transaction, and most transactions should not
+        // conflict.
         key: Key(if dice.below(8) == 0 { 0 } else { dice.below(KEYS.into()) as u16 }),
         action: match dice.below(20) {
             0 => Action::Veto,

@@ -1,4 +1,5 @@
-//! Checks that each update takes effect at most once, and that its response agrees.
+//! Checks that each update takes effect at most once, and that its response matches whether it took
+//! effect.
 
 use checkers::Judged;
 use checkers::idempotency::{Answer, Idempotency};
@@ -22,7 +23,7 @@ impl<Op, Ret> Default for Updates<Op, Ret> {
 }
 
 impl<Op: Copy + Eq + Debug, Ret: Clone + Eq + Debug> Updates<Op, Ret> {
-    /// Checks the events added since the last call, except those of read-only operations.
+    /// Checks the events added since this method last ran, except those of read-only operations.
     pub(crate) fn read(&mut self, events: &[Event<Op, Ret>], only_reads: fn(Op) -> bool) -> Judged {
         for event in &events[self.events_read..] {
             match (&event.what, self.invoked.get(&event.op)) {

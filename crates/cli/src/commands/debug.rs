@@ -43,7 +43,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut command = Command::new(&debugger);
     let is_lldb = debugger.contains("lldb");
     if header.engine.as_deref() == Some(services::ENGINE) {
-        // The simulated kernel catches system calls with SIGSYS, so the debugger must pass it on.
+        // The simulated kernel catches system calls with SIGSYS, so the debugger must pass that
+        // signal on to the program.
         command.args(match is_lldb {
             true => ["-O", "process handle --stop false --notify false --pass true SIGSYS"],
             false => ["-iex", "handle SIGSYS nostop noprint pass"],
@@ -90,8 +91,9 @@ fn find_debugger() -> Result<String, Failure> {
     })
 }
 
-/// Returns the cargo flags that compile a package and the `others` without optimisation, and with
-/// full debug information. Its other dependencies need not be built again.
+/// Returns the cargo flags that compile `package` and the packages in `others` without optimisation
+/// and with full debug information. The flags leave all other dependencies alone, so those are not
+/// rebuilt.
 fn debug_flags(package: &Path, others: &[String]) -> Result<Vec<String>, Failure> {
     let path = package.join("Cargo.toml");
     let manifest = std::fs::read_to_string(&path).map_err(|e| Failure::unreadable(&path, &e))?;

@@ -32,7 +32,8 @@ use world::Mutant;
 const DEFAULT_SEEDS: u64 = 20_000;
 /// The default number of cases for all scenarios together: about a minute's work.
 const ALL_SEEDS: u64 = 200_000;
-/// How many failures per scenario are shrunk and printed in full. Later ones often share a cause.
+/// How many failures per scenario are shrunk and printed in full. Further failures often have the
+/// same cause as an earlier one.
 const MAX_STORIES: usize = 5;
 
 /// Reports the shards' results, as if one machine had run the campaign.
@@ -106,8 +107,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     Ok(code)
 }
 
-/// Returns the default number of cases per scenario. Broken protocols (exhibits) stop at their
-/// first failure, so they do not count toward the total.
+/// Returns the default number of cases per scenario, dividing `ALL_SEEDS` among the scenarios that
+/// are expected to hold. The others stop at their first failure, so they need no share.
 fn default_seeds(chosen: &[&dyn AnyScenario]) -> u64 {
     let holding = chosen.iter().filter(|scenario| scenario.shape().expected == Expected::Holds);
     DEFAULT_SEEDS.min(ALL_SEEDS / holding.count().max(1) as u64)
@@ -256,15 +257,16 @@ fn worse(one: u8, other: u8) -> u8 {
     if one == exit::VIOLATED || other == exit::HOLDS { one } else { other }
 }
 
-/// Returns a campaign's exit code. If the user named no scenario, any expected verdict is a
-/// success.
+/// Returns a campaign's exit code. If the user named no scenario, the expected verdict counts as
+/// success, even if it is a violation.
 fn exit_code(report: &Report, named: bool) -> u8 {
     match report.verdict() {
         _ if !named && is_expected(report) => exit::HOLDS,
         Verdict::Violated(_) => exit::VIOLATED,
         Verdict::Unknown(_) => exit::UNKNOWN,
         Verdict::Holds if named => exit::HOLDS,
-        // The search missed an exhibit's bug, so its other verdicts are in doubt too.
+        // The search missed the bug in a scenario that is known to be broken, so its verdicts on
+        // other scenarios are in doubt too.
         Verdict::Holds => exit::UNKNOWN,
     }
 }

@@ -1,4 +1,5 @@
-//! `tribunal export`: writes the crashed directory of a store's saved case.
+//! `tribunal export`: writes out the files that a storage engine leaves on disk after the crash in
+//! a saved case.
 
 use crate::exit::Failure;
 use crate::resolve::repros;

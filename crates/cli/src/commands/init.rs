@@ -128,8 +128,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     Ok(exit::HOLDS)
 }
 
-/// Points a template's manifest at the source `tribunal`. In a registry, the crates' names start
-/// with `tribunal-`.
+/// Rewrites a template's manifest to get Tribunal's crates from the source given as `tribunal`. If
+/// that is a registry, also adds the prefix `tribunal-` that the crates are published under.
 fn manifest(template: &str, tribunal: &Source) -> String {
     let source = tribunal.to_string();
     let text =

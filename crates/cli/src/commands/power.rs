@@ -173,7 +173,8 @@ fn select_bugs(scenario: &dyn AnyScenario, requested: &[String]) -> Vec<Mutant> 
     match (requested.is_empty(), own.is_empty()) {
         (false, _) => own.into_iter().chain(generic).filter(wanted).collect(),
         (true, false) => own,
-        // `handle_twice` is harmless, because the network duplicates messages anyway.
+        // Leave out `handle_twice`. It is harmless, because protocols must tolerate duplicate
+        // messages anyway.
         (true, true) => {
             let twice = Mutant::from(MutationKind::HandleTwice);
             generic.into_iter().filter(|bug| *bug != twice).collect()

@@ -39,7 +39,8 @@ fn unknown_command(error: &Error, commands: &Command) -> Option<String> {
     })
 }
 
-/// Describes an unknown flag that resembles no known one. clap would suggest passing it as a value.
+/// Describes an unknown flag that resembles no known one. This replaces clap's message, which would
+/// suggest passing the flag as a value.
 fn unknown_flag(error: &Error) -> Option<String> {
     let has_no_suggestion = error.get(ContextKind::SuggestedArg).is_none();
     (error.kind() == ErrorKind::UnknownArgument && has_no_suggestion).then(|| {

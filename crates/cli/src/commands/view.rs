@@ -149,7 +149,8 @@ fn render_case(registry: &Registry, arguments: &Arguments, path: &Path) -> Resul
         title: story::title(&name, mutant.as_deref()),
         verdict: &replay.outcome.verdict,
         command: repros::command(&["replay"], path),
-        // Omit the seed if the run has changed, because it may no longer produce this case.
+        // Omit the seed if the replay differs from the saved run, because the seed may no longer
+        // produce this case.
         facts: [("saved", path.display().to_string())]
             .into_iter()
             .chain(origin_facts(&text).filter(|_| replay.note().is_none()))

@@ -1,4 +1,5 @@
-//! `tribunal why`: shows what a saved failure requires, and the step that decides it.
+//! `tribunal why`: shows which operations and faults a saved failure needs, and the step after
+//! which the failure becomes likely.
 
 use super::replay::describe;
 use crate::exit::{self, Failure};

@@ -21,7 +21,8 @@ struct Line {
     arguments: Vec<String>,
     scenario: String,
     share: Share,
-    /// A checksum of `share`. It detects tools that round digests by reading them as floats.
+    /// A checksum of `share`. It detects corruption by JSON tools that read the integer digests as
+    /// floats and round them.
     checksum: String,
 }
 

@@ -182,7 +182,8 @@ pub(crate) fn conclusions(report: &Report) -> Vec<String> {
     sentences
 }
 
-/// Formats an engine's counts of effective faults, over all campaigns so far.
+/// Formats how many faults of each kind have had an effect, over all of an engine's campaigns so
+/// far.
 pub(crate) fn totals(totals: &[(&'static str, u64)]) -> String {
     let totals: Vec<String> = totals.iter().map(|(what, n)| format!("{n} {what}")).collect();
     format!("  faults with an effect so far: {}\n", totals.join(", "))

@@ -69,8 +69,8 @@ pub(crate) fn failure(about: &str, error: &build::Error) -> Failure {
     }
 }
 
-/// Lists the scenarios to build, or `None` for all. A script that runs many commands can name more
-/// in `TRIBUNAL_ONLY`, so that they share one build.
+/// Returns the comma-separated names of the scenarios to build, or `None` for all. A script can add
+/// further scenarios through `TRIBUNAL_ONLY`, so that all its commands share one build.
 #[expect(clippy::disallowed_methods, reason = "the command line may read the environment")]
 pub(crate) fn names(scenarios: &[&dyn AnyScenario]) -> Option<String> {
     let shared = std::env::var(build::ONLY).unwrap_or_default();

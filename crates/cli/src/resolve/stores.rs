@@ -1,4 +1,5 @@
-//! Saved cases of stores. Only the package's test program can run them.
+//! Saved cases of stores (storage engines under crash tests). Only the test program of the store's
+//! own package can run them.
 
 use super::{repros, services};
 use crate::exit::{self, Failure};

@@ -1,4 +1,4 @@
-//! Printing, progress, and commands to paste.
+//! Terminal output: printing, progress bars, and commands that the user can paste into a shell.
 
 pub(crate) mod paste;
 pub(crate) mod print;

@@ -15,12 +15,14 @@ use std::time::{Duration, Instant};
 const TICK: Duration = Duration::from_millis(50);
 /// Ticks before the bar appears, so that short runs show none.
 const BAR_DELAY: u64 = 4;
-/// Ticks before failures are announced early. A shorter campaign reports them only at its end.
+/// Ticks to wait before announcing failures as they are found. A campaign that ends sooner reports
+/// them only at its end.
 const ANNOUNCE_DELAY: u64 = 20;
 /// Ticks between progress lines when standard error is not a terminal.
 const LINE_INTERVAL: u64 = 200;
 
-/// Signals this close together count as one: `timeout` signals the process and then its group.
+/// Signals within this interval count as one, because the `timeout` command signals the process and
+/// then its whole group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// Returns a flag that the first Ctrl-C sets, so that the work can stop and report its results. A
@@ -101,7 +103,8 @@ fn announce(
     found.len()
 }
 
-/// Shows the progress of shrinking. Ctrl-C stops it, unless an earlier one stopped the campaign.
+/// Shows the progress of shrinking. Ctrl-C stops the shrinking, unless the campaign was already
+/// interrupted by an earlier Ctrl-C.
 pub(crate) fn track_shrinking<T>(
     name: &str,
     stop: &AtomicBool,

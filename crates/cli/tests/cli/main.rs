@@ -124,7 +124,7 @@ fn list_names_what_explore_takes() {
     }
 }
 
-/// Exit code 64.
+/// Usage errors exit with code 64.
 #[test]
 fn usage() {
     ran(&["explore", "regster"]).exits(64).complains(&["no scenario \"regster\"", "\"register\""]);
@@ -166,7 +166,8 @@ fn usage() {
     }
 }
 
-/// Exit code 65. The error names the file, the position and what was expected.
+/// Invalid input files exit with code 65. The error names the file, the position and what was
+/// expected.
 #[test]
 fn bad_input() {
     let text = fs::read_to_string(&found().saved).expect("the saved case");
@@ -204,7 +205,7 @@ fn bad_input() {
     ran(&["replay", shown(&nobody)]).exits(65).complains(&[shown(&nobody), "no node n60"]);
 }
 
-/// Exit code 74.
+/// File errors exit with code 74.
 #[test]
 fn file_errors() {
     let dir = scratch_dir("file_errors");
@@ -230,7 +231,7 @@ fn file_errors() {
     assert_eq!(files(&dir), [file], "nothing is left behind");
 }
 
-/// Exit codes 0, 1 and 2.
+/// The exit code is 0 if the scenario holds, 1 if it is violated, and 2 if the result is unknown.
 #[test]
 fn explore_exits_with_its_verdict() {
     let dir = scratch_dir("verdicts");
@@ -243,7 +244,8 @@ fn explore_exits_with_its_verdict() {
     assert_eq!(found().report["verdict"], "violated"); // `found` asserts exit code 1
 }
 
-/// A mistyped signature ignores nothing. A huge budget must not overflow the clock either.
+/// An `--except` signature that matches no failure is reported, and hides nothing. The test also
+/// passes a huge `--budget`, which must not overflow the clock.
 #[test]
 fn an_unmatched_except_is_reported() {
     let longest = u64::MAX.to_string();
@@ -253,7 +255,8 @@ fn an_unmatched_except_is_reported() {
     ran.mentions(&["no case failed with \"not linear\""]);
 }
 
-/// A case reproduces (exit code 1), passes (0) or has drifted (2).
+/// `replay` exits with 1 if the failure reproduces, 0 if the case passes, and 2 if the case has
+/// drifted, such as when a fault no longer matches any event.
 #[test]
 fn replay_has_three_outcomes() {
     let saved = &found().saved;
@@ -312,7 +315,8 @@ fn control_characters_never_reach_the_terminal() {
     }
 }
 
-/// A saved case that passes, but whose fault no longer matches any event, passes after refitting.
+/// If a fault in a passing saved case no longer matches any event, `replay` exits with 2. After
+/// `shrink --refit` has moved the fault, the case passes again.
 #[test]
 fn refit_places_a_drifted_fault_again() {
     let text = fs::read_to_string(GOLDEN).expect("the golden case");

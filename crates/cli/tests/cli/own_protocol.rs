@@ -24,7 +24,7 @@ fn what_init_writes_is_the_example() {
     assert!(example.join("../../crates/tribunal/Cargo.toml").is_file());
 }
 
-/// These are valid directory names, but not valid package names.
+/// The names in this test are valid for a directory, but not for a package.
 #[test]
 fn a_reserved_name_gets_a_prefix() {
     for name in ["build", "tribunal", "match", "fuzz"] {

@@ -5,7 +5,7 @@ use crate::{files, tribunal};
 use std::fs;
 use std::process::Stdio;
 
-/// Covers both the results file and standard output.
+/// A full disk gives exit code 74, whether it affects the results file or standard output.
 #[cfg(target_os = "linux")]
 #[test]
 fn the_verdict_is_printed_despite_a_full_disk() {
@@ -95,7 +95,8 @@ fn permissions_are_preserved() {
     assert_eq!(mode & 0o777, 0o600);
 }
 
-/// A run that stops because it cannot print has incomplete results.
+/// A run that stops because it cannot print has incomplete results, so it must not replace the
+/// existing results file.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_good_file_outlives_a_full_standard_output() {

@@ -1,4 +1,5 @@
-//! Every command in the documents runs: here with few cases, or else in a script of `ci/`.
+//! Tests that every command in the documentation runs. Each one is either run here with only a few
+//! cases, or must appear in a script in `ci/`.
 //!
 //! `serve`, `ask` and `--engine` run here only with the feature `real`, as in `ci/engines.sh`.
 
@@ -85,7 +86,7 @@ fn cheap<'a>(typed: &[&'a str]) -> Vec<&'a str> {
     let limits: &[_] = match verb {
         "explore" if words.contains(&"real") => &[("--seeds", "4")],
         "explore" if words.contains(&"madsim") => &[("--seeds", "100")],
-        // Enough to reach every mark, so that the verdict is not unknown.
+        // Enough cases to reach every coverage mark, so that the verdict is not unknown.
         "explore" => &[("--seeds", "1500")],
         "power" => &[("--seeds", "500"), ("--campaigns", "1"), ("--mutants", "drop_force")],
         "shrink" => &[("--budget", "1s")],
@@ -209,7 +210,8 @@ fn every_command_runs() {
     let verbs = verbs();
     let (mut wrong, mut unused) = (Vec::new(), verbs.clone());
     for (index, (path, text)) in documents().iter().enumerate() {
-        // Use a subdirectory, because the documents have `init` write beside the clone.
+        // Use a subdirectory, because the documented `init` commands create packages next to the
+        // clone.
         let mut reader = Reader { dir: scratch.join(format!("{index}/clone")), server: None };
         for line in commands(text, &verbs) {
             let Some(words) = arguments(path, &line) else { continue };
@@ -243,7 +245,8 @@ fn scripts() -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// A script must have the command word for word, up to its first placeholder or number.
+/// Each documented command that is not run here must appear in a CI script, word for word up to its
+/// first placeholder or number.
 #[test]
 fn a_script_runs_every_other_command() {
     let (scripts, verbs) = (scripts(), verbs());

@@ -39,7 +39,7 @@ proptest! {
         }
     }
 
-    /// Typical fuzzer inputs: one repeated byte, and early truncation.
+    /// Covers inputs that fuzzers often try: a single repeated byte, at lengths from zero up.
     #[test]
     fn so_is_every_dull_input(byte in any::<u8>(), length in 0..=4096usize) {
         for scenario in registry::all() {

@@ -1,4 +1,5 @@
-//! Two-phase commit and the bank: costs without faults, small campaigns, and bugs to find.
+//! Tests two-phase commit and the bank: the cost of fault-free runs, small campaigns, and bugs that
+//! must be found.
 
 use crate::{
     breaks, calls, campaign, copies_do_no_harm, holds, holds_with_few, jittery_case, ms, planted,
@@ -52,7 +53,8 @@ pub(crate) fn forces(record: &explorer::Record, node: usize) -> usize {
     record.events.iter().filter(forced).count()
 }
 
-/// A transaction's cost: its messages from `Prepare` on, and the forced log writes at each node.
+/// A transaction's cost: the number of messages from `Prepare` onward, and the number of forced log
+/// writes at each node.
 #[derive(PartialEq, Eq, Debug)]
 struct Cost {
     messages: usize,
@@ -240,8 +242,8 @@ fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     assert!(!found.contains(&"commit / AC1 agreement".to_owned()), "{found:?}");
 }
 
-/// Sending Yes before forcing it to the log breaks agreement only if a participant crashes and a
-/// timeout also fires.
+/// Sending a Yes vote before forcing it to the log breaks agreement only if a participant crashes
+/// and a timeout also fires.
 #[test]
 fn a2_yes_sent_before_it_is_forced_needs_a_crash_and_a_timeout() {
     let mutant = "send_before_force(Prepared)";

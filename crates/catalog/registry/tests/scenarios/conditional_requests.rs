@@ -1,4 +1,5 @@
-//! Conditional requests: costs without faults, a small campaign, and bugs to find.
+//! Tests conditional requests: the cost of fault-free runs, a small campaign, and bugs that must be
+//! found.
 
 use crate::{breaks, calls, calm_case, effects, ms, run_ok};
 use node::NodeId;

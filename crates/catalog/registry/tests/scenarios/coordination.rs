@@ -1,4 +1,4 @@
-//! Coordination: costs without faults, a small campaign, and bugs to find.
+//! Tests coordination: the cost of fault-free runs, a small campaign, and bugs that must be found.
 
 use crate::{calls, calm_case, campaign, costs, ms, paid, run_ok, signatures};
 use explorer::Narrow;

@@ -1,4 +1,5 @@
-//! Data synchronization: costs without faults, a small campaign, and bugs to find.
+//! Tests data synchronization: the cost of fault-free runs, a small campaign, and bugs that must be
+//! found.
 
 use crate::{breaks, calm_case, campaign, costs, finds, ms, paid, run_ok};
 use explorer::{AnyScenario, Narrow};
@@ -36,7 +37,7 @@ fn pays(ops: &[(Duration, Op)], rounds: u32, origins: &[Origin], expected: &[(&s
     assert_eq!(paid(record.events.iter().filter(of)), costs(expected));
 }
 
-/// The first write also forces a record that reserves a range of timestamps.
+/// The first write costs one extra forced write, for a record that reserves a range of timestamps.
 #[test]
 fn a_write_costs_1_force_and_a_read_nothing() {
     let ops = [(ms(10), WRITE), (ms(20), WRITE), (ms(30), EDIT), (ms(40), READ)];
@@ -53,7 +54,8 @@ fn a_round_that_finds_nothing_new_costs_1_message() {
     pays(&[], 9, &[Origin::Boot(0)], &round(9));
 }
 
-/// Both replicas start a round at once. The duplicate delta is not forced.
+/// Both replicas start a sync round at the same time, so the delta is sent twice. The second copy
+/// causes no forced write.
 #[test]
 fn a_write_is_synced_for_2_or_3_messages_and_1_force() {
     let two = [(ms(10), WRITE), (ms(20), WRITE)];

@@ -1,5 +1,5 @@
-//! Tests the case generator: faults are placed where they can have an effect, and in some cases
-//! some nodes stay down after faults heal.
+//! Tests the case generator. It must place faults where they can have an effect, and must sometimes
+//! leave nodes down after the other faults have healed.
 
 use explorer::{AnyScenario, Budget, Narrow, Progress, campaign_of, seed_of};
 use world::Seed;
@@ -41,8 +41,8 @@ fn in_a_share_of_cases_only_a_core_heals() {
     assert!((50..250).contains(&share), "{share} of 1000 cases");
 }
 
-/// Partitions must also split the clients, so that an isolated server gets the chance to serve
-/// stale data.
+/// Some partitions must cut off clients together with servers, so that an isolated server gets the
+/// chance to serve stale data.
 #[test]
 fn a_cut_divides_the_clients_in_half_of_the_cases() {
     let (mut with, mut cuts) = (0, 0);
@@ -58,8 +58,8 @@ fn a_cut_divides_the_clients_in_half_of_the_cases() {
     assert!((25..75).contains(&(100 * with / cuts)), "{with} of {cuts} cuts");
 }
 
-/// Returns the case after changing the last node's role to the first node's. Returns `None` if
-/// nodes have no roles, or the two are equal.
+/// Returns the case after giving the last node the same role as the first. Returns `None` if nodes
+/// have no roles, or if those two already have the same role.
 fn miscast(mut case: toml::Table) -> Option<toml::Table> {
     let nodes = case.get_mut("nodes")?.as_array_mut()?;
     let part = nodes.first()?.get("role")?.clone();

@@ -1,4 +1,5 @@
-//! The lease lock: costs without faults, a small campaign, and tests of its checks.
+//! Tests the lease lock: the cost of fault-free runs, a small campaign, and the scenario's own
+//! checks.
 
 use crate::{breaks, calm_case, effects, holds, ms, run, signature};
 use explorer::Outcome;
@@ -49,7 +50,7 @@ fn marked(outcome: &Outcome, mark: &str) -> bool {
     outcome.marks.iter().any(|(known, _)| *known == mark)
 }
 
-/// Acquiring takes 2 messages and 1 force. Releasing takes 1 message and an unforced write.
+/// Acquiring takes 2 messages and 1 forced write. Releasing takes 1 message and an unforced write.
 #[test]
 fn what_a_calm_increment_costs() {
     let (outcome, record) = run(&lease_lock(), &case(&[ms(0)], Vec::new()));
@@ -71,7 +72,8 @@ fn what_a_calm_increment_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// A hold ends when the lease expires, not when the paused holder resumes.
+/// A paused holder stops counting as the lock's owner when its lease expires, even though it only
+/// notices when it resumes.
 #[test]
 fn a_pause_longer_than_the_lease_is_no_violation() {
     let case = case(&[ms(0), ms(50)], vec![pause_before_the_write(ms(400))]);

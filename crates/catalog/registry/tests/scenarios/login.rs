@@ -1,4 +1,5 @@
-//! Exclusive login: costs without faults, a small campaign, and bugs to find.
+//! Tests exclusive login: the cost of fault-free runs, a small campaign, and bugs that must be
+//! found.
 
 use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
 use node::NodeId;

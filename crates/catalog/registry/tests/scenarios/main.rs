@@ -1,7 +1,9 @@
-//! Scenario tests: costs without faults, small campaigns, and bugs that must be found.
+//! Tests the built-in scenarios. Most modules measure the cost of fault-free runs in messages and
+//! forced (synced) log writes, run a small campaign that must pass, and check that known bugs are
+//! found.
 
-/// Defines two tests for correct scenarios: a small campaign holds, and still holds when messages
-/// are handled twice.
+/// Defines two tests for correct scenarios: a small campaign finds no violation, and it still finds
+/// none when messages are handled twice.
 macro_rules! small_campaigns {
     ($($scenario:expr),+) => {
         #[test]
@@ -16,7 +18,7 @@ macro_rules! small_campaigns {
     };
 }
 
-// One test binary, so that the engines and protocols are linked only once.
+// These modules form one test binary, so that the engines and protocols are linked only once.
 mod bytes;
 mod commit;
 mod conditional_requests;
@@ -93,8 +95,8 @@ fn jittery_case<Op, Config>(
     }
 }
 
-/// Returns a call for each operation, from client 0 to node `to`, at `first` and then every
-/// `interval`.
+/// Returns a call for each operation, from client 0 to node `to`. The first call is made at time
+/// `first`, and the rest are `interval` apart.
 fn calls<Op: Clone>(to: NodeId, first: Duration, interval: Duration, ops: &[Op]) -> Vec<Call<Op>> {
     let call = |(id, op)| Call { id, at: first + interval * id, client: 0, to, op };
     (0..).zip(ops.iter().cloned()).map(call).collect()
@@ -155,7 +157,8 @@ fn finds(scenario: &dyn AnyScenario, mutant: &str, signature: &str) {
     assert!(shown, "{mutant}: {found:?}");
 }
 
-/// Asserts that running a handler twice is harmless, as a duplicated message must be.
+/// Asserts that handling a message twice is harmless. It must be, because the network can duplicate
+/// messages.
 #[track_caller]
 fn copies_do_no_harm(scenario: &dyn AnyScenario) {
     let report = campaign(scenario, 1_000, planted("handle_twice"));
@@ -190,12 +193,13 @@ fn signatures(report: &Report) -> Vec<String> {
     report.findings.iter().map(|finding| finding.anomaly.signature()).collect()
 }
 
-/// Asserts that a naive protocol fails with each signature in `errors` in at most `within` cases,
-/// and that each failure shrinks to at most `small`, given as (operations, faults).
+/// Asserts that a campaign of at most `within` cases finds each failure signature in `errors`, and
+/// that each failure shrinks to at most `small.0` operations and `small.1` faults.
 #[track_caller]
 fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize, usize)) {
     let mut report = campaign(exhibit, within / 20, Narrow::default());
-    // Most bugs show in the first few cases, so run the full campaign only if one is missing.
+    // Most bugs show in the first few cases, so run the full campaign only if the short one missed
+    // a signature.
     if !errors.iter().all(|error| signatures(&report).iter().any(|found| found == error)) {
         report = campaign(exhibit, within, Narrow::default());
     }

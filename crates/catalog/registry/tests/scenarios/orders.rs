@@ -1,4 +1,4 @@
-//! Orders: costs without faults, small campaigns, and bugs to find.
+//! Tests orders: the cost of fault-free runs, small campaigns, and bugs that must be found.
 
 use crate::{breaks, calm_case, effects, finds, holds_with_few, ms, run_ok};
 use explorer::Scenario;
@@ -49,8 +49,8 @@ fn paid<S: Scenario>(
     assert_eq!(effects(&record.events), expected);
 }
 
-/// Returns the effects of one call and its response, preceded by the orchestrator forcing the
-/// record `before`, unless that is empty.
+/// Returns the effects of one call to the service `to`, including the response. If `before` is not
+/// empty, the list starts with the orchestrator forcing a record of that name.
 fn call(
     to: NodeId,
     before: &'static str,
@@ -69,7 +69,7 @@ const DO: [&str; 3] = ["Do", "Did", "Did"];
 const COMPENSATE: [&str; 3] = ["Compensate", "Undid", "Compensated"];
 
 /// The orchestrator forces `Started`, then `Done` after each of the four steps. Each step also
-/// takes 2 messages and 1 force at its service.
+/// takes 2 messages and 1 forced write at its service.
 #[test]
 fn a_completed_order_costs_8_messages_and_9_forces() {
     let end = vec![(ORCHESTRATOR, Happening::Force, "Done")];
@@ -122,7 +122,8 @@ fn calm_under_a_lock(stock: u32, coins: u32) -> Case<Op, Config> {
     case
 }
 
-/// Returns the effects of a worker's call: the request, the force at node `at`, and the response.
+/// Returns the effects of a worker's call: the request, the forced write at node `at`, and the
+/// response.
 fn under_a_lock(at: NodeId, names: [&'static str; 3]) -> Vec<(NodeId, Happening, &'static str)> {
     let [call, record, answer] = names;
     vec![
@@ -138,8 +139,8 @@ fn release() -> Vec<(NodeId, Happening, &'static str)> {
     vec![(WORKER, Happening::Send, "Lock"), (ORCHESTRATOR, Happening::Persist, "Lock")]
 }
 
-/// The acquire, the read, the three writes and the three steps each take 2 messages and 1 force.
-/// The release takes 1 message and is not forced.
+/// The acquire, the read, the three writes and the three steps each take 2 messages and 1 forced
+/// write. The release takes 1 message and is not forced.
 #[test]
 fn an_order_under_a_lock_costs_17_messages_and_8_forces() {
     let expected = [
@@ -179,7 +180,7 @@ fn told(record: &'static str) -> Vec<(NodeId, Happening, &'static str)> {
     [vec![(ORCHESTRATOR, Happening::Force, record)], calls.to_vec()].concat()
 }
 
-/// Returns each branch's force and response. A branch that refuses forces nothing.
+/// Returns each branch's forced write and response. A branch that refuses writes nothing.
 fn done(refuses: Option<NodeId>) -> Vec<(NodeId, Happening, &'static str)> {
     let mut done = Vec::new();
     for node in BRANCHES {
@@ -189,8 +190,8 @@ fn done(refuses: Option<NodeId>) -> Vec<(NodeId, Happening, &'static str)> {
     done
 }
 
-/// An order takes 12 messages, 2 forces at the coordinator and 2 at each branch. `Ended` is not
-/// forced, and a refusal saves one force.
+/// An order takes 12 messages, 2 forced writes at the coordinator and 2 at each branch. `Ended` is
+/// not forced, and a refusal saves one forced write.
 #[test]
 fn what_an_order_by_try_confirm_cancel_costs() {
     for (stock, refuses) in [(2, None), (1, Some(STOCK))] {
@@ -233,7 +234,8 @@ fn calls_without_rows_are_found_and_made_small() {
     breaks(&without_rows(), 100, &["conservation / more than reserved"], (2, 0));
 }
 
-/// If the lease expires in the middle of an order, its steps run again or it is never finished.
+/// If the lease expires in the middle of an order, either the order's steps run again or the order
+/// is never finished.
 #[test]
 fn a_lock_alone_is_found_and_made_small() {
     let errors = ["conservation / reserved twice", "conservation / leaked reservation"];

@@ -1,4 +1,5 @@
-//! Orders over two-phase commit: costs without faults, a small campaign, and bugs to find.
+//! Tests orders over two-phase commit: the cost of fault-free runs, a small campaign, and bugs that
+//! must be found.
 
 use crate::{
     breaks, calls, calm_case, campaign, costs, holds, holds_with_few, ms, paid, run_ok, signatures,
@@ -33,8 +34,8 @@ fn calm_costs(ops: &[Op], expected: &[(&str, usize)]) {
     assert_eq!(paid(servers), costs(expected));
 }
 
-/// Three participants take 6 messages for the execution round and 12 from `Prepare` on. The
-/// coordinator forces once, and each participant twice.
+/// With three participants, the execution round takes 6 messages, and the commit takes 12 starting
+/// at `Prepare`. The coordinator forces its log once, and each participant twice.
 #[test]
 fn an_order_costs_18_messages_and_7_forces() {
     let expected = [

@@ -1,4 +1,4 @@
-//! Paxos Commit: costs without faults, a small campaign, and non-blocking progress.
+//! Tests Paxos Commit: the cost of fault-free runs, a small campaign, and non-blocking progress.
 
 use crate::commit::{forces, sends, votes};
 use crate::{calls, copies_do_no_harm, holds, jittery_case, ms, planted, run_ok};
@@ -35,7 +35,7 @@ fn calm(actions: &[Action], acceptors: u16) -> Case<Op, Config> {
     )
 }
 
-/// Returns the number of messages, and the number of forces at each node.
+/// Returns the number of messages, and the number of forced writes at each node.
 fn cost(actions: &[Action], acceptors: u16) -> (usize, Vec<usize>) {
     let case = calm(actions, acceptors);
     let (outcome, record) = run_ok(&paxos_commit(), &case);
@@ -101,8 +101,9 @@ fn the_bank_holds_over_it() {
     holds(&bank::agreed());
 }
 
-/// The coordinator and one other node fail permanently, each just before one of its first ten
-/// effects, in every combination. The survivors still finish, unlike in two-phase commit.
+/// The coordinator and one other node fail permanently. The test tries every such pair, and every
+/// combination of failure points among each node's first ten effects. The survivors still finish,
+/// unlike in two-phase commit.
 #[test]
 fn nobody_waits_for_the_coordinator_and_another_one_wherever_they_are_lost() {
     let all_yes = calm(&[Action::Add(1); 2], 3);

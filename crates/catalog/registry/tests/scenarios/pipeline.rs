@@ -1,4 +1,4 @@
-//! The pipeline: costs without faults, a small campaign, and bugs to find.
+//! Tests the pipeline: the cost of fault-free runs, a small campaign, and bugs that must be found.
 
 use crate::{breaks, calm_case, costs, ms, paid, run_ok};
 use node::NodeId;
@@ -6,8 +6,8 @@ use protocols::pipeline::{Config, Offsets, Op, Role};
 use scenarios::pipeline::{offsets_apart, transactional, unfenced};
 use world::Call;
 
-/// The transaction writes an output and the offset, to two partitions, in 12 messages and 6 forces.
-/// Starting the worker takes 4 messages and 1 force.
+/// The transaction writes an output to one partition and the consumer's offset to another, which
+/// takes 12 messages and 6 forced writes. Starting the worker takes 4 messages and 1 forced write.
 #[test]
 fn what_a_calm_transaction_costs() {
     let nodes = [Role::Coordinator, Role::Broker, Role::Worker { partition: 0 }];

@@ -1,4 +1,5 @@
-//! Cached product pages: costs without faults, a small campaign, and bugs to find.
+//! Tests cached product pages: the cost of fault-free runs, a small campaign, and bugs that must be
+//! found.
 
 use crate::{breaks, calls, calm_case, effects, finds, ms, run_ok};
 use node::NodeId;

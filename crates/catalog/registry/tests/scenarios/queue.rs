@@ -1,4 +1,4 @@
-//! The queue: costs without faults, a small campaign, and bugs to find.
+//! Tests the queue: the cost of fault-free runs, a small campaign, and bugs that must be found.
 
 use crate::{
     breaks, calls, costs, finds, holds_with_few, jittery_case, ms, paid as cost_of, run_ok,
@@ -38,15 +38,16 @@ fn calm(waits: &[bool]) -> Case<Op, Config> {
     )
 }
 
-/// Counts the sends and log writes caused by `call`. The `Take` sent with the `Ack` requests the
-/// next message, and is counted in place of the one that requested this message.
+/// Counts the sends and log writes caused by `call`. The count includes one `Take`: not the one
+/// that fetched this call's message, but the one sent with the `Ack` to fetch the next message.
 fn paid(waits: &[bool], call: u32) -> Map<String, usize> {
     let (_, record) = run_ok(&queue(), &calm(waits));
     cost_of(record.events.iter().filter(|event| event.origin == Some(Origin::Call(call))))
 }
 
-/// The cost of publishing: 2 messages and 1 force. Consuming takes 3 messages, and the transaction
-/// 1 force and 2 messages, because the store is a separate node.
+/// The costs of a job's three stages. Publishing takes 2 messages and 1 forced write, and consuming
+/// takes 3 messages. The transaction takes 1 forced write, plus 2 messages because the store is a
+/// separate node.
 const PUBLISH: [(&str, usize); 3] =
     [("send Publish", 1), ("force Published", 1), ("send Published", 1)];
 const CONSUME: [(&str, usize); 4] =

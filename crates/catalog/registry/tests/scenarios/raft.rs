@@ -1,4 +1,5 @@
-//! Raft: costs without faults, small campaigns, bugs to find, and tests of its checks.
+//! Tests Raft: the cost of fault-free runs, small campaigns, bugs that must be found, and the
+//! scenario's own checks.
 
 use crate::{
     breaks, calls, copies_do_no_harm, costs, finds, holds, jittery_case, ms, paid, run_ok,
@@ -28,8 +29,8 @@ fn calm(commands: &[RegisterCommand]) -> Case<Op<RegisterCommand>, Config> {
     jittery_case("raft_register", vec![config; SERVERS], calls, Duration::from_secs(6))
 }
 
-/// A command takes 2(N − 1) messages and one force per server. A query takes the same messages and
-/// no force.
+/// With N servers, a command takes 2(N − 1) messages in total, and one forced write on each server.
+/// A query takes the same messages and no forced write.
 #[test]
 fn what_a_calm_command_and_a_calm_query_cost() {
     let commands = [RegisterCommand::Write { key: 0, value: 5 }, RegisterCommand::Read { key: 0 }];
@@ -42,7 +43,8 @@ fn what_a_calm_command_and_a_calm_query_cost() {
     assert_eq!(paid(of(1)), costs(&messages));
 }
 
-/// An election takes 6(N − 1) messages, including those for the no-op, and two forces per server.
+/// With N servers, an election takes 6(N − 1) messages, including those that replicate the new
+/// leader's no-op entry. Each server makes two forced writes.
 #[test]
 fn what_a_calm_election_costs() {
     let (_, record) = run_ok(&raft_register(), &calm(&[]));

@@ -1,4 +1,5 @@
-//! Redlock: costs without faults, a small campaign, and the three ways in which it breaks.
+//! Tests Redlock: the cost of fault-free runs, a small campaign, and the three ways in which it
+//! breaks.
 
 use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
 use explorer::Scenario;
@@ -46,7 +47,7 @@ fn case(servers: u16, at: &[Duration]) -> Case<Op, Config> {
     }
 }
 
-/// Acquiring takes 2N messages, and no lock server writes to disk.
+/// With N lock servers, acquiring takes 2N messages, and no lock server writes to disk.
 #[test]
 fn what_a_calm_increment_costs() {
     for servers in [3u16, 5] {
@@ -64,8 +65,8 @@ fn what_a_calm_increment_costs() {
     }
 }
 
-/// An extension adds 2N messages. It is due halfway through the lock's 172 ms of validity, so
-/// 150 ms of work needs one.
+/// Extending the lock adds 2N messages for N lock servers. A holder extends it halfway through its
+/// 172 ms of validity, so 150 ms of work needs one extension.
 #[test]
 fn what_an_extension_costs() {
     let mut case = case(3, &[ms(0)]);

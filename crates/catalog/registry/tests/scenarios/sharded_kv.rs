@@ -1,4 +1,5 @@
-//! The sharded store: costs without faults, a small campaign, and bugs to find.
+//! Tests the sharded store: the cost of fault-free runs, a small campaign, and bugs that must be
+//! found.
 
 use crate::{breaks, calls, calm_case, costs, ms, paid, run_ok};
 use node::NodeId;
@@ -19,8 +20,8 @@ fn case(ops: &[Op]) -> Case<Op, Config> {
     calm_case("sharded_kv", nodes.to_vec(), calls(NodeId(3), ms(0), ms(100), ops))
 }
 
-/// A read takes 2 messages, a write 2 and 1 force, and a move 6 and 3 forces. Routing with a map
-/// that is one move out of date adds 2 messages.
+/// A read takes 2 messages. A write takes 2 messages and 1 forced write, and moving a range takes 6
+/// messages and 3 forced writes. Routing with a map that is one move out of date adds 2 messages.
 #[test]
 fn what_calm_operations_cost() {
     let (read, write) = (Op::Read { key: 0 }, |value| Op::Write { key: 0, value });

@@ -7,7 +7,8 @@ use proptest::prelude::*;
 use std::time::Duration;
 use world::parts::STEP_LIMIT;
 
-/// A node that resets a zero timer forever, once a request is large enough.
+/// A node that livelocks once it gets a large enough request: it keeps setting a timer with zero
+/// delay.
 struct Restless;
 
 const TOO_MUCH: u8 = 7;
@@ -77,7 +78,7 @@ fn a_run_without_an_end_is_made_smaller_by_parts_of_runs() {
     let shrunk = shrink(&Restless, case, LIVELOCK);
     let left: Vec<u8> = shrunk.case.calls.iter().map(|call| call.op).collect();
     assert_eq!((left, shrunk.after), (vec![TOO_MUCH], (1, 0)));
-    // Only the final result runs to the full step limit.
+    // Candidates are cut off early. Only the final shrunk case runs to the full step limit.
     let parts = STEP_LIMIT / 16 * shrunk.runs;
     assert!(shrunk.runs > 3 && shrunk.steps <= STEP_LIMIT + parts, "{} steps", shrunk.steps);
 }

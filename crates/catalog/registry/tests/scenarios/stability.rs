@@ -1,5 +1,6 @@
-//! Removing one operation leaves the others unchanged, because each random choice is keyed by what
-//! it decides, not drawn from one shared sequence.
+//! Tests that removing one operation from a case rarely changes the outcomes of the others. This
+//! holds because each random choice is keyed by what it decides, not drawn from one shared
+//! sequence.
 
 use explorer::{CaseFor, Narrow, Scenario, case_of_seed, seed_of};
 use history::Outcome;
@@ -43,8 +44,8 @@ fn without<S: Scenario>(case: &CaseFor<S>, index: usize) -> CaseFor<S> {
     case
 }
 
-/// Removes one call from each case, and returns the share of other outcomes that stay the same, per
-/// mille.
+/// Removes one call at a time from each case, and returns how many of the remaining calls keep
+/// their outcome, in parts per thousand.
 fn unchanged<S: Scenario>(scenario: &S, cases: u64, prepare: impl Fn(&mut CaseFor<S>)) -> u64 {
     let (mut same, mut all) = (0, 0);
     for index in 0..cases {

@@ -1,4 +1,5 @@
-//! Inventory protocols: costs without faults, small campaigns, and bugs to find.
+//! Tests inventory protocols: the cost of fault-free runs, small campaigns, and bugs that must be
+//! found.
 
 use crate::{breaks, calls, calm_case, effects, holds, ms, run_ok};
 use node::NodeId;
@@ -23,7 +24,7 @@ fn case(scenario: &str, ops: &[Op]) -> Case<Op, Config> {
     calm_case(scenario, nodes.to_vec(), calls(WORKER, ms(0), ms(100), ops))
 }
 
-/// Without a conflict, a sale takes 4 messages and 1 force.
+/// Without a conflict, a sale takes 4 messages and 1 forced write.
 #[test]
 fn what_a_calm_sale_costs() {
     let (_, record) = run_ok(&optimistic(), &case("optimistic", &[Op::Sell { item: Item(0) }]));
@@ -45,7 +46,7 @@ fn what_a_calm_look_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// Open, read and execute are round trips, and close is one message: 7 messages and 1 force.
+/// Open, read and execute are round trips, and close is one message: 7 messages and 1 forced write.
 #[test]
 fn what_a_calm_sale_under_watch_costs() {
     let (_, record) = run_ok(&watch(), &case("watch", &[Op::Sell { item: Item(0) }]));
@@ -62,7 +63,8 @@ fn what_a_calm_sale_under_watch_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// Open, lock, update and commit are round trips, and close is one message: 9 messages and 1 force.
+/// Open, lock, update and commit are round trips, and close is one message: 9 messages and 1 forced
+/// write.
 #[test]
 fn what_a_calm_sale_under_a_row_lock_costs() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Sell { item: Item(0) }]));
@@ -81,7 +83,7 @@ fn what_a_calm_sale_under_a_row_lock_costs() {
     assert_eq!(effects(&record.events), expected);
 }
 
-/// A plain read does not lock the row, and takes 5 messages.
+/// A read that does not lock the row takes 5 messages.
 #[test]
 fn what_a_calm_look_past_a_row_lock_costs() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Look { item: Item(0) }]));

@@ -1,4 +1,4 @@
-//! Three-phase commit: costs without faults, and campaigns with and without synchrony.
+//! Tests three-phase commit: the cost of fault-free runs, and campaigns with and without synchrony.
 
 use crate::commit::{forces, sends, votes};
 use crate::{breaks, calls, campaign, holds, jittery_case, ms, run_ok, signatures};
@@ -32,7 +32,8 @@ fn calm(actions: &[Action]) -> Case<Op, Config> {
     )
 }
 
-/// Returns the number of messages, of forces at the coordinator, and of forces at each participant.
+/// Returns the number of messages, of forced writes at the coordinator, and of forced writes at
+/// each participant.
 fn cost(actions: &[Action]) -> (usize, usize, Vec<usize>) {
     let case = calm(actions);
     assert!(is_synchronous(&case));
@@ -66,8 +67,9 @@ fn it_holds_in_synchrony() {
     holds(&three_phase_commit());
 }
 
-/// Runs a three-participant commit with faults at two nodes, for every pair of nodes and every pair
-/// of trigger effects. Returns the count of each verdict, and the marks reached.
+/// Runs a three-participant commit with faults at two nodes. Tries every pair of nodes, and every
+/// choice of the effect at which each fault fires. Returns the count of each verdict, and the
+/// coverage marks reached.
 fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<String>) {
     let all_yes = calm(&[Action::Add(1); 3]);
     let strike = |node: u16, nth| {
@@ -75,8 +77,8 @@ fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<Stri
         (Place::Effect { edge: Edge::Before, node, effect, origin: None, nth }, kind(node))
     };
     let (mut ends, mut marks) = (Map::new(), Set::new());
-    // The coordinator has about 20 effects, and a participant that runs the termination protocol
-    // has a few more.
+    // 24 covers every effect: the coordinator has about 20, and a participant that runs the
+    // termination protocol has a few more.
     let (nodes, most) = (0..4, 24);
     for one in nodes.clone() {
         for other in nodes.clone().filter(|other| *other > one) {

@@ -1,4 +1,5 @@
-//! Transactions: costs without faults, small campaigns, and the anomalies of snapshot isolation.
+//! Tests transactions: the cost of fault-free runs, small campaigns, and the anomalies of snapshot
+//! isolation.
 
 use crate::{breaks, calls, calm_case, copies_do_no_harm, costs, holds, ms, paid, run_ok};
 use node::NodeId;
@@ -32,8 +33,8 @@ fn op(steps: &[(u8, Action)]) -> Op {
     Op { steps: steps.iter().map(|&(key, action)| Step { key: Key(key), action }).collect() }
 }
 
-/// A transaction that writes w keys and reads r others takes 5w + 2r + 10 messages and w + 2
-/// forces. A read-only one takes 2r + 2 messages. The oracle forces once per block of timestamps.
+/// A transaction that writes w keys and reads r others takes 5w + 2r + 10 messages and w + 2 forced
+/// writes. A read-only one takes 2r + 2 messages. The oracle forces once per block of timestamps.
 #[test]
 fn what_calm_transactions_cost() {
     let write = op(&[(0, Action::Append), (1, Action::Append), (2, Action::Read)]);
@@ -62,7 +63,7 @@ fn what_calm_transactions_cost() {
     assert_eq!(paid(of(1)), costs(&read));
 }
 
-/// Moving a directory writes both entries and the directory's own row. The rows of its new
+/// Moving a directory writes its old entry, its new entry and its own row. The rows of its new
 /// ancestors are rewritten unchanged.
 #[test]
 fn what_a_calm_rename_costs() {
@@ -117,8 +118,9 @@ fn snapshot_isolation_keeps_no_tree() {
     breaks(&cross_renames(), 1_000, &["file system / cycle", "file system / orphan"], (2, 0));
 }
 
-/// Doctors go off call, each relying on another to stay. Two operations can be enough, but the
-/// shrinker does not merge operations, since the result might be one that cannot be generated.
+/// Doctors go off call, each relying on another to stay. The shrunk case may have three operations
+/// although two can be enough: the shrinker does not merge operations, because a merged one might
+/// be impossible to generate.
 #[test]
 fn snapshot_isolation_leaves_nobody_on_call() {
     breaks(&both_leave(), 100, &["patients / nobody on call"], (3, 0));

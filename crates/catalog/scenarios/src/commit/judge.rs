@@ -15,7 +15,8 @@ pub struct Judge {
     roles: Roles,
     rules: Rules,
     ledger: Ledger<Account>,
-    /// For each node, the number of log rewrites and records already checked.
+    /// For each node, how often its log had been rewritten at the last check, and how many of the
+    /// log's records have been checked.
     seen: Vec<(u32, usize)>,
     /// The number of history events already checked.
     told: usize,
@@ -96,7 +97,8 @@ impl Judge {
             return Ok(());
         }
         self.seen[node.index()] = (scene.rewrites(node), log.len());
-        // `durable` works on part of a log, except for balances, which need all of it.
+        // Decode only the new records. Everything in the result is valid for a partial log, except
+        // the balances.
         let durable = N::durable(&log[from..]);
         let party = node.index();
         for prepared in &durable.prepared {
@@ -108,7 +110,8 @@ impl Judge {
         for decided in &durable.decided {
             self.decided(scene, decided, party)?;
         }
-        // If these records have exactly one commit and one applied operation, they belong together.
+        // If the new records contain exactly one commit and one applied operation, then that commit
+        // is the one that applied the operation.
         let alone = match (&durable.committed[..], &durable.applied[..]) {
             ([_], [(request, _)]) => Some(Call(*request)),
             _ => None,
@@ -126,8 +129,9 @@ impl Judge {
         })
     }
 
-    /// Checks a coordinator's commit decision. A writing participant that has aborted only in
-    /// memory also contradicts it, since that participant has released its locks.
+    /// Checks a coordinator's decision to commit. It is a violation if a participant with writes
+    /// has aborted, even if only in memory, because that participant has already released its
+    /// locks.
     fn decided<N: Commit>(
         &mut self,
         scene: &dyn Scene<N>,

@@ -40,8 +40,8 @@ pub fn settled<N: Commit>(run: &Run<N>) -> Verdict {
     )
 }
 
-/// Checks AC1 (agreement) on the final volatile state. Call it before the AC5 check, which a
-/// disagreement would also fail.
+/// Checks AC1 (agreement) on the final volatile state. Call this before `settled`: a disagreement
+/// would fail that check too, and be reported as the wrong violation.
 pub fn agreed<N: Commit>(run: &Run<N>) -> Verdict {
     let mut rules = Rules::new(Roles::of(&run.case.nodes).parts(run.case.nodes.len()));
     let believed = run.ids().filter_map(|node| Some((node, run.state(node)?.view().decisions)));
@@ -98,8 +98,9 @@ impl End<'_> {
         applied.binary_search_by_key(&call.0, |(id, _)| *id).is_ok()
     }
 
-    /// Returns whether `call` is applied, or certain to be. Under presumed commit the COMMIT record
-    /// is not forced, so a logged PREPARE that is no longer in doubt counts as committed.
+    /// Returns whether participant `at` has applied `call`, or is certain to. Under presumed commit
+    /// the COMMIT record is not forced, so a logged PREPARE counts as committed if it is neither in
+    /// doubt nor aborted.
     fn is_certain(&self, at: u16, call: Call) -> bool {
         let node = self.roles.participants[usize::from(at)];
         let presumed = self.case.nodes[node.index()].presume == Presume::Commit;
@@ -114,9 +115,9 @@ impl End<'_> {
             || promised.any(|prepared| prepared.request == call.0 && ended(prepared.tx))
     }
 
-    /// Checks that a successful operation is durable at every participant that it writes to, a
-    /// failed one at none, and any other at all or none. A permanently failed participant counts
-    /// only if it has committed.
+    /// Checks each operation against the participants that it writes to. It must be durable at all
+    /// of them if it succeeded, at none if it failed, and at all or none if its outcome is unknown.
+    /// A permanently failed participant is ignored unless it has committed.
     fn check_responses(&self) -> Judged {
         for operation in &self.operations {
             let Some(call) = self.call(operation) else { continue };
@@ -206,7 +207,7 @@ impl End<'_> {
     }
 }
 
-/// A time longer than every timeout, after which no earlier operation holds a lock.
+/// A delay longer than every timeout. After this long, no earlier operation still holds a lock.
 const QUIET: Duration = Duration::from_secs(2);
 
 fn told(operation: &Operation<Op, Ret>) -> Told {

@@ -64,8 +64,8 @@ pub(super) fn history_of(holds: &[Hold]) -> History<(Object, FencedOp), FencedRe
         let owner = u64::from(hold.owner.0);
         let acquire = (FencedOp::Acquire { owner }, FencedRet::Granted(hold.fence));
         let release = (FencedOp::Release { owner, fence: hold.fence }, FencedRet::Released);
-        // Break ties so that a hold ends before the next begins, but an empty hold begins before it
-        // ends.
+        // Order events at the same instant so that one hold ends before the next begins. A
+        // zero-length hold must still begin before it ends.
         let empty = u8::from(hold.begin == hold.end);
         points.push((hold.begin, (1, hold.fence, 0), hold, acquire));
         points.push((hold.end, (empty, hold.fence, 1), hold, release));

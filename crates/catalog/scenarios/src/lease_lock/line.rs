@@ -1,4 +1,5 @@
-//! Checks fairness: no request overtakes one that waits at the lock server.
+//! Checks fairness: a request that waits at the lock server is not overtaken twice by the same
+//! owner.
 
 use checkers::Verdict;
 use node::{Map, NodeId};

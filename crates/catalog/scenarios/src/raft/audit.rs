@@ -1,15 +1,16 @@
 //! Checks the safety properties of the Raft paper's figure 3, across all servers at every step.
 //!
-//! Only changes are checked: new log records and changed volatile state. A commit index is checked
-//! once the server's own disk has caught up with it, and a sole member's leadership once its term
-//! is durable. Nobody can observe them earlier.
+//! Only changes are checked: new log records and changed volatile state. Two checks are deferred
+//! until other nodes could observe the change. A commit index is checked once the server's own disk
+//! has caught up with it, and the leader of a one-member cluster is checked once its term is
+//! durable.
 
 use checkers::Verdict;
 use node::{Map, Node, NodeId, Observe};
 use protocols::replicated::{Config, Durable, Fact, Index, Members, Payload, Position, Term, View};
 use world::Scene;
 
-/// The invariant's state: the entries, commits and servers checked so far.
+/// The state of the check that runs at every step: the entries, commits and servers checked so far.
 pub struct Audit<C> {
     servers: Vec<Server>,
     /// Every entry that was ever durable, by index: its term, its predecessor's term and its
@@ -185,7 +186,8 @@ impl<C: Clone + Eq> Audit<C> {
 
     /// Checks a change in a server's volatile state.
     fn check_view(&mut self, id: NodeId, view: View) -> Verdict {
-        // A sole member elects itself within one step, before its new term is durable.
+        // The only member of a cluster elects itself within one step, before its new term is
+        // durable.
         let alone = view.members == Members::default().with(id);
         if alone && view.leads && view.term > self.servers[id.index()].term {
             return Verdict::Holds;
@@ -235,8 +237,8 @@ impl<C: Clone + Eq> Audit<C> {
             let entry = self.entries.get(at.index as usize - 1);
             let entry = entry.and_then(|same| same.iter().find(|(term, ..)| *term == at.term));
             let Some((_, before, payload)) = entry else {
-                // A sole member can force and compact entries in one step, so they only ever appear
-                // in its snapshot.
+                // The only member of a cluster can write and compact entries in one step, so they
+                // are only ever seen in its snapshot.
                 let Server { base, members: as_of_base, .. } = self.servers[id.index()];
                 if at.index <= base.index {
                     members = members.or((at == base).then_some(as_of_base));
@@ -267,7 +269,8 @@ impl<C: Clone + Eq> Audit<C> {
         }
         self.committed.extend(new.into_iter().rev());
         self.members = members.unwrap_or(self.members);
-        // A leader that commits its own removal has already stepped down.
+        // A leader steps down as it commits its own removal, so also count a server that led this
+        // term before the step.
         let before = self.servers[id.index()].view;
         let led = view.leads || before.leads && before.term == view.term;
         if led && view.commit.index > before.commit.index {
@@ -277,8 +280,9 @@ impl<C: Clone + Eq> Audit<C> {
         }
     }
 
-    /// Checks that the committed entry is durable on a majority of the leader's latest
-    /// configuration, or of the previous one if it has since begun a change.
+    /// Checks that the entry at the leader's commit index is durable on a majority. The majority
+    /// may be of the leader's latest configuration or of the last committed one, because the leader
+    /// may have begun a membership change after committing.
     fn on_majority(&self, id: NodeId, view: View) -> Verdict {
         let holders = self.holders(view.commit);
         let counted_by = [view.members, self.members];
@@ -292,7 +296,7 @@ impl<C: Clone + Eq> Audit<C> {
         broken("committed without a majority", message)
     }
 
-    /// Returns the servers that have an entry on disk.
+    /// Returns the servers that have the entry at position `at` on disk.
     fn holders(&self, at: Position) -> Members {
         let servers = (0..self.servers.len() as u16).map(NodeId);
         servers.filter(|id| self.servers[id.index()].holds(at)).collect()

@@ -46,7 +46,7 @@ impl<M> Clone for Rafts<M> {
     }
 }
 
-/// The marks that a Raft campaign must reach.
+/// The coverage marks that a Raft campaign must reach.
 const MARKS: &[&str] = &[
     "leader changed",
     "vote refused to an older log",
@@ -86,13 +86,14 @@ pub fn single_server() -> Trial<SingleServer<Registers>, Rafts<Registers>> {
     Trial::exhibit("naive::single_server", about, shape(), setup)
 }
 
-/// Allows up to two servers to fail permanently, if a majority remains.
+/// Returns the scenario's settings, which allow up to two servers to fail permanently, if a
+/// majority remains.
 fn shape() -> Shape {
     Shape {
         clients: 5,
         faults: NO_WALL_CLOCKS,
         may_lose: 2,
-        // Long enough for several leaders, one after the other.
+        // Faults last long enough for several successive leaders to be elected.
         trouble: Duration::from_secs(4),
         deadline: Duration::from_secs(8),
         marks: MARKS,
@@ -199,8 +200,8 @@ fn commands<C: Clone, A: Clone>(history: &History<Op<C>, Ret<A>>) -> History<C, 
     history.project(asked, answered)
 }
 
-/// Returns whether every configuration in use has a live majority. The configurations of failed
-/// servers count too.
+/// Returns whether the latest configuration in each server's log has a live majority. The logs of
+/// permanently failed servers are included.
 fn can_progress<N, C>(run: &Run<N>) -> bool
 where
     N: Node<Config = Config> + Observe<Durable = Durable<C>, View = View>,

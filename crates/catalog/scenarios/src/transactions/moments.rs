@@ -1,4 +1,5 @@
-//! The states of a run after each committed transaction. Applications are checked in each state.
+//! Reconstructs the state after each committed transaction, and checks an application's invariants
+//! in each of those states.
 
 use super::Written;
 use checkers::{Anomaly, Judged};

@@ -11,7 +11,8 @@ use protocols::transactions::{Durable, Op, Ret, Row, Tx};
 use std::fmt;
 use world::Scene;
 
-/// A row's index as a participant: the primary first, then the keys.
+/// A row's index when it is treated as a commit participant: 0 is the transaction's primary row,
+/// and `k + 1` is the row of key `k`.
 struct Place(usize);
 
 impl fmt::Display for Place {
@@ -35,7 +36,8 @@ fn place(row: Row) -> usize {
     }
 }
 
-/// The invariant's state: the requests, responses and row records checked so far.
+/// The state of the check that runs at every step: the requests, responses and row records checked
+/// so far.
 pub(super) struct Observed {
     rules: Commit<Tx, Call, Place>,
     asked: Map<u32, Call>,

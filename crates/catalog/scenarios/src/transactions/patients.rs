@@ -1,5 +1,5 @@
-//! Patient records. A record only grows by the requested entries, every read sees one consistent
-//! state, and some doctor is on call in every state.
+//! Patient records. A record changes only by appending the requested entries, every read sees one
+//! consistent state, and some doctor is on call in every state.
 
 use super::moments::{Asked, Moment, Rules};
 use checkers::Judged;

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use worker::build::cargo;
 
-/// A package, whether it breaks a trial, and the advice.
+/// A known problematic package: its name, whether using it makes a trial fail, and the advice to
+/// print.
 type Known = (&'static str, bool, &'static str);
 
 const RING: &str =

@@ -5,7 +5,8 @@ use crate::exit::Failure;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// An API name to search for, whether using it breaks a trial, and the advice.
+/// A known problematic API: the name to search for, whether using it makes a trial fail, and the
+/// advice to print.
 type Name = (&'static str, bool, &'static str);
 
 const PROCESS: &str = "a closure cannot start a process, so the verdict is unknown: start the \

@@ -102,9 +102,9 @@ pub(super) struct RecordedArguments {
 }
 
 impl Arguments {
-    /// Returns the directory for repros. By default, two kinds stay out of the source tree: those
-    /// of planted bugs, and unshrunk ones from `--seed`, which would keep a smaller case from being
-    /// saved.
+    /// Returns the directory for saved cases. By default, cases with a planted bug stay out of the
+    /// source tree. So do unshrunk cases from `--seed`, because they would prevent a smaller case
+    /// of the same failure from being saved there.
     pub(super) fn repro_root(&self) -> PathBuf {
         let is_temporary = self.mutant.is_some() || self.seed.is_some() && !self.shrink;
         match (&self.output.repros, is_temporary) {

@@ -48,7 +48,7 @@ pub(super) fn update(page: &str, strategies: &[Strategy], rows: &[Row]) -> Strin
     lines.join(newline) + newline
 }
 
-/// Escapes text for a Markdown cell. Column gaps (two or more spaces) become dots.
+/// Escapes text for a Markdown cell. Each run of two or more spaces becomes a ` · ` separator.
 fn escape_cell(words: &str) -> String {
     let parts: Vec<&str> =
         words.split("  ").map(str::trim).filter(|part| !part.is_empty()).collect();

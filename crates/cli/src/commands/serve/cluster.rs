@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use world::Seed;
 
-/// The marker file that is written once every node has a log. Without it, a missing log means that
-/// the first start was interrupted, not that data was lost.
+/// The marker file that is written once every node has a log. If the marker is absent, a missing
+/// log means that the first start was interrupted, not that data was lost.
 const COMPLETE: &str = "complete";
 
 /// How long to wait for a connection to a local node.
@@ -72,9 +72,9 @@ impl Cluster {
         }
     }
 
-    /// Fails if a cluster that has run before has lost a file. A node that restarted with an empty
-    /// log would break its promises to the others. If `only` is set, checks just that node's log,
-    /// because the others may be on other machines.
+    /// Fails if a cluster that has run before has lost a file, because a node that restarted with
+    /// an empty log would break its promises to the others. If `only` is set, skips the other
+    /// nodes' logs, which may be on other machines.
     pub(super) fn check_files(&self, only: Option<NodeId>) -> Result<(), Failure> {
         if !self.sibling(COMPLETE).exists() {
             return Ok(());
