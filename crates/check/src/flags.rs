@@ -72,7 +72,7 @@ impl Against {
         self.model.is_some() || self.txn.is_some() || self.checker.is_some()
     }
 
-    /// Returns the other flags that affect the verdict, quoted for a shell.
+    /// Formats the flags that tune a check, such as `--initial` and `--steps`, quoted for a shell.
     pub(crate) fn settings(&self) -> String {
         let accounts: Vec<String> = self.accounts.iter().map(ToString::to_string).collect();
         let flags = [

@@ -9,7 +9,8 @@ use history::recorded::{Format, Kind, Process, Recorded, read};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The maximum number of events to draw. A longer history is cut to those around the violation.
+/// The maximum number of events to draw. In a longer history, only the events around the violation
+/// are drawn.
 const EVENTS: usize = 4_000;
 /// The maximum number of processes that get a column.
 const COLUMNS: usize = 12;
@@ -17,7 +18,7 @@ const COLUMNS: usize = 12;
 const LISTED: usize = 12;
 /// Functions whose result is shown even if it is `nil`.
 const QUERIES: [&str; 4] = ["read", "txn", "dequeue", "get"];
-/// The maximum number of phenomena to show.
+/// The maximum number of isolation anomalies to show.
 const WITNESSES: usize = 3;
 
 /// Returns the page's data, in the format that the `page` crate reads.

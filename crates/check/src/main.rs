@@ -1,4 +1,5 @@
-//! The `check` command as a standalone binary. It needs no scenarios, so it builds in seconds.
+//! The `check` command as a standalone binary. It includes none of the simulation scenarios, so it
+//! builds in seconds.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;

@@ -1,4 +1,5 @@
-//! Ends a check that needs too much memory, before an allocation fails or the kernel kills it.
+//! Stops a check that needs too much memory, before an allocation fails or the kernel kills the
+//! process.
 //!
 //! The check runs on its own thread while the caller polls the process's memory use, so the limit
 //! covers the parser and every checker. Polling needs Linux's `/proc`; elsewhere only the
@@ -26,7 +27,8 @@ pub(crate) struct Limit {
     given: Option<u64>,
     /// 90% of the memory that is available to the machine or the container.
     free: Option<u64>,
-    /// The limit derived from `ulimit`, which also counts memory that is allocated but untouched.
+    /// The limit derived from `ulimit`. Unlike the other two, it also counts memory that is
+    /// allocated but untouched.
     mapped: Option<u64>,
 }
 

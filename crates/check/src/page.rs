@@ -12,7 +12,7 @@ const JSON_VERSION: u32 = 1;
 /// The maximum number of operations in the text report. JSON has all of them.
 const OPERATIONS: usize = 16;
 
-/// The maximum number of witnesses to print.
+/// The maximum number of isolation anomalies to print.
 const WITNESSES: usize = 3;
 
 /// Formats the text report: the verdict, its evidence and the method.
@@ -56,7 +56,7 @@ pub(super) fn page(checked: &Checked, opinion: &Opinion) -> String {
     text
 }
 
-/// Formats the report of a check that was stopped, as text or JSON.
+/// Formats the report of a check that was stopped before it reached a verdict, as text or JSON.
 pub(super) fn unchecked(file: &str, reason: &str, as_json: bool) -> String {
     if !as_json {
         return format!("{file}   UNKNOWN   {reason}\n");
@@ -125,7 +125,8 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
     // `prefix` is the number of valid events, so it indexes the culprit's completion.
     let end = evidence.line(*prefix as u32);
     text.push_str(&format!("  The history is valid before line {end}.\n"));
-    // A core that has only the culprit adds nothing.
+    // `core` holds the operations that demonstrate the violation. If that is only the culprit,
+    // listing it again adds nothing.
     if let [_, _, ..] = core.as_slice() {
         if *core_from > 0 {
             let line = evidence.line(*core_from as u32);

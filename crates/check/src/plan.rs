@@ -26,7 +26,8 @@ pub(crate) struct Checked {
 
 /// Returns a usage error if the flags are invalid regardless of the file's contents.
 pub(crate) fn usage(arguments: &Against) -> Option<Refused> {
-    // For session files, `--isolation` alone suffices.
+    // The session formats imply `--txn rw-register`, so `--isolation` alone may be enough. That can
+    // only be decided once the file's format is known.
     let decided = arguments.isolation.is_none() && !arguments.format.is_some_and(of_transactions);
     against(arguments, None).err().filter(|_| decided)
 }
@@ -103,7 +104,8 @@ fn criterion(arguments: &Against, terms: &Terms, format: Format) -> Result<Crite
     }
 }
 
-/// Returns `--initial` as the history would spell it, or `None` if the check has no use for it.
+/// Converts the value of `--initial` to the form that the history uses for it. Returns `None` if
+/// the check does not use an initial value.
 fn initial(
     judge: &Judge,
     value: &Scalar,
@@ -151,7 +153,8 @@ fn sniffed(name: &str, text: &str) -> Result<Format, Refused> {
     })
 }
 
-/// Returns an error that suggests flags for this history, or `None` if no checker can read it.
+/// Builds the usage error for a command line that names no check: it lists the flags that fit this
+/// history. Returns `None` if no model or checker can parse the history.
 fn unnamed(format: Format, text: &str) -> Option<Refused> {
     let flags = recorded::readers(format, text).join(", ");
     (!flags.is_empty()).then(|| {
@@ -166,7 +169,8 @@ fn of_transactions(format: Format) -> bool {
     matches!(format, Format::Sessions | Format::Plume)
 }
 
-/// Returns the flag that selects a checker, and that checker.
+/// Returns the model or checker that the arguments select, with its flag: `--model`, `--txn` or
+/// `--checker`.
 fn against(
     arguments: &Against,
     format: Option<Format>,
@@ -198,7 +202,8 @@ fn terms(arguments: &Against, format: Format) -> Terms {
         terms.options.budget.steps = Some(steps);
     }
     if let Some(mebibytes) = arguments.memory {
-        // One search gets half. The rest is for the history and for searches on other cores.
+        // One search gets half of `--memory`. The rest is for the history and for searches on other
+        // cores.
         terms.options.budget.memory = mebibytes.saturating_mul(1 << 19);
     }
     terms.options.threads = std::thread::available_parallelism().map_or(1, usize::from);

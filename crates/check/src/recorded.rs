@@ -1,5 +1,5 @@
-//! Checks recorded histories. This module names the models and checkers, and parses their
-//! operations from untyped lines.
+//! Checks recorded histories. This module looks up models and checkers by name, and parses the
+//! untyped lines of a history into their operations.
 //!
 //! ```
 //! use check::recorded::{Terms, model};
@@ -52,21 +52,23 @@ use source::Lines;
 use std::borrow::Cow;
 pub(crate) use {counters::bank as check_bank, source::Source};
 
-/// A recording tool's conventions for what its histories leave implicit.
+/// A recording tool's conventions for what its histories leave unsaid, such as initial values.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Dialect {
     /// A register's initial value.
     pub initial: Scalar,
-    /// Whether a read of nil observed an absent value. If not, the read's result is unknown.
+    /// Whether a read that returns nil means that no value was present. If not, nil means that the
+    /// read's result is unknown.
     pub nil_is_absent: bool,
-    /// Whether a failed compare-and-set observed a different value. If not, the failure only means
-    /// that it had no effect.
+    /// Whether a failed compare-and-set means that the register held a value other than the
+    /// expected one. If not, the failure only means that the operation had no effect.
     pub refusal_observes: bool,
 }
 
 impl Dialect {
     /// Returns Knossos' conventions: registers start as nil, and a read of nil has an unknown
-    /// result. They are the same for every format, so that the files of one run get one verdict.
+    /// result. Every format gets the same conventions, so that a run gets the same verdict
+    /// whichever of its files is checked.
     pub fn of(_format: Format) -> Self {
         Self { initial: Scalar::Nil, nil_is_absent: false, refusal_observes: false }
     }
@@ -109,34 +111,39 @@ pub trait Recording: Sized {
     /// The operation's result.
     type Ret;
 
-    /// Whether `:key` is an argument of the operation. If not, keys name independent objects, or
-    /// are ignored as request ids if no two operations share one.
+    /// Whether a line's `:key` field is an argument of the operation. If not, the field names one
+    /// of several independent objects, unless no two operations share a key: then it is taken for a
+    /// request id and ignored.
     const OWN_KEYS: bool = false;
 
     /// Whether `:drain` expands to dequeues until the queue is empty.
     const DRAINS: bool = false;
 
-    /// Whether `:ok` repeats the whole request as a list, so that the invocation may be empty.
+    /// Whether an `:ok` line repeats the whole request as a list, as for transactions. If so, the
+    /// invocation's list may be empty.
     const RETOLD: bool = false;
 
-    /// Whether `:ok` repeats the argument, so that it can supply one that the invocation lacks.
+    /// Whether an `:ok` line repeats the argument. If so, an argument that is missing from the
+    /// invocation can be copied from that line.
     const ECHOES: bool = true;
 
-    /// The meaning of a nil result, such as "the empty set". If empty, the report does not mention
-    /// it.
+    /// The meaning of a nil result, such as "the empty set", for the report's list of assumptions.
+    /// If this string is empty, no such assumption is listed.
     const NIL: &'static str = "";
 
-    /// A hint to append to the note that nil results were skipped.
+    /// A hint to append when the report says that nil results were skipped.
     const NIL_HINT: &'static str = "";
 
-    /// Returns whether this line's value, a pair, means `[key value]` as in Jepsen's independent
-    /// tests. Returns `false` if there is only one object, or if a pair would be ambiguous.
+    /// Returns whether a two-element value on this line may mean `[key value]`, as in Jepsen's
+    /// tests of independent keys. Returns `false` if the workload has only one object, or if the
+    /// pair could be an ordinary value.
     fn is_keyed(_recorded: &Recorded<'_>) -> bool {
         false
     }
 
-    /// Returns whether function `f` takes an argument. If so, an invocation with nil gets its
-    /// argument from the completion, because a client may choose it after invoking.
+    /// Returns whether function `f` takes an argument. If so, an invocation whose value is nil gets
+    /// its argument from the completion, because a client may choose the argument after the
+    /// invocation was recorded.
     fn takes_value(_f: &str) -> bool {
         false
     }
@@ -170,8 +177,9 @@ pub trait Recording: Sized {
         Vec::new()
     }
 
-    /// Returns whether this result constrains the state, that is, some state could not produce it.
-    /// A history without such a result is trivially valid, and proves nothing.
+    /// Returns whether this result constrains the object's state, that is, whether the result would
+    /// be wrong in some state. A history without such a result is trivially valid, and proves
+    /// nothing.
     fn constrained_by(&self, _ret: &Self::Ret) -> bool {
         true
     }
@@ -180,7 +188,7 @@ pub trait Recording: Sized {
 /// The result of checking a history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Opinion {
-    /// The verdict. A history that constrains nothing is [`Verdict::Unknown`].
+    /// The verdict. It is [`Verdict::Unknown`] if no result in the history could have been wrong.
     pub verdict: Verdict,
     /// The algorithm that reached the verdict.
     pub method: String,
@@ -205,7 +213,7 @@ pub struct Evidence {
     pub events: Vec<(u32, Option<u32>)>,
 }
 
-/// The evidence of a violation.
+/// The evidence of a violation, in the form that the kind of check produces.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Shown {
     /// Operations that cannot be linearized.
@@ -311,12 +319,14 @@ impl Judge {
         noted(Lines::Text(format, text.into()), |source| (self.judge)(terms, source))
     }
 
-    /// Checks the lines of `source`, and records any assumptions in it.
+    /// Checks the lines of `source`, and adds any assumptions that it makes to
+    /// `source.assumptions`.
     pub(crate) fn run(&self, terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
         (self.judge)(terms, source)
     }
 
-    /// Checks transactions of this kind against any criterion.
+    /// Checks transactions against `criterion`. `self` selects list-append or register
+    /// transactions.
     pub(crate) fn isolation(
         &self,
         criterion: Criterion,
@@ -333,7 +343,8 @@ impl Judge {
 /// The number of lines that [`readers`] examines.
 const FIRST_LINES: usize = 64;
 
-/// Returns the flags of all models and checkers that can parse the start of a history.
+/// Finds the models and checkers that can parse the start of a history, and returns the flag that
+/// selects each, such as `--model queue`.
 pub fn readers(format: Format, text: &str) -> Vec<String> {
     let mut terms = Terms::of(format);
     // Only parsing matters here, so skip the search.
@@ -353,8 +364,8 @@ pub fn readers(format: Format, text: &str) -> Vec<String> {
     readers.into_iter().map(|(flag, judge)| format!("{flag} {}", judge.name)).collect()
 }
 
-/// Runs the `bank` checker with a total and a minimum balance. `accounts` lists all accounts, or is
-/// empty to use those that are read.
+/// Runs the `bank` checker. `bank` gives the expected total and the minimum balance. `accounts`
+/// lists all accounts; if it is empty, they are taken from the history's reads.
 ///
 /// # Errors
 ///
@@ -369,7 +380,8 @@ pub fn bank<'a>(
     noted(Lines::Text(format, text.into()), |source| counters::bank(terms, source, bank, accounts))
 }
 
-/// Checks list or register transactions against a guarantee that is weaker than an isolation level.
+/// Checks list or register transactions against a single guarantee instead of a full isolation
+/// level.
 ///
 /// # Errors
 ///
@@ -385,7 +397,7 @@ pub fn guarantee<'a>(
     noted(Lines::Text(format, text.into()), judge)
 }
 
-/// Runs `judge`, and appends its assumptions to the result's method.
+/// Runs `judge`, and appends the assumptions that it made to the `method` text of its result.
 fn noted(
     lines: Lines<'_>,
     judge: impl FnOnce(Source<'_>) -> Result<Opinion, Misread>,
@@ -399,7 +411,8 @@ fn noted(
     Ok(opinion)
 }
 
-/// Counts a history's operations. The verdict is always unknown, as if nothing could be checked.
+/// Counts a history's operations into an `Opinion`. The verdict is a placeholder, "unknown because
+/// there is nothing to check", which callers replace once they have checked the history.
 fn tally<Op, Ret>(
     history: &History<Op, Ret>,
     constrained_by: impl Fn(&Op, &Ret) -> bool,

@@ -1,4 +1,5 @@
-//! Finds the history of a run in a Jepsen or Maelstrom store, and the check for its workload.
+//! Finds the history of a run in a Jepsen or Maelstrom store directory, and infers from the run's
+//! workload which check to apply.
 //!
 //! A store has one directory per run, `store/NAME/TIME`, and `latest` symlinks to the newest run.
 
@@ -18,7 +19,7 @@ const TXN_PREFIX: &str = "txn-";
 const WORKLOADS: [&str; 7] =
     ["broadcast", "echo", "g-counter", "g-set", "kafka", "pn-counter", "unique-ids"];
 
-/// How much of `jepsen.log` is searched for the test's options.
+/// How many bytes at the start of `jepsen.log` are searched for the test's options.
 const LOG_HEAD: u64 = 1 << 20;
 
 /// A history's file, and the flags to check it with.
@@ -28,8 +29,9 @@ pub(crate) struct Input {
     pub(crate) assumptions: Vec<String>,
 }
 
-/// Resolves a path to a history file. Missing flags are inferred from the store if the path is a
-/// run's directory, or if it is a run's history file and no check was named.
+/// Resolves a path to a history file, and infers missing flags from the run's log and directory
+/// name. Flags are inferred in two cases: the path is a directory, or the path is a run's history
+/// file and none of `--model`, `--txn` and `--checker` was given.
 pub(crate) fn resolve(path: &str, against: &Against) -> Result<Input, Refused> {
     let mut input =
         Input { file: path.to_owned(), against: against.clone(), assumptions: Vec::new() };
@@ -71,8 +73,9 @@ pub(crate) fn resolve(path: &str, against: &Against) -> Result<Input, Refused> {
     Ok(with_final_polls(input))
 }
 
-/// Replaces a kafka run's `history.edn` with its `history.txt`, if a successful poll has no result.
-/// Maelstrom writes the results of its final polls only to the latter.
+/// Switches a kafka run's input from `history.edn` to `history.txt` if a successful poll in
+/// `history.edn` has no result. Maelstrom writes the results of its final polls only to
+/// `history.txt`.
 fn with_final_polls(mut input: Input) -> Input {
     let edn = Path::new(&input.file);
     let txt = edn.with_file_name("history.txt");
@@ -91,7 +94,8 @@ fn with_final_polls(mut input: Input) -> Input {
     input
 }
 
-/// Sets the flag for one of Maelstrom's workloads. Returns `false` for any other name.
+/// Sets the flag in `against` that checks the given Maelstrom workload. Returns `false` if the
+/// workload is unknown.
 fn select(workload: &str, against: &mut Against) -> bool {
     if workload == LIN_KV {
         against.model = recorded::model("cas-register");
@@ -103,7 +107,7 @@ fn select(workload: &str, against: &mut Against) -> bool {
     against.is_named()
 }
 
-/// Returns the history in a run's directory. It may be compressed.
+/// Returns the path of the history file, possibly a compressed one, in a run's directory.
 fn history(run: &Path) -> Option<PathBuf> {
     let names =
         HISTORIES.iter().flat_map(|name| ["", ".gz", ".zst"].map(|end| [name, end].concat()));
@@ -144,7 +148,8 @@ fn is_timestamp(run: &Path) -> bool {
     name.get(..8).is_some_and(|date| date.iter().all(u8::is_ascii_digit))
 }
 
-/// Returns the start of a run's log, in which Jepsen prints the test's options. It may be missing.
+/// Returns the start of a run's log, in which Jepsen prints the test's options. Returns an empty
+/// string if there is no log.
 fn log_head(run: &Path) -> String {
     let mut head = Vec::new();
     let read =
@@ -152,8 +157,8 @@ fn log_head(run: &Path) -> String {
     read.map(|_| String::from_utf8_lossy(&head).into_owned()).unwrap_or_default()
 }
 
-/// Returns the keywords that a log gives for an option: `:name :a`, `:name [:a :b]`, or on its
-/// command line `--name a,b`.
+/// Returns the values of the test option `name` in a log. The log may give them in EDN, as `:name
+/// :a` or `:name [:a :b]`, or in the logged command line, as `--name a,b`.
 fn option<'a>(log: &'a str, name: &str) -> Vec<&'a str> {
     let key = format!(":{name}");
     let values = log.split(&key).skip(1).find_map(|rest| {

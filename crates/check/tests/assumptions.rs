@@ -1,4 +1,5 @@
-//! Whatever can affect a verdict is understood, refused, or reported as an assumption.
+//! Tests that no input which can affect a verdict is silently ignored: it must be understood,
+//! rejected, or reported as an assumption.
 
 mod common;
 
@@ -10,7 +11,8 @@ const WRITE: &str = "0 invoke write 1; 0 ok write 1";
 const ADD: &str = "0 invoke add 1; 0 ok add 1";
 const NIL: &str = "1 invoke read; 1 ok read nil";
 
-/// Asserts the exit code of each history, and a phrase of its report.
+/// Checks each row: a history's lines, the flags, the expected exit code, and a phrase that the
+/// report must contain.
 #[track_caller]
 fn expect(rows: &[(&[&str], &str, u8, &str)]) {
     for (lines, flags, wanted, phrase) in rows {
@@ -277,7 +279,8 @@ fn a_store_names_the_history_and_the_workload() {
     expect("", "--model cas-register", 0, "latest");
 }
 
-/// The limit is on the growth of the process, so this needs a process of its own.
+/// The limit applies to the memory growth of the whole process, so this test runs the command as a
+/// separate process.
 #[cfg(target_os = "linux")]
 #[test]
 fn reaching_the_memory_limit_is_unknown() {

@@ -34,7 +34,8 @@ fn own(name: &str) -> String {
     format!("{OWN}/{name}")
 }
 
-/// Compares a history's report with the file beside it, ignoring the method, which may change.
+/// Compares a history's report with the expected one in `file`. The report's `method` line is
+/// ignored, because it may change.
 #[track_caller]
 fn golden(history: &str, flags: &str, file: &str) {
     let said = check(&format!("{} {flags}", own(history)), 1).replace(&own(""), "");
@@ -224,7 +225,7 @@ fn sessions_tell_nothing_of_time() {
     assert!(said.contains("needs times"), "{said}");
 }
 
-/// Plume lists the writes of aborted transactions under the id -1.
+/// The Plume format lists the writes of aborted transactions under the transaction id -1.
 #[test]
 fn aborted_writes_of_plume() {
     let text = "w(0,1,0,0)\nw(0,2,0,-1)\nw(0,3,0,-1)\nr(0,1,1,0)\n";
@@ -236,7 +237,7 @@ fn aborted_writes_of_plume() {
     }
 }
 
-/// The report has no heading without content.
+/// If a single operation shows the violation, the report omits the sections that would be empty.
 #[test]
 fn what_one_operation_shows_is_told_by_it_alone() {
     let line = |what: &str, value: &str| format!("{{:process 0, {what}, :value {value}}}\n");

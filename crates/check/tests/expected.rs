@@ -1,5 +1,5 @@
-//! Histories that others recorded, with their verdicts. The data is not part of this repository, so
-//! without it these tests are ignored.
+//! Checks histories recorded by other projects against their known verdicts. The data is not part
+//! of this repository, so without it these tests are ignored.
 
 use libtest_mimic::{Arguments, Trial};
 use std::fs;
@@ -24,8 +24,8 @@ fn check(folder: &Path, file: &str, flags: &str) -> (u8, String) {
     }
 }
 
-/// Checks every row of a directory's EXPECTED.tsv: a file, its flags, and the verdict or exit code.
-/// A row with `--format` must also pass without that flag.
+/// Checks every row of a directory's EXPECTED.tsv. A row has a file name, the flags, and the
+/// expected verdict or exit code. A row with `--format` must also pass without that flag.
 fn hold(folder: &Path) {
     let expected = fs::read_to_string(folder.join("EXPECTED.tsv")).expect("the verdicts");
     let (mut right, mut complaints) = (0, Vec::new());

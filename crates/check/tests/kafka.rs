@@ -1,4 +1,4 @@
-//! `--checker kafka` on the spellings that Jepsen and Maelstrom write.
+//! Tests `--checker kafka` on histories in the forms that Jepsen and Maelstrom write.
 
 mod common;
 
@@ -88,7 +88,7 @@ fn malformed_steps_are_refused() {
     }
 }
 
-/// Maelstrom's `history.edn` has no results for the final polls, and its `history.txt` has them.
+/// Maelstrom writes the results of the final polls to `history.txt`, but not to `history.edn`.
 #[test]
 fn final_polls_are_read_from_history_txt() {
     let store = tempfile::tempdir().expect("a directory");

@@ -1,4 +1,5 @@
-//! Tests every named model and checker on valid, invalid, vacuous and malformed histories.
+//! Tests every named model and checker on histories that are valid, invalid or malformed, or that
+//! have nothing to check.
 
 #[path = "recorded/rows.rs"]
 mod rows;
@@ -65,7 +66,7 @@ fn what_proves_nothing_is_unknown() {
     assert!(matches!(opinion.verdict, Verdict::Unknown(why) if why.contains("can be wrong")));
 }
 
-/// An independent key can be paired with the value, or be in its own field.
+/// The key of an independent object can be given as `[key value]`, or in a separate `:key` field.
 #[test]
 fn objects_of_many_keys_are_told_apart() {
     let register = named(MODELS, "cas-register");
@@ -100,7 +101,7 @@ fn objects_of_many_keys_are_told_apart() {
     assert!(verdict(&(written + &operation("read", ":z", "nil", "1"))).is_violated());
 }
 
-/// Logs follow Knossos' conventions too, unless the terms say otherwise.
+/// Jepsen's logs follow Knossos' conventions, as EDN files do, unless `Terms::dialect` is changed.
 #[test]
 fn the_dialect_decides_what_nil_and_failures_mean() {
     let register = named(MODELS, "cas-register");
@@ -138,7 +139,7 @@ fn the_dialect_decides_what_nil_and_failures_mean() {
     assert!(of(&terms).verdict.is_violated());
 }
 
-/// An unknown outcome may take effect later, or never.
+/// An operation with an unknown outcome may take effect later, or never.
 #[test]
 fn an_unknown_outcome_may_come_true_or_not() {
     let register = named(MODELS, "cas-register");

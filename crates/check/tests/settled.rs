@@ -1,5 +1,6 @@
-//! Tests how incomplete lines are interpreted: late arguments, completions without invocations,
-//! times, keys and drains. Nothing may be skipped silently.
+//! Tests histories that must be normalised before they can be checked. For example, an argument
+//! appears only in the completion, invocations are missing, or lines are not in time order. No line
+//! may be skipped silently.
 
 use check::recorded::{CHECKERS, Judge, MODELS, Opinion, TXNS, Terms};
 use checkers::Verdict;
@@ -9,7 +10,8 @@ fn named(judges: &'static [Judge], name: &str) -> &'static Judge {
     judges.iter().find(|judge| judge.name == name).expect("a name of the list")
 }
 
-/// Checks lines of `process type f value`. A time can follow the type, as `@time`.
+/// Runs `judge` on lines of the form `process type f value`. A time can follow the type, as in
+/// `ok@4`.
 fn opinion(judge: &Judge, lines: &[&str]) -> Result<Opinion, String> {
     let mut text = String::new();
     for line in lines {
@@ -37,8 +39,9 @@ fn violated(judge: &Judge, lines: &[&str]) {
     assert!(verdict.is_violated(), "{verdict}");
 }
 
-/// A checker's table and name, an operation whose argument is only in its completion, and a read
-/// with a valid and an invalid result.
+/// One test case: the table that lists a checker, the checker's name, a write and a read. The write
+/// is `[function, argument]`, and the test puts that argument only in the completion. The read is
+/// `[function, valid result, invalid result]`.
 type Chosen = (&'static [Judge], &'static str, [&'static str; 2], [&'static str; 3]);
 
 const CHOSEN: &[Chosen] = &[
@@ -70,7 +73,8 @@ fn a_client_may_choose_the_value_late() {
     }
 }
 
-/// The operation may have had any argument, and taken effect at any time after its invocation.
+/// An operation whose argument and outcome are both unknown may have had any argument, and may have
+/// taken effect at any time after its invocation.
 #[test]
 fn an_unknown_argument_of_unknown_outcome_constrains_nothing() {
     let register = named(MODELS, "cas-register");

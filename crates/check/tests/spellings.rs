@@ -1,4 +1,4 @@
-//! One history gets one verdict, the right one, in every format and spelling.
+//! Tests that a history gets the same, correct verdict in every file format and notation.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -40,9 +40,9 @@ struct Event {
     tick: usize,
 }
 
-/// Runs three clients against a correct register. The history ends with two writes and a read, one
-/// after the other, and the read returns the first of them if `stale`. The reader also made the
-/// first write, so only the times reveal the violation if the lines are grouped by client.
+/// Generates a history of three clients and a correct register. It ends with three sequential
+/// operations: client 0 writes 100, client 1 writes 101, and client 0 reads. If `stale`, that read
+/// wrongly returns 100. When the lines are grouped by client, only the times reveal this violation.
 fn history(rng: &mut Rng, stale: bool) -> Vec<Event> {
     let mut events = Vec::new();
     let mut push = |process, kind, f, value| {
@@ -78,7 +78,7 @@ fn history(rng: &mut Rng, stale: bool) -> Vec<Event> {
     events
 }
 
-/// Notations of a tick. Those that are not numbers need quotes in EDN and JSON.
+/// Ways to format an event's time. Results that are not numbers need quotes in EDN and JSON.
 const CLOCKS: [fn(&Event) -> String; 14] = [
     |e| format!("{}", e.tick * 1000),
     |e| format!("{}", e.tick as f64 / 4.0),
@@ -104,7 +104,8 @@ const NAMES: [[&str; 5]; 4] = [
     ["thread_id", "event", "op", "val", "ts"],
 ];
 
-/// A language's nil, false and true, then a pair's opening bracket, separator and closing bracket.
+/// How a language writes values: `[nil, false, true, open, separator, close]`. The last three are
+/// the punctuation of a pair.
 type Literals = [&'static str; 6];
 const EDN: Literals = ["nil", "false", "true", "[", " ", "]"];
 const JSON: Literals = ["null", "false", "true", "[", ",", "]"];
@@ -121,7 +122,8 @@ fn value(value: Value, [nil, no, yes, open, between, close]: Literals) -> String
     }
 }
 
-/// Writes a history as EDN, JSON, Python's dictionaries and a table, in random spellings.
+/// Writes a history in four formats: EDN, JSON, Python dictionaries and a table. Field names and
+/// notations are chosen at random.
 fn with_fields(
     events: &[Event],
     clock: Option<fn(&Event) -> String>,

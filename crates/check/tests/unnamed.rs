@@ -1,12 +1,13 @@
-//! An operation of which neither argument nor outcome is known explains exactly one change.
+//! Tests that an operation whose argument and outcome are both unknown can account for one
+//! otherwise unexplained state change, but not for two.
 
 mod common;
 
 use common::{code, edn};
 use std::fmt::Write as _;
 
-/// The flags, a state change without an argument, and two observations that each need one such
-/// change.
+/// One test case: the flags, a state-changing operation without an argument, and two observations
+/// that each need one such operation to be valid.
 type Row = (&'static str, &'static str, [&'static str; 2]);
 
 const ROWS: &[Row] = &[
@@ -31,12 +32,12 @@ const ROWS: &[Row] = &[
     ("--checker total-queue", "enqueue nil", ["dequeue nil -> 5", "dequeue nil -> 6"]),
 ];
 
-/// Writes an operation that times out.
+/// Returns the EDN for an operation that times out.
 fn lost(process: usize, change: &str) -> String {
     edn(&format!("{process} invoke {change}; {process} info {change}"))
 }
 
-/// Writes a successful operation, given as `f argument -> result`.
+/// Returns the EDN for a successful operation, given as `f argument -> result`.
 fn done(operation: &str) -> String {
     let (request, result) = operation.split_once(" -> ").expect("a result");
     let (f, _) = request.split_once(' ').expect("an argument");
@@ -143,8 +144,9 @@ impl Random {
     }
 }
 
-/// Draws a short concurrent history from `operations`, whose `X` is replaced with a small value. It
-/// has one `change` that never completes, with `?` as its argument.
+/// Generates a short concurrent history from the templates in `operations`, replacing each `X` with
+/// a small random value. Also inserts one invocation of `change` that never completes, with `?` as
+/// its argument.
 fn draw(random: &mut Random, operations: &[&str], change: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
     let mut open: [Option<String>; 2] = [None, None];
@@ -163,7 +165,8 @@ fn draw(random: &mut Random, operations: &[&str], change: &str) -> String {
     edn(&lines.join("; "))
 }
 
-/// The oracle tries every argument, so it needs no symbolic values.
+/// With an unknown argument, a history must be valid exactly if some concrete argument makes it
+/// valid. The test tries each concrete argument to find the expected verdict.
 #[test]
 fn the_verdict_is_the_best_of_all_arguments() {
     let set = ["add X -> nil", "remove X -> nil", "contains X -> false", "read nil -> #{X}"];
@@ -191,7 +194,8 @@ fn the_verdict_is_the_best_of_all_arguments() {
     }
 }
 
-/// `--model set` has its own states and algorithm, so compare it with the library's plain model.
+/// `--model set` has its own state representation and algorithm, so compare its verdicts with those
+/// of the simpler `ListedSet` model.
 #[test]
 fn the_set_model_agrees_with_the_plain_one() {
     use check::recorded::{Dialect, Recording};

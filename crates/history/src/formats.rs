@@ -1,4 +1,5 @@
-//! File formats of histories: Tribunal's, Jepsen's and tables. Simulated runs need none of them.
+//! Readers and writers for history files: Tribunal's own format, Jepsen's formats, CSV tables and
+//! others. Running a simulation needs none of them.
 
 mod calls;
 mod cell;

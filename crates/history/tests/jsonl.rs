@@ -23,7 +23,8 @@ fn text(history: &History<Op, Ret>) -> String {
     String::from_utf8(out).unwrap()
 }
 
-/// A well-formed history: at every step some process invokes if it is idle, else completes.
+/// Generates a well-formed history. At each step, one process invokes an operation if it is idle,
+/// and otherwise completes its open one.
 fn well_formed() -> impl Strategy<Value = History<Op, Ret>> {
     let op = prop_oneof![
         Just(Op::Read),
@@ -265,7 +266,7 @@ fn a_projection_is_a_history_of_its_own() {
     assert_eq!(writes.operations()[0].completed, usize::MAX);
 }
 
-/// Faults are recorded among the events for people to read, and checkers skip them.
+/// Faults are written among the events only for people to read. Checkers skip them.
 #[test]
 fn faults_stand_where_they_struck() {
     let event = |at, what| Event { at, op: 0, actor: Actor::Client(0), process: 0, call: 0, what };

@@ -25,7 +25,7 @@ fn told(format: Format, text: &str) -> Result<Told<String, String>, String> {
     .map_err(|misread| misread.to_string())
 }
 
-/// Lines as `line kind process f value`.
+/// Reads a text, and formats each line as `line kind process f value`.
 fn short(format: Format, text: &str) -> Vec<String> {
     assert_eq!(Format::sniff(text), Some(format), "{text}");
     let short = |r: Recorded<'_>| {
@@ -344,7 +344,7 @@ proptest! {
         }
     }
 
-    /// As above, with input built from the formats' own tokens.
+    /// Like `no_text_makes_a_reader_panic`, with input built from the formats' own tokens.
     #[test]
     fn no_pieces_make_a_reader_panic(
         pieces in prop::collection::vec(prop::sample::select(PIECES), 0..40),

@@ -1,5 +1,5 @@
-//! Tests that one history reads the same from each version of Jepsen, other languages and
-//! spreadsheets.
+//! Tests that a history is read the same whether it was written by any version of Jepsen, by a
+//! program in another language, or by a spreadsheet.
 
 use history::recorded::{Format, Process, Recorded, read};
 use history::text::decode;
@@ -33,7 +33,7 @@ const OPERATIONS: [&str; 5] = [
     "Invoke 2 read nil",
 ];
 
-/// The lines of [`OPERATIONS`] as Jepsen prints them, and a nemesis.
+/// The lines of [`OPERATIONS`] as Jepsen prints them, plus one line from the nemesis.
 const PRINTED: [&str; 6] = [
     "0\t:invoke\t:write\t4",
     "0\t:ok\t:write\t4",
@@ -234,7 +234,8 @@ fn numbers_keep_every_digit() {
     }
 }
 
-/// A failed compare-and-set is an observation only if its error says that the value differed.
+/// A failed compare-and-set reveals something about the register only if its error says that the
+/// value differed.
 #[test]
 fn why_a_compare_and_set_failed() {
     for (error, is) in [

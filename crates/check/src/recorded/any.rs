@@ -1,4 +1,4 @@
-//! One type for all models, so that the checking code is compiled only once.
+//! An enum over all models, so that the generic checking code is compiled only once.
 
 use super::Recording;
 use super::members::Members;
@@ -208,7 +208,8 @@ fn own_operation<M: Known>(
     Operation { id, actor, call, op: own::<M>(&op.op), outcome, invoked, completed }
 }
 
-/// The type-erased methods of [`Recording`] that verdicts need.
+/// Type-erased versions of the [`Recording`] methods that are used to count checked results and to
+/// explain violations.
 #[derive(Clone, Copy)]
 pub(super) struct Sayings {
     pub(super) constrained_by: fn(&AnyOp, &AnyRet) -> bool,

@@ -13,14 +13,15 @@ use history::value::{Scalar, Value};
 use history::{Answer, What};
 use rustc_hash::FxHashSet;
 
-/// Checks that each read of a counter lies within its bounds.
+/// Checks that each read of a counter lies between the lowest and the highest value that the
+/// additions so far allow.
 pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let Parsed { told, unnamed, mut doubts } =
         parse::<CounterOp>(&terms.dialect, source, Reading::WORKLOAD)?;
     let stray = unnamed.iter().find(|one| one.object.is_none());
     doubts.omitted = doubts.omitted.or(stray.map(Unnamed::describe));
-    // An addition of unknown amount removes one bound on later reads. The amount is assumed to be
-    // positive unless the history has negative additions.
+    // An addition of unknown amount makes later reads unbounded in one direction. The amount is
+    // assumed to be positive unless the history has negative additions.
     let subtracts = told.history.events.iter().any(
         |event| matches!(&event.what, What::Invoke(of) if matches!(of.op, CounterOp::Add(..0))),
     );
@@ -51,7 +52,7 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misr
     }))
 }
 
-/// Checks a bank's reads. If `accounts` is empty, the accounts are those that are read.
+/// Checks a bank's reads. If `accounts` is empty, the accounts are taken from the reads.
 pub(crate) fn bank(
     terms: &Terms,
     source: Source<'_>,

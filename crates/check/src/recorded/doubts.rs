@@ -1,10 +1,11 @@
-//! Withdraws violations that may be due to how a file was read.
+//! Downgrades a violation to an unknown verdict if it may be an artifact of how the file was read.
 
 use super::Opinion;
 use checkers::Verdict;
 use history::{Told, What};
 
-/// Downgrades a violation to an unknown verdict if there is a `suspect` that may explain it.
+/// Downgrades a violation to an unknown verdict if `suspect` is set. `suspect` describes something
+/// that may explain the violation, such as a skipped operation.
 pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
     match (suspect, &opinion.verdict) {
         (Some(suspect), Verdict::Violated(anomaly)) => {
@@ -15,8 +16,8 @@ pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
     }
 }
 
-/// Checks a history. With `ties`, a violation counts only if it remains when events with equal
-/// times are treated as concurrent.
+/// Checks a history with `judge`. `ties` says that events with equal times were put in an arbitrary
+/// order. A violation then counts only if it remains when those events are treated as concurrent.
 pub(super) fn across_ties<Op, Ret>(
     ties: bool,
     mut told: Told<Op, Ret>,

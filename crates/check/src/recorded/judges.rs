@@ -1,4 +1,4 @@
-//! The names of all models and checkers.
+//! The tables of all models and checkers, by their names on the command line.
 
 use super::linearized::{object, open};
 use super::rules::rule;
@@ -178,7 +178,7 @@ pub static TXNS: &[Judge] = &[
     },
 ];
 
-/// Looks up a kind of transactions by name.
+/// Looks up a transaction workload, such as `list-append`, by name.
 pub fn txn(name: &str) -> Option<&'static Judge> {
     TXNS.iter().find(|txn| txn.name == name)
 }

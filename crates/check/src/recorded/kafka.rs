@@ -18,10 +18,11 @@ const FUNCTIONS: &str = "send, poll, txn, assign, subscribe or crash";
 const STEPS: &str =
     "a list of [:send key value], [:send key [offset value]] or [:poll {key [[offset value] ...]}]";
 
-/// The key under which [`expose_info`] wraps the value of an `:info` line.
+/// The map key under which [`expose_info`] stores the value of an `:info` line.
 const INFO: &str = "unknown outcome";
 
-/// A completion of any kind. Even a failed transaction reports what it had sent and polled.
+/// An `:ok`, `:fail` or `:info` line with its steps. Even a failed transaction reports what it had
+/// sent and polled.
 pub struct Completion {
     kind: Kind,
     steps: Vec<Step>,
@@ -47,8 +48,8 @@ pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misrea
     }))
 }
 
-/// Disguises an `:info` line that has offsets as a `:fail`, because no parser sees the value of an
-/// `:info`. [`restore_outcomes`] undoes this.
+/// Disguises an `:info` line that has offsets as a `:fail`. Otherwise the offsets would be lost,
+/// because only the values of `:ok` and `:fail` lines are parsed. [`restore_outcomes`] undoes this.
 fn expose_info(entry: &mut Entry<'_>, _: &Assumptions) {
     let line = &mut entry.recorded;
     if line.kind == Kind::Info

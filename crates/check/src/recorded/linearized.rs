@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// A type-erased history of the objects of one model.
 type Asked = History<Of<AnyOp>, AnyRet>;
 
-/// Checks lines against a model whose operations cannot have an unknown argument.
+/// Parses a history and checks it against a model whose operations never have an unknown argument.
 pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     terms: &Terms,
     source: Source<'_>,
@@ -26,7 +26,8 @@ pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     Ok(objects(terms, model, told, &doubts, Sayings::of::<M>()))
 }
 
-/// Checks lines against a model that supports unknown arguments, through its symbolic semantics.
+/// Parses a history and checks it against a model whose operations may have an unknown argument.
+/// Such arguments are treated as symbolic values.
 pub(super) fn open<M>(terms: &Terms, source: Source<'_>, model: M) -> Result<Opinion, Misread>
 where
     M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
@@ -46,9 +47,10 @@ where
     with_unnamed(terms, parsed, exact, |parsed| symbolically(terms, model.clone(), parsed))
 }
 
-/// Checks a history that may have unnamed operations (argument and outcome unknown). First runs
-/// `exact` with the likeliest arguments filled in, so that the fast algorithms can prove the
-/// history valid. If they do not, `symbolic` considers all possible arguments.
+/// Checks a history that may have `Unnamed` operations, whose argument and outcome are both
+/// unknown. First runs `exact` with the likeliest arguments filled in, so that the fast algorithms
+/// can prove the history valid. If that fails, runs `symbolic`, which considers all possible
+/// arguments.
 pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
     terms: &Terms,
     mut parsed: Parsed<Op, Op::Ret>,
@@ -73,7 +75,7 @@ pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
     Opinion { operations: all.operations + count, unknown: all.unknown + count, ..opinion }
 }
 
-/// Checks a history against a model's symbolic semantics.
+/// Checks a history against a model, treating each unknown argument as a symbolic value.
 pub(super) fn symbolically<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Opinion
 where
     M: Model<Op: Recording<Ret = M::Ret>> + Symbolic,
@@ -190,7 +192,8 @@ fn never_there(
 /// The step limit for each prefix of a history that was too hard to check as a whole.
 const STEPS: u64 = 500_000;
 
-/// Checks shorter and shorter prefixes. Returns the first conclusive report, and its event count.
+/// Checks shorter and shorter prefixes of a history. Returns the first conclusive report, and the
+/// number of events in that prefix.
 fn beginning(model: &AnyModel, history: &Asked, options: &Options) -> Option<(Report, usize)> {
     let mut options = options.clone();
     options.budget.steps = Some(STEPS.min(options.budget.steps.unwrap_or(STEPS)));
@@ -202,7 +205,7 @@ fn beginning(model: &AnyModel, history: &Asked, options: &Options) -> Option<(Re
     })
 }
 
-/// Describes the algorithms that decided the history's objects.
+/// Describes which algorithms produced the verdicts, and for how many objects each.
 fn methods(parts: &[PartReport]) -> String {
     let mut count: BTreeMap<Method, usize> = BTreeMap::new();
     for method in parts.iter().filter_map(|part| part.methods.last()) {

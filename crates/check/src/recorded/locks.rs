@@ -12,8 +12,8 @@ use history::{Answer, Told};
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
-/// Returns the lock's owner: the value's `:client`, as in Jepsen's Hazelcast test, or else the
-/// process. Names are accepted as well as numbers.
+/// Returns the owner on whose behalf a line acts: the `:client` in its value, as in Jepsen's
+/// Hazelcast test, or else its process. An owner that is a name is hashed to a number.
 fn owner(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<u64, Problem> {
     let number = |name: &str| u64::from(FxBuildHasher.hash_one(name) as u32);
     if let Some(client) = value.get("client") {
@@ -123,7 +123,8 @@ impl Recording for MayFence {
     }
 }
 
-/// Checks lines against a lock that its holder may acquire twice, with the same fencing token.
+/// Checks a history against a reentrant lock: the holder may acquire the lock a second time, and
+/// then gets the same fencing token.
 pub(super) fn reentrant_fenced(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let Parsed { told: Told { history, lines }, doubts, .. } =
         parse::<MayFence>(&terms.dialect, source, Reading::MODEL)?;

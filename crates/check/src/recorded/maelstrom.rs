@@ -1,4 +1,4 @@
-//! The workloads that only Maelstrom has: eventually consistent counters, and echo.
+//! Checks the workloads that only Maelstrom has: `echo`, and the eventually consistent counters.
 
 use super::doubts::unless;
 use super::parse::{Parsed, Reading, parse};
@@ -131,7 +131,8 @@ pub(super) fn echo(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread
             let (Echo(sent), Outcome::Ok(got)) = (operation.op, operation.outcome) else {
                 continue;
             };
-            // A log prints a string without quotes, except inside a map.
+            // Compare as text, because a log prints a string without quotes unless it is inside a
+            // map.
             if super::registers::text(sent) != super::registers::text(got) {
                 let client = cite(operation.actor, operation.call);
                 let message = format!("{client} sent {sent}, and received {got}");

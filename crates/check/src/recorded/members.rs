@@ -1,9 +1,10 @@
-//! The model of a set whose members can be listed. Its states share their memory, so a search can
-//! keep one per operation.
+//! The model of a set whose members can be listed. Its states share structure, so a search can
+//! afford to keep one state per operation.
 //!
-//! An operation with an unknown outcome can take effect at any later time, so it can wait until
-//! another operation needs it. The model therefore keeps it as a *token* in the state, which is
-//! spent when a result has no other explanation. That spares the search from branching on it.
+//! An addition or removal with an unknown outcome can take effect at any later time, so it can be
+//! deferred until another operation depends on it. The model therefore stores it in the state as a
+//! *token*, and spends the token when a result has no other explanation. The search then need not
+//! try every position for such an operation.
 
 mod cells;
 mod growing;
@@ -38,7 +39,7 @@ impl fmt::Debug for MemberOp {
     }
 }
 
-/// A set over the elements that one history mentions.
+/// The model of a set that can hold the elements that one history mentions.
 pub(super) struct Members {
     elements: Vec<Scalar>,
     numbers: FxHashMap<Scalar, u32>,
@@ -50,12 +51,13 @@ pub(super) struct Members {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct State {
     cells: Cells,
-    /// The number of wildcard tokens, which fit any element: removals, then additions.
+    /// The number of wildcard tokens, which fit any element, as `[removals, additions]`.
     any: [u32; 2],
 }
 
 impl State {
-    /// Makes an element present or absent, spending a token if needed. `None` if there is no token.
+    /// Makes element `number` present or absent, spending a token if that is a change. Returns
+    /// `None` if a token is needed and none is left.
     fn require(&mut self, number: u32, present: bool) -> Option<()> {
         let mut cell = self.cells.get(number);
         if cell.present == present {

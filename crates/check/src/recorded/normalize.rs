@@ -1,5 +1,8 @@
-//! Normalises the lines of a history that cannot be streamed: other functions, times, keys, missing
-//! invocations, drains and late arguments. Each step notes what it assumes.
+//! Rewrites a history whose lines cannot be turned into events one at a time.
+//!
+//! The steps skip unknown functions, sort lines by time, decide what keys mean, add missing
+//! invocations, expand `:drain` into dequeues, and copy missing arguments from completions. Any
+//! guess that a step makes is reported as an assumption.
 
 mod arguments;
 mod drains;
@@ -15,8 +18,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, VecDeque};
 use std::mem::replace;
 
-/// Words that mark a function as state-changing if they are in its name. No checker skips such a
-/// function.
+/// Words that mark a function as state-changing if they occur in its name. If a checker does not
+/// know such a function, it reports an error instead of skipping the function's lines.
 const MUTATORS: [&str; 30] = [
     "add",
     "append",
@@ -50,7 +53,8 @@ const MUTATORS: [&str; 30] = [
     "write",
 ];
 
-/// The type-erased items of [`Recording`] that this module needs, so that it is compiled only once.
+/// The type-erased items of [`Recording`] that this module needs, so that the module is compiled
+/// only once.
 pub(super) struct Grammar {
     reading: Reading,
     own_keys: bool,
@@ -59,7 +63,7 @@ pub(super) struct Grammar {
     echoes: bool,
     takes_value: fn(&str) -> bool,
     is_keyed: fn(&Recorded<'_>) -> bool,
-    /// Returns the error for a line whose function the checker does not have.
+    /// Returns an error if the checker does not know the line's function.
     unknown_function: fn(&Recorded<'_>) -> Option<Problem>,
 }
 
@@ -105,7 +109,7 @@ impl Grammar {
     }
 }
 
-/// Detects the first line that makes a history need [`normalize`].
+/// Watches lines as they are streamed, to detect whether the history needs [`normalize`].
 #[derive(Default)]
 pub(super) struct Survey {
     pub(super) found: bool,
@@ -156,7 +160,7 @@ pub(super) struct Normal<'a> {
     pub(super) doubts: Doubts,
 }
 
-/// Normalises the lines of a history's clients.
+/// Normalises a history, given only the lines of its clients. See the module's docs for the steps.
 pub(super) fn normalize<'a>(
     grammar: &Grammar,
     mut lines: Vec<Recorded<'a>>,
@@ -228,7 +232,8 @@ fn skip_others(
     Ok(omitted)
 }
 
-/// Drops the `:key` fields if no two operations share one, because they are then request ids.
+/// Drops the `:key` fields if no two operations have the same key. Such keys are request ids, not
+/// names of objects.
 fn resolve_keys(
     lines: &mut [Recorded<'_>],
     leads: impl Fn(&Recorded<'_>) -> bool,
@@ -294,7 +299,7 @@ fn ends(lines: &[Recorded<'_>]) -> Vec<Option<usize>> {
 }
 
 /// Adds invocations to a history that has only completions, like many of Elle's examples. Each
-/// operation is invoked as soon as its process is free.
+/// operation is invoked as soon as the previous operation of its process has completed.
 fn with_invocations<'a>(
     grammar: &Grammar,
     keyed: bool,

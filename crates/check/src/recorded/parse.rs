@@ -1,5 +1,6 @@
-//! Parses a source into a typed history. A plain history is streamed; any other is collected and
-//! normalised first.
+//! Parses the lines of a recorded history into a model's typed operations. Lines are converted one
+//! at a time as they are read. If the history first needs rewriting, for example because its lines
+//! are not in time order, all lines are collected and passed to `normalize` instead.
 
 use super::normalize::{Grammar, Survey, normalize};
 use super::source::{Occurrences, Source};
@@ -13,7 +14,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// An operation and the object that it addresses, which is nil if there is only one.
+/// An operation and the key of the object that it addresses. The key is nil if the history has only
+/// one object.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Of<Op> {
     pub(super) object: Scalar,
@@ -32,9 +34,9 @@ impl<Op: fmt::Debug> fmt::Debug for Of<Op> {
 pub(super) struct Reading {
     /// Whether completions without invocations are refused.
     pub(super) needs_invocations: bool,
-    /// Whether functions that the checker does not know are skipped, as Jepsen's checkers do.
+    /// Whether to skip lines whose function the checker does not know, as Jepsen's checkers do.
     pub(super) skips_others: bool,
-    /// A hook that rewrites an entry's line using its other fields, such as its error.
+    /// A hook that may rewrite each line before it is parsed, for example based on its `:error`.
     pub(super) rewrite: Option<fn(&mut Entry<'_>, &Assumptions)>,
 }
 
@@ -58,11 +60,11 @@ pub(super) struct Parsed<Op, Ret> {
 pub(super) struct Doubts {
     /// Whether an order had to be chosen for events with equal times.
     pub(super) ties: bool,
-    /// An operation that was left out, although it may have changed the state.
+    /// The description of an operation that was left out, although it may have changed the state.
     pub(super) omitted: Option<String>,
 }
 
-/// Parses a source into operations and their objects.
+/// Parses a source into a typed history, in which each operation is tagged with its object.
 pub(super) fn parse<Op: Recording>(
     dialect: &Dialect,
     source: Source<'_>,
@@ -124,7 +126,8 @@ pub(super) fn parse_with<Op: Recording>(
     Ok(Parsed { told, unnamed: normal.unnamed, doubts: normal.doubts })
 }
 
-/// Counts the successful completions whose values were not taken literally.
+/// Counts the `:ok` lines whose values needed interpreting, so that the report can list each
+/// interpretation as an assumption.
 #[derive(Default)]
 struct Results {
     /// The value was nil, and was not checked.

@@ -10,7 +10,7 @@ use history::Answer;
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
 
-/// Checks that whatever is enqueued is dequeued, in any order.
+/// Checks that every enqueued element is also dequeued. The order does not matter.
 pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let reading = Reading { rewrite: Some(found_empty), ..Reading::WORKLOAD };
     let parsed = parse::<QueueOp<Scalar>>(&terms.dialect, source, reading)?;
@@ -18,8 +18,9 @@ pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misrea
     Ok(rule_parsed(parsed, "delivery", |history, cite| check.check_citing(history, cite)))
 }
 
-/// Turns a dequeue that failed because the queue was empty into one that succeeded. Jepsen's
-/// clients give that reason as the error or as the value, or give none.
+/// Rewrites a dequeue that failed because the queue was empty as a successful dequeue that returned
+/// `:empty`. Jepsen's clients give that reason in the error or in the value. A failure without any
+/// reason is rewritten too.
 fn found_empty(entry: &mut Entry<'_>, notes: &Assumptions) {
     let Entry { recorded, error, .. } = entry;
     if recorded.kind != Kind::Fail || !matches!(&*recorded.f, "dequeue" | "deq" | "remove") {

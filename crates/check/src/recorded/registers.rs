@@ -128,7 +128,8 @@ fn is_false(value: &Value<'_>) -> bool {
     *value == Value::Bool(false) || value.word().is_some_and(|it| it.eq_ignore_ascii_case("false"))
 }
 
-/// Returns whether the value of a compare-and-set's `:ok` is compatible with its success.
+/// Returns whether the value on a compare-and-set's `:ok` line is consistent with the swap having
+/// succeeded.
 fn is_success(value: &Value<'_>, old: &Scalar, new: &Scalar) -> bool {
     const WORDS: [&str; 6] = ["ok", "true", "success", "done", "applied", "swapped"];
     match (value, value.pair()) {
@@ -149,7 +150,8 @@ type Accesses = Vec<Access<Scalar, Scalar>>;
 
 const ACCESSES: &str = "a list of [:read k v] and [:write k v]";
 
-/// Parses a micro-operation into its register, whether it is a write, and its value.
+/// Parses one read or write of a transaction. Returns the register, `true` for a write, and the
+/// value.
 fn access<'r, 'a>(
     recorded: &Recorded<'_>,
     access: &'r Value<'a>,

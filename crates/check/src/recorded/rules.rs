@@ -1,4 +1,5 @@
-//! Runs the workload checkers on each object, and reports by line number.
+//! Runs a workload checker on each object of a history. Violations are reported with the line
+//! numbers of the operations involved.
 
 use super::doubts::{across_ties, unless};
 use super::parse::{Doubts, Of, Parsed, Reading, by_object, parse};
@@ -12,7 +13,8 @@ use history::{History, Told, What};
 use rustc_hash::FxHashMap;
 use std::cell::LazyCell;
 
-/// Runs a workload checker on each object. It is up to `check` to detect a vacuous history.
+/// Parses a history, and runs the workload checker `check` on each object. `check` itself must
+/// return an unknown verdict if the history gives it nothing to verify.
 pub(super) fn rule<Op: Recording>(
     terms: &Terms,
     source: Source<'_>,
@@ -45,8 +47,8 @@ pub(super) fn checked<Op: Recording>(
     Opinion { verdict, method: method.to_owned(), ..opinion }
 }
 
-/// Like [`each`], but first uses the unnamed operations to explain observed elements that nothing
-/// else added.
+/// Like [`each`], but first accounts for the operations whose argument and outcome are unknown:
+/// they are assumed to have added the elements that were observed but that nothing else added.
 pub(super) fn explained<Op: Recording>(
     parsed: Parsed<Op, Op::Ret>,
     judge: impl Fn(&mut Told<Op, Op::Ret>) -> Opinion,
@@ -99,8 +101,9 @@ pub(super) fn each<Op, Ret>(
     unless(doubts.omitted.as_deref(), worst.expect("even an empty history has one object"))
 }
 
-/// Calls `check` with a function that names operations by their lines. In a recorded history, an
-/// operation's call number is the line of its invocation.
+/// Calls `check` with a function that formats an operation's client and line numbers for a message.
+/// This works because, in a recorded history, an operation's call number is the line of its
+/// invocation.
 pub(super) fn by_lines<Op, Ret, T>(told: &Told<Op, Ret>, check: impl FnOnce(Cite<'_>) -> T) -> T {
     let ends = LazyCell::new(|| {
         let events = told.history.events.iter().zip(&told.lines);

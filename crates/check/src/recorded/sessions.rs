@@ -1,4 +1,5 @@
-//! Builds transactions directly from session files, which are long and unambiguous.
+//! Builds a history of transactions directly from a file in the `sessions` or `plume` format. Such
+//! files are long and never need normalising, so they bypass the general parser.
 
 use super::names::{Name, Names};
 use super::parse::Of;
@@ -61,7 +62,8 @@ pub(super) fn told(format: Format, text: &str) -> Result<Told<Of<Accesses>, Acce
     Ok(told)
 }
 
-/// Removes the real-time levels from a result, for a history that has only session order.
+/// Removes the isolation levels that depend on real time from `standing`, because the history
+/// records only the order within each session.
 pub(super) fn timeless(mut standing: Standing) -> Standing {
     for level in &mut standing.holds {
         level.order = level.order.min(Order::Session);

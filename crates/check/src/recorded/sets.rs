@@ -91,7 +91,8 @@ fn as_one_object(
     Opinion { operations, unknown, constrained, ..opinion }
 }
 
-/// Replaces each change of unknown outcome with a token that is granted at its invocation.
+/// Replaces each addition or removal that has an unknown outcome with a `MemberOp::Token`, which
+/// completes right after its invocation.
 fn with_tokens(told: Told<Of<MemberOp>, Ret>) -> Told<Of<MemberOp>, Ret> {
     let open = told.history.operations().into_iter().map(|it| matches!(it.outcome, Outcome::Info));
     let open: Vec<bool> = open.collect();
@@ -119,8 +120,8 @@ fn with_tokens(told: Told<Of<MemberOp>, Ret>) -> Told<Of<MemberOp>, Ret> {
 
 type Growing = delivery::SetOp<Scalar>;
 
-/// Checks that the last read has every element that was known before it began. With `repeats`, a
-/// read may list an element twice.
+/// Checks that the last read contains every element that was acknowledged or read before that read
+/// began. With `repeats`, a read may list an element twice.
 pub(super) fn last_read(
     terms: &Terms,
     source: Source<'_>,
@@ -199,7 +200,8 @@ impl Recording for Op {
             (Self::List, ..) => {
                 Answer::Ok(Ret::Members(elements(recorded, value)?.into_iter().collect()))
             }
-            // For a boolean element, a boolean result may just echo it, so it says nothing.
+            // If the element is a boolean, a boolean result may just echo the element, so the
+            // result is ignored.
             (Self::One(SetOp::Add(Scalar::Bool(_)) | SetOp::Remove(Scalar::Bool(_))), ..) => {
                 one(SetRet::Done)
             }
@@ -248,7 +250,8 @@ impl Recording for delivery::SetOp<Scalar> {
     fn asked(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<Self, Problem> {
         match &*recorded.f {
             "read" | "final-read" => Ok(Self::Read),
-            // The causal-reverse workload calls this `write`, and Maelstrom's `broadcast`.
+            // The causal-reverse workload calls an addition `write`, and Maelstrom calls it
+            // `broadcast`.
             "add" | "write" | "broadcast" => Ok(Self::Add(value.canonical())),
             _ => Err(Problem::function(recorded, "add or read")),
         }

@@ -3,13 +3,15 @@
 use history::recorded::{Assumptions, Entry, Format, Misread, Recorded, entries};
 use std::borrow::Cow;
 
-/// Text or parsed lines. Text is streamed, and parsed again if it needs normalising.
+/// A history as text or as parsed lines. Text is parsed as a stream, and parsed a second time if it
+/// turns out to need normalising.
 pub(crate) enum Lines<'a> {
     Text(Format, Cow<'a, str>),
     Read(Vec<Recorded<'a>>),
 }
 
-/// The lines to check. Parsing consumes them, because the text can be as large as the history.
+/// The lines to check, and the assumptions made about them. Parsers take it by value so that the
+/// text, which can be as large as the parsed history, is freed before the check.
 pub(crate) struct Source<'a> {
     pub(crate) lines: Lines<'a>,
     pub(crate) assumptions: Assumptions,
@@ -45,8 +47,8 @@ impl Occurrences {
         self.count += 1;
     }
 
-    /// Notes an assumption, if it applies at all. `text` receives a phrase such as "3 reads (the
-    /// first on line 7)".
+    /// Records an assumption, unless no line was counted. `text` builds the note from a phrase such
+    /// as "3 reads (the first on line 7)".
     pub(super) fn note(self, notes: &Assumptions, noun: &str, text: impl FnOnce(String) -> String) {
         match self {
             Self { count: 0, .. } => {}

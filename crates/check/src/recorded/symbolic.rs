@@ -1,5 +1,6 @@
 //! Models that accept operations with an unknown argument. The unknown value stays symbolic in the
-//! state until an operation observes it, so one such operation explains exactly one change.
+//! state until another operation observes it, and is fixed from then on. One unknown argument can
+//! therefore account for only one otherwise unexplained change.
 
 use checkers::Model;
 use checkers::models::{Access, Accessed, MultiRegister, Register, RegisterOp, RegisterRet};
@@ -17,7 +18,7 @@ use std::sync::Arc;
 #[derive(Clone, PartialEq)]
 pub(super) enum Arg<Op> {
     Known(Op),
-    /// Only the function and key count; the argument is a placeholder.
+    /// An operation whose argument is only a placeholder. Its function and key are real.
     Unknown(Op),
 }
 
@@ -37,7 +38,8 @@ impl<Op: Debug> Debug for Arg<Op> {
     }
 }
 
-/// The symbolic semantics of a model.
+/// A model that can also apply operations with an unknown argument, by keeping unknown values in
+/// its state.
 pub(super) trait Symbolic: Model<Op: PartialEq> {
     /// A state in which some values may be unknown.
     type Partial: Clone + Eq + Hash + Debug;
@@ -56,8 +58,8 @@ pub(super) trait Symbolic: Model<Op: PartialEq> {
         ret: Option<&Self::Ret>,
     ) -> Option<Self::Partial>;
 
-    /// Returns a placeholder for an unknown operation, for models that reject a number as a dummy
-    /// argument.
+    /// Returns an operation to stand in for one with an unknown argument. Only needed by models
+    /// that cannot parse the usual placeholder argument, 0.
     fn any_operation() -> Option<Self::Op> {
         None
     }
@@ -67,7 +69,8 @@ pub(super) trait Symbolic: Model<Op: PartialEq> {
     }
 }
 
-/// A model with its symbolic semantics, and the initial value for [`Symbolic::start`].
+/// Adapts a symbolic model to `Model`. The second field is the initial value for
+/// [`Symbolic::start`].
 pub(super) struct Open<M>(pub(super) M, pub(super) Scalar);
 
 impl<M: Symbolic> Model for Open<M> {
@@ -217,7 +220,8 @@ impl Symbolic for MultiRegister<Scalar, Scalar> {
 }
 
 impl Symbolic for KeyValue {
-    /// The known pieces of the string, with an unknown piece between adjacent ones.
+    /// The known substrings of the value, in order. Unknown text lies between each one and the
+    /// next.
     type Partial = Vec<Arc<str>>;
 
     fn start(&self, initial: &Scalar) -> Self::Partial {

@@ -65,9 +65,9 @@ fn results<Op>(history: &mut History<Op, OnRegisters>) -> impl Iterator<Item = &
     })
 }
 
-/// Checks registers whose initial state reads as `initial`. If a transaction also writes that
-/// value, a read of it is ambiguous, so a violation counts only if it does not depend on such
-/// reads.
+/// Checks registers whose initial value is `initial`. If a transaction also writes that value, a
+/// read of it may have seen either the initial state or that write. A violation then counts only if
+/// it remains without such reads.
 fn starting_at(
     initial: &Scalar,
     told: &Told<OnRegisters, OnRegisters>,
@@ -113,8 +113,8 @@ fn unknown_writer<M: Micro>(
     unnamed.first().map(Unnamed::describe).or_else(blank)
 }
 
-/// Downgrades a violation to an unknown verdict if it is a read of a never-written value, and there
-/// is a `writer` that may have written it.
+/// Downgrades a violation to an unknown verdict if the violation is a read of a never-written value
+/// and `writer` is set. `writer` describes a transaction that may have written that value.
 fn unless_written_by(writer: Option<&str>, opinion: Opinion) -> Opinion {
     let phantom = opinion.verdict.anomaly().map(|it| it.class == Phenomenon::Phantom.to_string());
     unless(writer.filter(|_| phantom == Some(true)), opinion)
@@ -246,8 +246,8 @@ fn transactions<M: Micro>(source: Source<'_>) -> Result<Parsed<Vec<M>, Vec<M>>, 
     )
 }
 
-/// Parses the micro-operations of a transaction. elle-cli's files may say `read` or `write` for
-/// `txn`.
+/// Parses the micro-operations of a transaction. In elle-cli's files, the function may be `read` or
+/// `write` instead of `txn`.
 fn transaction<M: Micro>(
     recorded: &Recorded<'_>,
     value: &Value<'_>,
@@ -277,8 +277,8 @@ fn committed<M: Micro>(
     }
 }
 
-/// Converts all values into a vector of exact capacity. A fallible `collect` would waste a third of
-/// its memory.
+/// Converts each value with `one`, into a vector of exact capacity. Collecting into a `Result`
+/// would over-allocate, and waste about a third of the memory.
 fn all<'r, 'a, T>(
     values: &'r [Value<'a>],
     one: impl Fn(&'r Value<'a>) -> Result<T, Problem>,

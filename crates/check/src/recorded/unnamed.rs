@@ -1,4 +1,5 @@
-//! Operations of which neither the argument nor the outcome is known. Each may explain one change.
+//! Handles *unnamed* operations: those whose argument and outcome are both unknown. Each may
+//! account for one state change that no other operation explains.
 
 use super::Recording;
 use super::parse::Of;
@@ -12,9 +13,10 @@ use std::collections::VecDeque;
 #[derive(Clone)]
 pub(super) struct Unnamed {
     pub(super) line: Recorded<'static>,
-    /// The number of events before it.
+    /// The number of events that precede this invocation in the history.
     at: usize,
-    /// Its object, or `None` if the file has several and the line does not say which.
+    /// The key of the operation's object, or `None` if the file has several objects and the line
+    /// does not say which.
     pub(super) object: Option<Scalar>,
 }
 
@@ -58,13 +60,13 @@ impl Unnamed {
 pub(super) struct Assignment<Op> {
     /// For each unnamed operation, the operation with its chosen argument, or `None` if not needed.
     pub(super) operations: Vec<Option<Op>>,
-    /// Whether some value is left unexplained. If so, no other assignment explains all values
-    /// either.
+    /// Whether some observed value is still unexplained. If so, no other choice of arguments could
+    /// explain all values.
     pub(super) insufficient: bool,
 }
 
-/// Finds the values that were observed before any write of them began, and assigns them to the
-/// earliest unnamed writes, in order of observation.
+/// Chooses arguments for unnamed writes. Each value that was observed before any known write of it
+/// began is assigned to the earliest unused unnamed write, in order of observation.
 pub(super) fn assign<Op: Recording>(
     history: &History<Of<Op>, Op::Ret>,
     unnamed: &[Unnamed],

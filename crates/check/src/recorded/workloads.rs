@@ -1,4 +1,4 @@
-//! Jepsen's workloads that have a checker of their own, and no model.
+//! Parses Jepsen's workloads that are checked by a dedicated rule rather than against a model.
 
 use super::{Dialect, Recording};
 use checkers::delivery::{MonotonicOp, MonotonicRet};
@@ -31,7 +31,8 @@ impl Recording for Generate {
     }
 }
 
-/// A database timestamp, as its integer part and fractional digits. It may not fit in an integer.
+/// A database timestamp, as its integer part and its fractional digits. The two are kept apart
+/// because together they may not fit in an integer.
 type Time = (i128, String);
 
 const ROWS: &str = "rows such as {:val 1, :sts 15047.01} or [1 15047]";

@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::path::Path;
 
-/// Writes EDN for lines in the form `process type f value`, separated by semicolons. More fields
-/// may follow the value.
+/// Expands a shorthand history to EDN. Its lines have the form `process type f value` and are
+/// separated by semicolons. More fields may follow the value.
 pub fn edn(lines: &str) -> String {
     let line = |line: &str| {
         let mut words = line.trim().splitn(4, ' ');

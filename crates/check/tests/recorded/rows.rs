@@ -1,8 +1,9 @@
-//! An accepted, a rejected and a refused history for each model and checker.
+//! A valid, an invalid and a malformed history for each model and checker.
 
 use check::recorded::{CHECKERS, Judge, MODELS, TXNS};
 
-/// A checker, a valid history, an invalid one, and a malformed one with its expected error.
+/// One test case: the table that lists a checker, the checker's name, a valid history, an invalid
+/// history, and a malformed history with its expected error.
 pub type Row = (
     &'static [Judge],
     &'static str,

@@ -12,10 +12,10 @@ const MISSING: [&str; 6] = ["NA", "N/A", "#N/A", "\\N", "<nil>", "undefined"];
 
 /// A parser for the cells of one table.
 pub(crate) struct Cells {
-    /// Whether the table writes strings in quotes. If it does not, the cell `1` may be a string, so
-    /// it must equal the `"1"` in a list.
+    /// Whether the table writes strings in quotes. If it does not, a cell `1` may stand for the
+    /// string `"1"`, so the two are treated as equal, also inside collections.
     pub(crate) quotes_strings: bool,
-    /// Whether `1,5` is a number.
+    /// Whether the comma is a decimal mark, so that `1,5` means 1.5.
     pub(crate) decimal_comma: bool,
     pub(crate) assumptions: Assumptions,
 }
@@ -90,7 +90,8 @@ impl Cells {
         literal(text).or_else(|| unpadded(text))
     }
 
-    /// Gives the strings in a collection the value that they would have in a cell of their own.
+    /// Reparses each string in a collection as if it were an unquoted cell, so that `"1"` becomes
+    /// `1`.
     fn unquote(&self, value: &mut Value<'static>) {
         match value {
             Value::List(all) | Value::Set(all) => all.iter_mut().for_each(|v| self.unquote(v)),

@@ -1,5 +1,6 @@
-//! Converts the times of one file to nanoseconds. The conversion preserves their order exactly, and
-//! a file whose order depends on how its times are read is refused.
+//! Converts the timestamps of one file to nanoseconds, preserving their order exactly. A file is
+//! rejected if its timestamps are ambiguous and the possible interpretations order them
+//! differently.
 
 use super::moment::{Convention, DateOrder, Moment, Notation, Zone, parse};
 use super::operation::unexpected;
@@ -10,7 +11,8 @@ use crate::value::Value;
 pub(crate) struct Stamp<'a> {
     pub(crate) line: usize,
     pub(crate) value: Value<'a>,
-    /// Whether the line is a client's. Other times are only displayed, so they are never refused.
+    /// Whether the line belongs to a client. The times of other lines are only displayed, so they
+    /// never cause an error.
     pub(crate) of_client: bool,
 }
 
@@ -20,18 +22,18 @@ impl Stamp<'_> {
     }
 }
 
-/// Returns a time that needs no conversion: a whole number that is not negative.
+/// Returns `time` if it is a non-negative integer, which needs no conversion.
 pub(crate) fn whole(time: &Value<'_>) -> Option<u64> {
     u64::try_from(time.int()?).ok()
 }
 
-/// The times of a file under one convention.
+/// The times of a file, parsed under one choice of decimal mark and date order.
 struct Reading {
     convention: Convention,
     notation: Notation,
     /// The time of each stamp.
     moments: Vec<Option<Moment>>,
-    /// The indices of the stamps that have a time, in ascending order of it.
+    /// The indices of the stamps that have a time, earliest first.
     order: Vec<usize>,
 }
 
@@ -128,8 +130,8 @@ impl Reading {
         Ok(())
     }
 
-    /// Removes the time -1, Jepsen's placeholder for a missing time, if it is repeated and is the
-    /// only negative time.
+    /// Treats the time -1 as missing, if it occurs more than once and no time is lower. Jepsen
+    /// writes -1 as a placeholder.
     fn drop_placeholders(&mut self, assumptions: &Assumptions) {
         let placeholder = Some(Moment { whole: -1, fraction: String::new() });
         let count = self.order.iter().take_while(|&&i| self.moments[i] == placeholder).count();
@@ -156,7 +158,8 @@ impl Reading {
         }
     }
 
-    /// Returns the number of decimal places between the file's unit and a nanosecond.
+    /// Returns the power of ten that converts the file's unit to nanoseconds, such as 9 for
+    /// seconds.
     fn places(&self, assumptions: &Assumptions) -> u32 {
         let mut moments = self.moments.iter().flatten();
         match &self.notation {
@@ -191,7 +194,7 @@ impl Reading {
     /// Returns the time of each stamp in nanoseconds. Distinct times less than 1 ns apart are moved
     /// apart, and times that do not fit in a `u64` are shifted or scaled.
     fn nanoseconds(&self, assumptions: &Assumptions) -> Vec<Option<u64>> {
-        /// Leaves room for moving times apart.
+        /// The largest scaled time. It is below `u64::MAX`, to leave room for moving times apart.
         const LIMIT: i128 = (u64::MAX - u32::MAX as u64) as i128;
         let mut times = vec![None; self.moments.len()];
         let sorted = || self.order.iter().filter_map(|&i| Some((i, self.moments[i].as_ref()?)));

@@ -30,8 +30,8 @@ pub fn scalar(text: &str) -> Option<Scalar> {
     value(text, 1).ok()?.scalar()
 }
 
-/// Writes a history as Jepsen's operation maps, one per line. `op` gives an operation's function
-/// and argument, and `ret` a result's value. Each logical process gets its own number.
+/// Writes a history as Jepsen's operation maps, one per line. `op` returns an operation's function
+/// and argument, and `ret` converts a result to a value. Each logical process gets its own number.
 ///
 /// # Errors
 ///

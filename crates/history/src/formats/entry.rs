@@ -1,4 +1,5 @@
-//! A recorded line with the fields that only some checkers need, and the reader's assumptions.
+//! Defines `Entry`, a recorded line with the extra fields that only some checkers need, and
+//! `Assumptions`, the list of guesses made while reading a file.
 
 use crate::recorded::Recorded;
 use crate::value::Value;

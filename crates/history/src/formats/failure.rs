@@ -4,7 +4,7 @@
 use crate::recorded::{Assumptions, Entry, Kind};
 use crate::value::Value;
 
-/// The names of such errors, in lower case and without punctuation.
+/// The names of errors that report a failed comparison, in lower case and without punctuation.
 const COMPARISON_FAILED: [&str; 14] = [
     "precondition",
     "preconditionfailed",
@@ -22,7 +22,8 @@ const COMPARISON_FAILED: [&str; 14] = [
     "conditionalcheckfailedexception",
 ];
 
-/// Words in an error's details that point to another cause, as in `[:cas-failed :timeout]`.
+/// Words in an error's details that suggest a cause other than a failed comparison, as in
+/// `[:cas-failed :timeout]`.
 const OTHER_CAUSES: [&str; 10] = [
     "timeout",
     "timed",
@@ -36,8 +37,8 @@ const OTHER_CAUSES: [&str; 10] = [
     "conflict",
 ];
 
-/// Converts a compare-and-set that failed on a different value into a success that returned
-/// `false`.
+/// Rewrites a compare-and-set that failed because it found an unexpected value, so that it becomes
+/// an `:ok` with the result `false`.
 pub(crate) fn observe_failed_cas(entry: &mut Entry<'_>, assumptions: &Assumptions) {
     let Entry { recorded, error, .. } = entry;
     if recorded.kind != Kind::Fail || !recorded.f.eq_ignore_ascii_case("cas") {
@@ -59,8 +60,9 @@ pub(crate) fn observe_failed_cas(entry: &mut Entry<'_>, assumptions: &Assumption
     }
 }
 
-/// Returns an error's name if it exactly matches a known name for a failed comparison. The name is
-/// a keyword, the start of a message, the head of a list, or a map's `:type` or the like.
+/// Returns an error's name if it is a known name for a failed comparison. Depending on the error's
+/// form, the name is a keyword, the start of a message, the head of a list, or a map entry such as
+/// `:type`.
 fn comparison_error<'e>(error: &'e Value<'_>) -> Option<&'e str> {
     match error {
         Value::Word(text) | Value::Text(text) => {

@@ -1,11 +1,12 @@
-//! Sorts the fields of an operation map, or the columns of a table, by what they mean.
+//! Classifies the fields of an operation map, or the columns of a table, by their meaning.
 
 use crate::recorded::{Assumptions, Problem, start_of};
 use crate::value::Value;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The meaning of a field. The roles up to [`Role::Index`] have a standard name.
+/// The meaning of a field. The variants up to [`Role::Index`] each have a *standard* name, which is
+/// the one that Jepsen uses. Any other name for a role is an *alias*.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Role {
     Type,
@@ -25,7 +26,7 @@ pub(crate) enum Role {
     Start,
     /// The time of a completion.
     End,
-    /// A date, which may belong to a time of day in another field.
+    /// A date. The time of day may be in another field.
     Date,
     /// A success flag, which may confirm or contradict the line's type.
     Success,
@@ -44,7 +45,7 @@ const STANDARD_FIELDS: usize = Role::Index as usize + 1;
 const MAX_NOTES: usize = 32;
 
 impl Role {
-    /// Looks up one of Jepsen's own names.
+    /// Returns the role of one of Jepsen's own field names, such as `type` or `f`.
     fn standard(name: &str) -> Option<Self> {
         Some(match name {
             "type" => Self::Type,
@@ -60,8 +61,8 @@ impl Role {
         })
     }
 
-    /// Returns the role of a name, and whether it is the standard name. Letter case, punctuation
-    /// and a namespace do not matter.
+    /// Returns the role of a field name, and whether the name is the standard one for that role.
+    /// The role does not depend on letter case, punctuation or a namespace.
     pub(crate) fn of(name: &str) -> (Self, bool) {
         let (namespace, name) = name.rsplit_once('/').unwrap_or(("", name));
         let letters = name.chars().filter(|c| c.is_alphanumeric());
@@ -154,7 +155,7 @@ pub(crate) struct Field<'a> {
 #[derive(Default)]
 pub(crate) struct Fields<'a> {
     standard: [Option<Value<'a>>; STANDARD_FIELDS],
-    /// The other fields that have not been used yet.
+    /// The fields with non-standard names that have not been consumed yet.
     pub(crate) others: Vec<Field<'a>>,
 }
 
@@ -170,7 +171,8 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The field names of one file, and the notes that were made about them.
+/// Caches the role of each field name in one file, and tracks which names have already been
+/// reported as assumptions.
 pub(crate) struct Names {
     roles: BTreeMap<String, (Role, bool)>,
     used: BTreeSet<String>,
@@ -221,7 +223,8 @@ impl Names {
         *self.roles.entry(name.to_owned()).or_insert(Role::of(name))
     }
 
-    /// Removes the field of `role`: the standard one unless it is nil, or else an alias.
+    /// Removes and returns the value for `role`. Uses the field with the standard name, or an alias
+    /// if that field is missing or nil.
     #[inline]
     pub(crate) fn take<'a>(
         &mut self,
@@ -237,7 +240,8 @@ impl Names {
         }
     }
 
-    /// Removes the aliases of `role`, which must agree, and notes the one that is used.
+    /// Removes all non-standard fields of `role`, and returns one of them, reporting its use as an
+    /// assumption. Fails if their values differ.
     pub(crate) fn take_alias<'a>(
         &mut self,
         fields: &mut Fields<'a>,
@@ -263,7 +267,7 @@ impl Names {
         Ok(found)
     }
 
-    /// Notes that a field is ignored.
+    /// Reports, as an assumption, that the field `name` is ignored.
     pub(crate) fn ignore(&mut self, name: &str) {
         if !self.used.contains(name) && is_new(&mut self.ignored, name) {
             self.assumptions.note(match self.ignored.len() {

@@ -27,14 +27,14 @@ const MESSAGES: [&str; 4] = ["message", "msg", "log", "MESSAGE"];
 
 const EXAMPLE: &str = "a line such as \"INFO  jepsen.util - 0 :invoke :read nil\"";
 
-/// Returns whether a line records an operation, or looks as if it should.
+/// Returns whether a line records an operation, or looks like a malformed one.
 pub(crate) fn is_operation(line: &str) -> bool {
     let line = message(line);
     payload(&line, &BTreeSet::new()).is_some() || resembles_operation(&line)
 }
 
-/// Parses the operations of a log, skipping other messages, stack traces and results. A text with
-/// only such lines is an error.
+/// Parses the operations of a log, skipping other messages, stack traces and test results. A log
+/// that has text but no operations is an error.
 pub(crate) fn entries<'a>(
     text: &'a str,
     assumptions: &Assumptions,
@@ -125,7 +125,8 @@ impl Log {
         let (value, after) = match first(rest) {
             _ if rest.is_empty() => return Err(unexpected(&"nothing", "one value")),
             Ok(parsed) => parsed,
-            // A `:fail` or `:info` value is unused, and may be an exception that does not parse.
+            // The value of a `:fail` or `:info` is unused. It may be an exception that does not
+            // parse.
             Err(_) if completed => (Value::Nil, rest),
             Err(misread) => return Err(misread.problem),
         };
@@ -146,7 +147,8 @@ impl Log {
     }
 }
 
-/// Creates the entry of a nemesis, whose function and value can have any form.
+/// Creates the entry for a line of the nemesis (Jepsen's fault injector), whose function and value
+/// can have any form.
 fn nemesis<'a>(line: usize, process: Process<'a>, rest: &'a str) -> Entry<'a> {
     let parsed = first(rest).ok().and_then(|(f, rest)| Some((f, first(rest).ok()?.0)));
     let (f, value) = match parsed {
@@ -157,7 +159,7 @@ fn nemesis<'a>(line: usize, process: Process<'a>, rest: &'a str) -> Entry<'a> {
     Recorded { line, kind: Kind::Info, process, f, key: None, value, time: None }.into()
 }
 
-/// Parses the error column. `history.txt` prints its strings without quotes, as in
+/// Parses the error column, whose strings may lack quotes. `history.txt` never quotes them, as in
 /// `[:precondition-failed expected 1, but had 2]`, and `jepsen.log` quotes only nested ones.
 pub(crate) fn error(text: &str) -> Value<'_> {
     let text = text.trim();
@@ -222,10 +224,10 @@ fn payload<'a>(line: &'a str, named: &BTreeSet<String>) -> Option<&'a str> {
     (is_number(process) && (half || logger.is_some() && rest.trim().is_empty())).then_some(said)
 }
 
-/// Returns whether a text has a number, a type and a keyword in a row, whatever separates them.
-/// Such a line must not be skipped as unrelated output.
+/// Returns whether a text has a number, an event type and a keyword in a row, as in `3 :ok :read`,
+/// whatever separates them. Such a line must not be skipped as unrelated output.
 fn resembles_operation(text: &str) -> bool {
-    /// Tabs as they are escaped by other loggers, and other separators.
+    /// The possible column separators. The first three are how some loggers escape a tab.
     const SEPARATORS: [&str; 8] = ["\\t", "#011", "^I", "\t", " ", ",", "|", ";"];
     let trim = |mut text: &str, strip: for<'t> fn(&'t str, &str) -> Option<&'t str>| {
         let length = text.len();

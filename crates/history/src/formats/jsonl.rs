@@ -103,7 +103,8 @@ pub enum Problem {
         /// The number of invocations before it.
         expected: u32,
     },
-    /// A process invoked an operation while another was open, or had an unknown outcome.
+    /// A process invoked an operation while its previous one was still open or had an unknown
+    /// outcome.
     #[error(
         "operation {op} invoked by process {process} of {actor}, which is busy with operation \
          {busy}: expected its completion first, or another process"
@@ -124,7 +125,7 @@ pub enum Problem {
         /// The completed operation.
         op: u32,
     },
-    /// A second completion.
+    /// A second completion of the same operation.
     #[error("operation {op} completed twice, expected one completion")]
     Again {
         /// The completed operation.
@@ -246,8 +247,8 @@ pub fn read<Op: DeserializeOwned, Ret: DeserializeOwned>(
     Ok(history)
 }
 
-/// Parses a text into untyped operations, such as `"read"` or `{"write":4}`. A result becomes the
-/// value of its completion.
+/// Parses a text into untyped entries. An operation such as `"read"` or `{"write":4}` is split into
+/// its function and argument. A result becomes the value of the completion's entry.
 pub(crate) fn entries(text: &str) -> impl Iterator<Item = Result<Entry<'_>, Misread>> {
     let mut order = Order::default();
     let mut asked: Vec<String> = Vec::new();
@@ -336,7 +337,7 @@ fn struck(line: usize, Fault { at, fault }: Fault<'_>) -> Recorded<'static> {
     }
 }
 
-/// Splits an externally tagged serde enum into its function and value.
+/// Splits a serialized enum, such as `{"write":4}`, into the variant's name and its content.
 fn function(content: Value<'_>) -> Option<(String, Value<'_>)> {
     match content {
         Value::Text(f) => Some((f.into_owned(), Value::Nil)),
@@ -412,7 +413,7 @@ fn header(text: &[u8]) -> Result<(), Problem> {
 /// The invocations read so far, for validating later lines.
 #[derive(Default)]
 struct Order {
-    /// Each operation's invoker, and whether it has completed.
+    /// Each operation's actor, process and call number, and whether it has completed.
     invoked: Vec<(Actor, u32, u32, bool)>,
     /// Each process's open operation.
     busy: BTreeMap<(Actor, u32), u32>,

@@ -1,5 +1,6 @@
-//! Operation maps in EDN or JSON, one after the other or in one list. In JSON, as elle-cli reads
-//! it, keywords are written as strings, and keys that look like integers are parsed as integers.
+//! Reads operation maps in EDN or JSON, one after the other or in one list. JSON follows elle-cli's
+//! conventions: keywords are written as strings, and keys that look like integers are parsed as
+//! integers.
 
 use super::operation::Source;
 use super::syntax::Syntax;
@@ -7,7 +8,7 @@ use super::values::Values;
 use crate::recorded::{Assumptions, Misread};
 use crate::value::Value;
 
-/// A text of operation maps.
+/// A text that contains operation maps, and the syntax to parse it with.
 pub(crate) struct Maps<'a> {
     text: &'a str,
     syntax: Syntax,
@@ -18,7 +19,7 @@ impl<'a> Maps<'a> {
         Self { text, syntax: Syntax::Edn }
     }
 
-    /// Accepts JSON, and Python's dictionaries as `print` writes them.
+    /// Creates a reader for JSON, or for Python dictionaries as `print` writes them.
     pub(crate) fn json(text: &'a str) -> Self {
         let first_key = text.split_once('{').map_or("", |(_, rest)| rest.trim_start());
         Self {

@@ -1,4 +1,4 @@
-//! Parses one time without losing digits: a number, a date or a time of day.
+//! Parses one timestamp without losing digits. It may be a number, a date or a time of day.
 
 use super::number::number;
 use crate::value::Value;
@@ -9,7 +9,8 @@ use std::borrow::Cow;
 /// The maximum length of a time, in bytes.
 const MAX_LENGTH: usize = 128;
 
-/// The maximum number of digits before the decimal point. With nine more, it still fits an `i128`.
+/// The maximum number of digits before the decimal point. The value must still fit in an `i128`
+/// after scaling to nanoseconds, which adds nine digits.
 const MAX_DIGITS: usize = 28;
 
 /// An exact point on a file's time axis.
@@ -77,7 +78,8 @@ pub(crate) enum Zone {
 }
 
 impl Notation {
-    /// Describes this notation as the expected one, in the error for a time that uses another.
+    /// Describes this notation for the "expected" part of an error. The error is for a time whose
+    /// notation differs from that of the file's first time.
     pub(crate) fn like_the_first(&self) -> &'static str {
         match self {
             Self::Number => "a number, like the first time",
@@ -121,7 +123,8 @@ fn digits(text: &str) -> (&str, &str) {
     text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
 }
 
-/// Parses one of Clojure's ratios, with enough digits to order any two of them.
+/// Converts a Clojure ratio such as `22/7` to a decimal, with enough digits to keep any two ratios
+/// in order.
 fn ratio(word: &str) -> Option<Moment> {
     let (top, bottom) = word.split_once('/')?;
     let (top, bottom) = (i128::from(top.parse::<i64>().ok()?), bottom.parse::<u64>().ok()?);
@@ -216,7 +219,7 @@ fn date_and_time(text: &str, order: DateOrder) -> Option<(Notation, Moment)> {
     Some((notation, Moment::new(whole, fraction)))
 }
 
-/// Parses a date. `year` is a year that was written after the time of day.
+/// Parses a date. `year` is set if the year was written separately, after the time of day.
 fn day(text: &str, year: Option<&str>, order: DateOrder) -> Option<Date> {
     const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
     const MONTHS: &str =
@@ -252,7 +255,7 @@ fn day(text: &str, year: Option<&str>, order: DateOrder) -> Option<Date> {
 
 /// The text that follows a time of day.
 struct Suffix<'a> {
-    /// `Some` on a 12-hour clock.
+    /// Whether the time is PM, or `None` on a 24-hour clock.
     afternoon: Option<bool>,
     zone: Zone,
     /// Seconds east of UTC.

@@ -1,10 +1,11 @@
-//! Parses numbers without losing digits. A number becomes an integer if it fits, and otherwise a
-//! word in a canonical spelling.
+//! Parses numbers without losing digits. An integer that fits in an `i64` becomes a `Value::Int`.
+//! Any other number becomes a `Value::Word`, spelled so that equal numbers compare equal.
 
 use crate::value::Value;
 use std::borrow::Cow;
 
-/// The maximum number of digits to expand. A longer number keeps its exponent.
+/// The maximum number of zeros to write out when expanding an exponent. A number that needs more
+/// keeps its exponent.
 const MOST_ZEROS: i64 = 64;
 
 /// Returns whether a word looks like a number: a digit after an optional sign.
@@ -40,8 +41,8 @@ pub(crate) fn number<'a>(word: &str) -> Option<Value<'a>> {
     decimal(negative, digits.strip_suffix(['N', 'M']).unwrap_or(digits))
 }
 
-/// Like [`number`], for a word that may be a string. One with leading zeros, such as `007`, is not
-/// a number.
+/// Like [`number`], but returns `None` for a word with leading zeros, such as `007`, which is more
+/// likely a string.
 pub(crate) fn unpadded<'a>(word: &str) -> Option<Value<'a>> {
     if matches!(word.as_bytes(), [b'0', b'0'..=b'9', ..]) { None } else { number(word) }
 }

@@ -1,5 +1,6 @@
 //! Interprets Jepsen's operation maps, from EDN, JSON or the rows of a table. A field that can
-//! affect the verdict is either understood or refused, and every other field is noted.
+//! affect the verdict is either understood or rejected. Unknown fields that are ignored are
+//! reported as assumptions.
 
 use super::clock::{self, Stamp};
 use super::failure::observe_failed_cas;
@@ -19,7 +20,7 @@ const NO_ARGUMENT: &str = "read r get dequeue deq pop poll drain generate final-
 const NO_RESULT: &str = "write w put append add enqueue enq push broadcast transfer acquire \
                          release lock unlock";
 
-/// A text of operation maps, which can be parsed more than once.
+/// A text that contains operation maps. It can be parsed more than once.
 pub(crate) trait Source<'a>: 'a {
     /// Parses the maps, each with its line.
     fn maps(
@@ -44,14 +45,14 @@ enum Times {
     Undecided,
     /// The times are whole numbers, and need no conversion.
     Whole,
-    /// The times were converted in advance. Holds those not yet consumed.
+    /// The times were converted in advance. The iterator yields those of the remaining lines.
     Converted(std::vec::IntoIter<Option<u64>>),
 }
 
 /// Parses the operations of a source.
 ///
-/// The unit of a time depends on all the others. Unless they are whole numbers, the first line with
-/// a time therefore starts a separate pass over the file.
+/// How to interpret one time depends on all the other times in the file. Unless they are all whole
+/// numbers, the first line with a time therefore triggers a separate pass over the file.
 pub(crate) fn entries<'a, S: Source<'a>>(
     source: S,
     assumptions: &Assumptions,
@@ -110,8 +111,8 @@ struct Interpreter {
     processes: Processes,
     /// The name of the field that has the times.
     time_field: Option<String>,
-    /// Unknown fields that have appeared alongside an argument or a result, and so cannot be
-    /// another name for it.
+    /// The names of unknown fields that have appeared on the same line as an argument or result.
+    /// Such a field cannot be the line's value under another name.
     beside_values: BTreeSet<String>,
     has_invocations: bool,
     has_default_function: bool,
@@ -132,7 +133,7 @@ impl Interpreter {
         }
     }
 
-    /// Interprets one map. Its time is returned separately, as it was written.
+    /// Converts one map to an entry. The time is returned separately and unconverted.
     fn entry<'a>(
         &mut self,
         line: usize,
@@ -227,8 +228,8 @@ impl Interpreter {
         Cow::Borrowed("txn")
     }
 
-    /// Takes the time out of a client line's fields. All client lines must use the same field for
-    /// it.
+    /// Removes and returns the time from a client line's fields. All client lines must keep their
+    /// time in the same field.
     fn time<'a>(&mut self, kind: Kind, fields: &mut Fields<'a>) -> Result<Value<'a>, Problem> {
         // If another field holds the times, `when` is more likely a detail of the operation.
         for field in fields.others.iter_mut().filter(|field| field.name == "when") {
@@ -345,7 +346,7 @@ impl Interpreter {
     }
 }
 
-/// The note for an operation without a function.
+/// The assumption that is reported when an operation has no `f` field.
 pub(crate) const DEFAULT_FUNCTION: &str = "an operation without `f` is a transaction";
 
 /// Returns whether a line's value may affect the verdict.
@@ -358,7 +359,8 @@ pub(crate) fn needs_value(kind: Kind, f: &str) -> bool {
     }
 }
 
-/// Removes the fields that repeat a completion's outcome, and refuses those that contradict it.
+/// Removes the extra fields that only repeat a completion's outcome, such as `success`. Fails if
+/// one of them contradicts the outcome.
 fn check_outcome(kind: Kind, fields: &mut Fields<'_>) -> Result<(), Problem> {
     let mut contradiction = None;
     fields.others.retain(|field| {

@@ -7,7 +7,7 @@ use crate::value::{Scalar, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The open operations of one function that have no process.
+/// The open operations that share one function and whose lines name no process.
 #[derive(Default)]
 struct Open {
     /// Their arguments, oldest first.
@@ -29,8 +29,8 @@ impl Processes {
         Self { assumptions, lookalikes: BTreeSet::new(), unnamed: BTreeMap::new() }
     }
 
-    /// Renames a process such as `nemesis-2` to `nemesis` if it behaves like one: it has only
-    /// `:info` lines. Otherwise it is a client.
+    /// Renames a process such as `nemesis-2` to `nemesis`, Jepsen's fault injector, as long as it
+    /// has had only `:info` lines. Otherwise the process is treated as a client.
     pub(crate) fn identify<'a>(&mut self, process: Process<'a>, kind: Option<Kind>) -> Process<'a> {
         let Process::Other(name) = &process else { return process };
         let mut windows = name.as_bytes().windows("nemesis".len());
@@ -48,9 +48,10 @@ impl Processes {
         Process::Other(Cow::Borrowed("nemesis"))
     }
 
-    /// Tracks a line that has no process. A completion is paired with the oldest open operation
-    /// with the same function. If several are open, this fails when the completion's value matches
-    /// a later one instead, or when the line has an `unknown` field, which may name the process.
+    /// Tracks a line that names no process. A completion is paired with the oldest open operation
+    /// that has the same function. If several are open, two cases make that guess unsafe and are
+    /// errors: the completion's value matches a later invocation instead, or the line has an
+    /// unrecognized field (`unknown`) that may name the process.
     pub(crate) fn pair_unnamed(
         &mut self,
         recorded: &Recorded<'_>,

@@ -1,5 +1,5 @@
-//! Histories recorded by other tools, not yet typed for a model: one [`Recorded`] per line, in any
-//! format.
+//! Histories recorded by other tools, before they are converted to a model's types. Whatever the
+//! format, each invocation or completion becomes one [`Recorded`].
 //!
 //! [`read`] yields the lines one by one. [`History::told`](crate::History::told) builds a model's
 //! history from them, and rejects impossible sequences.
@@ -55,8 +55,8 @@ pub enum Kind {
     Invoke,
     /// It took effect.
     Ok,
-    /// It never takes effect. Some systems also use this for a compare-and-set that found another
-    /// value.
+    /// It did not take effect, and never will. Some systems also use this for a compare-and-set
+    /// that found an unexpected value.
     Fail,
     /// Its outcome is unknown.
     Info,
@@ -69,12 +69,13 @@ pub enum Process<'a> {
     Number(i64),
     /// No process is given. Each completion belongs to the oldest open operation.
     Unnamed,
-    /// A named client, or Jepsen's nemesis, whose actions are not operations.
+    /// A process with a name: either a client, or Jepsen's fault injector `nemesis`, whose actions
+    /// are not checked.
     Other(Cow<'a, str>),
 }
 
 impl<'a> Process<'a> {
-    /// Parses a process from a number, a numeric string or decimal (`"1"`, `0.0`), or a name.
+    /// Parses a process from a name or a number. A number may also be written as `"1"` or `0.0`.
     pub(crate) fn of(value: Value<'a>) -> Option<Self> {
         match value {
             Value::Nil => Some(Self::Unnamed),
@@ -228,7 +229,7 @@ pub enum Problem {
         /// The invocation's line.
         line: usize,
     },
-    /// The history has too many operations to number.
+    /// The file has more lines than a `u32` can count.
     #[error("expected at most {max} lines", max = u32::MAX)]
     Many,
     /// An error in Tribunal's own format.
@@ -325,7 +326,7 @@ impl Format {
         }
     }
 
-    /// Detects the format. A text that starts with a map is read as data; otherwise the first
+    /// Detects a text's format. A text that starts with a map is EDN or JSON; otherwise the first
     /// line with an operation decides.
     pub fn sniff(text: &str) -> Option<Self> {
         super::sniff::sniff(text)
@@ -341,7 +342,8 @@ pub fn read(
     Box::new(entries.map(|entry| entry.map(|entry| entry.recorded)))
 }
 
-/// Like [`read`], but keeps each line's error and final mark, and notes what the reader assumes.
+/// Like [`read`], but also keeps each line's `:error` and `:final?` fields, and adds the reader's
+/// guesses to `assumptions`.
 pub fn entries<'a>(
     format: Format,
     text: &'a str,

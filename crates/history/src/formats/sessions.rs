@@ -38,7 +38,7 @@ pub struct Access<'a> {
 /// The transaction number that marks an aborted transaction in `plume` files.
 pub const ABORTED: i64 = -1;
 
-/// Whether an access is a write, its key, and its value.
+/// One access, as `(is_write, key, value)`.
 type Done<'a> = (bool, Value<'a>, Value<'a>);
 
 /// Returns whether a line is an access: in the `plume` format if `plume`, else in `sessions`.
@@ -160,7 +160,8 @@ pub fn accesses(
     })
 }
 
-/// Parses the transactions of a text. Each has only a completion, in its session's order.
+/// Parses the transactions of a text, in file order. Each becomes a completion without an
+/// invocation.
 pub(crate) fn recorded(
     format: Format,
     text: &str,

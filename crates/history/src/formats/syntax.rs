@@ -1,6 +1,6 @@
-//! A parser for values in EDN, JSON and Python's notation, which borrows strings from the text.
-//! Unlike the available libraries, it keeps every digit of a number. Values that are too deep or
-//! too long are rejected before recursing.
+//! A parser for values in EDN, JSON and Python's notation. It borrows strings from the text and,
+//! unlike the available libraries, keeps every digit of a number. Values that are too deep or too
+//! long are rejected before recursing.
 
 use super::escape::{code, unescaped};
 use super::number::{is_number, number, unpadded};
@@ -205,8 +205,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Adds values to `all`, up to the closing bracket. Refuses `[a b, c]`, which may have two
-    /// elements or three.
+    /// Parses values up to the closing bracket, and appends them to `all`. Rejects `[a b, c]`,
+    /// because `a b` could be one unquoted string or two.
     fn loose_all(
         &mut self,
         mut all: Vec<Value<'a>>,

@@ -1,5 +1,6 @@
-//! Tables: a header that names the columns `process`, `type`, `f`, `value`, `time`, and a row for
-//! each line of a history. Cells are separated by commas, semicolons or tabs.
+//! Reads histories from tables such as CSV files. A header names the columns `process`, `type`,
+//! `f`, `value` and `time`, and each row is one invocation or completion. Cells are separated by
+//! commas, semicolons or tabs.
 //!
 //! ```text
 //! process,type,f,value,time
@@ -87,7 +88,8 @@ impl<'a> Table<'a> {
         None
     }
 
-    /// Like [`Table::find`], but refuses a text without a header or with a row above it.
+    /// Like [`Table::find`], but fails if there is no header, or if a data row comes before the
+    /// header.
     pub(crate) fn open(text: &'a str) -> Result<Self, Misread> {
         let wrong = |line, text: &str| {
             let problem = unexpected(&text, "a header such as process,type,f,value,time");
@@ -111,7 +113,7 @@ impl<'a> Table<'a> {
                 && (row.iter().zip(&self.columns)).all(|(a, b)| b.name == "?" || name(a) == b.name)
     }
 
-    /// Returns a row's first cell of `role`, without decoration.
+    /// Returns a row's first cell of `role`, trimmed of whitespace, quotes, `:` and `#`.
     fn cell<'r>(&self, row: &'r StringRecord, role: Role) -> &'r str {
         let index = self.columns.iter().position(|column| column.role == role);
         index.and_then(|index| row.get(index)).map_or("", name)
@@ -165,7 +167,8 @@ impl<'a> Table<'a> {
                         value => value?,
                     }
                 }
-                // The meaning of a point or a comma depends on the other times.
+                // Keep the text, because whether a point or comma is a decimal mark depends on the
+                // file's other times.
                 Role::Time | Role::Start | Role::End | Role::Date if cell.contains(['.', ',']) => {
                     text()
                 }

@@ -1,11 +1,12 @@
-//! Decodes text that an editor, a shell or a terminal may have changed.
+//! Decodes a history file's bytes, undoing changes that an editor, a shell or a terminal may have
+//! made.
 
 use super::table::Table;
 use std::borrow::Cow;
 
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark. It accepts any line endings and
-/// removes colour codes around the values. Other encodings are read byte by byte, which is enough
-/// to compare values.
+/// Decodes UTF-8 or UTF-16, with or without a byte order mark. Accepts any line endings, and
+/// removes ANSI colour codes outside of strings and tables. In any other encoding, each byte
+/// becomes one character, which is enough to compare values.
 pub fn decode(bytes: Vec<u8>) -> String {
     let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));

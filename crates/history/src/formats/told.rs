@@ -1,5 +1,5 @@
 //! Builds a model's [`History`] from recorded lines, and keeps their line numbers. Impossible
-//! sequences are refused.
+//! sequences, such as a completion without an invocation, are rejected.
 
 use crate::recorded::{Kind, Misread, Problem, Process, Recorded};
 use crate::{Actor, Event, History, What};
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 pub enum Answer<Ret> {
     /// The operation took effect, with this result.
     Ok(Ret),
-    /// The operation never takes effect.
+    /// The operation did not take effect, and never will.
     Fail,
     /// The completion has no usable result, so the outcome counts as unknown.
     Nothing,
@@ -20,8 +20,9 @@ pub enum Answer<Ret> {
 /// A typed history, with the line of each event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Told<Op, Ret> {
-    /// The history. An event's `process` identifies the recorded process. Its actor is the client
-    /// with that process's number, if the number fits, and its call is the invocation's line.
+    /// The history. In each event, `process` is an index for the recorded process, and `call` is
+    /// the line of the invocation. `actor` is a client, which has the recorded process's own number
+    /// if that fits in a `u16`.
     pub history: History<Op, Ret>,
     /// The line of each event.
     pub lines: Vec<u32>,
@@ -40,11 +41,11 @@ struct Open<'a> {
 enum Doing<'a> {
     Nothing,
     Running(Open<'a>),
-    /// The process had an unknown outcome at this line.
+    /// The process's last operation ended with an unknown outcome, at this line.
     Crashed(usize),
 }
 
-/// The fields of a line's event, except for `what`.
+/// The fields of the `Event` that a line becomes, except for `what`.
 struct Place {
     at: u64,
     op: u32,
@@ -139,7 +140,7 @@ impl<'a> Pairing<'a> {
         Ok(open)
     }
 
-    /// Assigns the next line to its operation.
+    /// Matches the next line with its operation, which is a new one if the line is an invocation.
     fn place(&mut self, recorded: &Recorded<'a>) -> Result<Place, Problem> {
         let process = self.number(&recorded.process);
         let line = u32::try_from(recorded.line).map_err(|_| Problem::Many)?;
@@ -170,7 +171,8 @@ impl<'a> Pairing<'a> {
     }
 }
 
-/// Returns the client for a process. It has the process's own number if that fits.
+/// Returns the client actor for a process. The client gets the process's own number if that fits in
+/// a `u16`, and otherwise the index `number`.
 fn client(process: &Process<'_>, number: u32) -> Actor {
     let Process::Number(own) = process else {
         return Actor::Client(number as u16);

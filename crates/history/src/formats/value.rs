@@ -199,7 +199,8 @@ fn write_all(
     f.write_str(close)
 }
 
-/// Writes a word as a keyword, unless it is a number or a canonical collection.
+/// Writes a word as a keyword, with a leading colon. The colon is omitted if the word is a number,
+/// or a collection that `Value::canonical` turned into a word.
 fn write_word(f: &mut fmt::Formatter<'_>, word: &str) -> fmt::Result {
     if word.starts_with(['[', '{']) || word.starts_with("#{") {
         return f.write_str(word);
@@ -244,7 +245,7 @@ impl fmt::Display for Scalar {
     }
 }
 
-/// Formats the value for people, because checkers' messages use `Debug`.
+/// Formats the value as `Display` does, because checkers' messages print values with `Debug`.
 impl fmt::Debug for Scalar {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

@@ -4,10 +4,11 @@ use super::syntax::{Reader, Syntax};
 use crate::recorded::{Misread, Problem, start_of};
 use crate::value::Value;
 
-/// An iterator over a text's top-level values, or over the elements if it is a single list.
+/// An iterator over a text's top-level values. If the text is a single list, it iterates over that
+/// list's elements instead.
 pub(crate) struct Values<'a> {
     reader: Reader<'a>,
-    /// The closing bracket of the list, and the line of the opening one.
+    /// If the values are inside a list: its closing bracket, and the line of its opening bracket.
     list: Option<(u8, usize)>,
     /// Whether the list is the `:history` entry of a Jepsen test map.
     of_test: bool,

@@ -1,4 +1,4 @@
-//! The cells and rows of tables.
+//! Tests how the cells and rows of tables are parsed.
 
 use crate::{assert_noted, assert_refused, operations};
 

@@ -1,4 +1,4 @@
-//! The fields of operation maps.
+//! Tests how the fields of operation maps are interpreted.
 
 use crate::{assert_noted, assert_refused, operations, read};
 use history::edn;
@@ -138,7 +138,8 @@ fn notes_keep_their_order_and_are_not_repeated() {
     assert_eq!(assumptions.take(), ["b", "a"]);
 }
 
-/// This takes minutes if detection or pairing is quadratic.
+/// This test takes minutes if detecting the format or pairing completions with invocations takes
+/// quadratic time.
 #[test]
 fn one_long_line() {
     let invoke = |f| format!(r#"{{"type":"invoke","f":"{f}"}},"#).repeat(15_000);

@@ -1,4 +1,4 @@
-//! Jepsen's logs.
+//! Tests the reader of Jepsen's logs.
 
 use crate::{assert_refused, operations, read};
 

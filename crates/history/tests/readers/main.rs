@@ -1,4 +1,5 @@
-//! A field that can affect a verdict is understood or refused, and assumptions are noted.
+//! Tests that the readers either understand or reject every field that can affect a verdict, and
+//! that they report their assumptions.
 
 mod cells;
 mod fields;
@@ -7,7 +8,7 @@ mod times;
 
 use history::recorded::{Assumptions, Entry, Format, entries};
 
-/// Detects the format, and returns the clients' entries and the notes.
+/// Reads a text in its detected format, and returns the clients' entries and the assumptions.
 fn read(text: &str) -> Result<(Vec<Entry<'_>>, Vec<String>), String> {
     let format = Format::sniff(text).ok_or("no format")?;
     let assumptions = Assumptions::default();

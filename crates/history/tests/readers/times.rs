@@ -1,4 +1,4 @@
-//! Times keep their order in every notation, or are refused.
+//! Tests that timestamps in every notation are either read in the correct order or rejected.
 
 use crate::{assert_noted, assert_refused, read};
 use proptest::prelude::*;

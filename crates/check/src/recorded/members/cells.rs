@@ -1,4 +1,5 @@
-//! A persistent array with one cell per element. An update copies only one path of the tree.
+//! A persistent array with one cell per set element. It is stored as a tree, so an update copies
+//! only the path to one cell.
 
 use rustc_hash::FxBuildHasher;
 use std::hash::{BuildHasher, Hash, Hasher};
@@ -11,7 +12,7 @@ const WIDTH: usize = 1 << BITS;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Cell {
     pub(super) present: bool,
-    /// The number of unspent tokens for this element: removals, then additions.
+    /// The number of unspent tokens for this element, as `[removals, additions]`.
     pub(super) tokens: [u32; 2],
 }
 

@@ -1,5 +1,6 @@
-//! Decides in O(n log n) whether a set that only grows is linearizable, if no element is added
-//! twice. The reads must form a chain, which fixes between which two reads each addition belongs.
+//! Decides in O(n log n) whether the history of a grow-only set is linearizable, provided that no
+//! element is added twice. Sorted by size, each read must be a subset of the next. That order
+//! determines between which two reads each addition took effect.
 
 use super::MemberOp;
 use checkers::models::{ListedSetOp, ListedSetRet, SetOp, SetRet};

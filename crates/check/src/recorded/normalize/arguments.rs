@@ -8,8 +8,9 @@ use history::value::{Scalar, Value};
 use rustc_hash::FxHashSet;
 use std::cell::LazyCell;
 
-/// Copies each missing argument from the operation's completion. An operation that still has none
-/// is dropped if it failed, and returned separately if its outcome is unknown.
+/// Copies each argument that an invocation lacks from the operation's completion. If the completion
+/// lacks it too, a failed operation is dropped, and one with an unknown outcome is moved to the
+/// returned `Unnamed` list.
 pub(super) fn fill<'a>(
     grammar: &Grammar,
     keyed: bool,

@@ -5,8 +5,9 @@ use history::recorded::{Kind, Misread, Process, Recorded};
 use history::value::Value;
 use std::borrow::Cow;
 
-/// Replaces each drain with one dequeue per element, and one that finds the queue empty. They are
-/// sequential if the result is a list and nothing overlaps the drain, and otherwise concurrent.
+/// Replaces each drain with one dequeue per drained element, plus one that finds the queue empty.
+/// The dequeues are sequential if the drain returned a list and no other line falls between its
+/// invocation and completion. Otherwise they are concurrent.
 pub(super) fn expand(lines: Vec<Recorded<'_>>, keyed: bool) -> Result<Vec<Recorded<'_>>, Misread> {
     let ends = ends(&lines);
     // The lines to insert, each with the index of the drain's line that it replaces.

@@ -3,8 +3,10 @@
 use history::recorded::{Assumptions, Kind, Misread, Problem, Process, Recorded};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// Sorts the lines by time, but keeps the file's order if only that one is a possible history. The
-/// returned flag says whether ties had to be broken between operations that may be concurrent.
+/// Sorts the lines by time. Keeps the file's order instead if it is a possible history and time
+/// order is not (each process must alternate between invocations and completions). The returned
+/// flag says whether operations that may be concurrent had to be ordered arbitrarily, because their
+/// times are equal.
 pub(super) fn sort<'a>(
     mut lines: Vec<Recorded<'a>>,
     notes: &Assumptions,
@@ -57,7 +59,8 @@ fn is_possible<'r>(lines: impl Iterator<Item = &'r Recorded<'r>>) -> bool {
 }
 
 /// Orders lines with equal times so that different processes' operations overlap. Returns `false`
-/// if that is impossible, because two processes each end one operation and begin another.
+/// if that is impossible, which happens when two processes each end one operation and begin another
+/// at this time.
 fn overlap(moment: &mut [usize], lines: &[Recorded<'_>]) -> bool {
     let (mut ended, mut continuing) = (FxHashSet::default(), FxHashSet::default());
     // Each line's position among those of its process, counted so that invocations are even.
