@@ -16,7 +16,8 @@ use std::time::Duration;
 pub const OPENING: i64 = 10;
 
 id! {
-    /// The key of a list, which starts empty. A register is a list of one element.
+    /// A key in the store. Each key holds a list, which starts empty. A key that is used as a
+    /// register holds a list of one element.
     Key(u8), "k{}"
 }
 
@@ -28,7 +29,7 @@ pub fn balance(list: &[i64]) -> i64 {
     list.last().copied().unwrap_or(OPENING)
 }
 
-/// Returns the unique value written by step `step` of client call `call`.
+/// Returns the unique value that step number `step` writes in the client request numbered `call`.
 pub fn element(call: u32, step: usize) -> i64 {
     i64::from(call) * 10 + step as i64
 }
@@ -44,12 +45,12 @@ pub enum Action {
     Write,
     /// Adds this amount to an account; refused if the balance would fall below 0.
     Add(i64),
-    /// Creates a file or directory with this unused inode. The step's key identifies its
-    /// [`file_system`] entry.
+    /// Creates a file or directory with this unused inode number. The step's key is the directory
+    /// entry to create (see [`file_system`]).
     Make(u8),
-    /// Adds a hard link to this file.
+    /// Makes the step's directory entry a hard link to the file with this inode number.
     Link(u8),
-    /// Removes the name. A directory must be empty.
+    /// Removes the step's directory entry. If the entry names a directory, that must be empty.
     Unlink,
     /// Renames the step's entry to the given entry, replacing any existing target as POSIX does.
     Rename(Key),
@@ -93,8 +94,9 @@ impl fmt::Debug for Step {
     }
 }
 
-/// A transaction, whose steps run in order and atomically. It has at most ten steps unless it is
-/// read-only, and is identified by the client's request id.
+/// A transaction, whose steps run in order and atomically. It is identified by the client's request
+/// id. Unless it is read-only, it must have at most ten steps, so that the values from `element`
+/// stay unique.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Op {
     pub steps: Vec<Step>,
@@ -112,7 +114,8 @@ impl Op {
         self.steps.iter().map(|step| step.key).collect()
     }
 
-    /// Returns the named keys that the transaction always writes.
+    /// Returns the keys of the steps that always write. Steps that may leave their key unchanged,
+    /// such as `Scan`, do not count.
     pub fn written(&self) -> Set<Key> {
         let may_leave = |action| {
             use Action::{Read, Rename, Scan, Transfer};
@@ -219,7 +222,7 @@ impl fmt::Debug for Row {
 /// The state recorded in a node's log, or in a part of it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
-    /// The locked rows and their staged values, which are empty for a result row.
+    /// The locked rows and their staged values. The value is empty for a `Row::Answer`.
     pub locked: Vec<(Tx, Row, Vec<i64>)>,
     /// The committed rows and their commit timestamps.
     pub committed: Vec<(Tx, Row, Ts)>,

@@ -3,7 +3,8 @@
 use super::*;
 use node::Map;
 
-/// Takes part in consensus on the votes, and leads when asked to.
+/// Takes part in consensus on the participants' votes. It also acts as a transaction's leader when
+/// a participant asks it for an outcome that it does not know.
 pub struct Acceptor {
     txs: Map<TxId, Instances>,
     leader: Leader,
@@ -54,7 +55,7 @@ impl Acceptor {
         self.leader.lead(tx, cx);
     }
 
-    /// Forces the promise, then sends phase 1b.
+    /// Handles phase 1a: syncs the promise to the log, then replies with phase 1b.
     fn on_phase_1a(&mut self, from: NodeId, tx: TxId, ballot: Ballot, cx: &mut Cx<PaxosCommit>) {
         let instances = self.txs.entry(tx).or_default();
         if ballot < instances.promised {
@@ -73,7 +74,8 @@ impl Acceptor {
         cx.send(from, Msg::Phase1b { tx, ballot, accepted: accepted.collect() });
     }
 
-    /// Forces the votes, then sends phase 2b.
+    /// Handles phase 2a by accepting its votes. Once every participant's vote has arrived, or one
+    /// of them aborts, syncs the votes to the log and sends phase 2b.
     fn on_phase_2a(
         &mut self,
         from: NodeId,

@@ -67,7 +67,8 @@ impl Coordinator {
         self.leader.lead(tx, cx);
     }
 
-    /// Replies to the client, unless the request arrived before the last restart.
+    /// Replies to the client. Does nothing if the request arrived before the last restart, since
+    /// the coordinator has then forgotten it.
     fn answer(&self, tx: TxId, decided: &Decided, cx: &mut Cx<PaxosCommit>) {
         let Some((request, op)) = self.requests.get(&tx) else { return };
         if decided.votes.values().any(|vote| *vote == Vote::Already) {

@@ -31,9 +31,11 @@ impl Attempt {
 }
 
 enum Phase {
-    /// Phase 1a has been sent; collects each promising acceptor's accepted votes.
+    /// Phase 1a has been sent. Maps each acceptor that has promised to the votes that it had
+    /// accepted.
     Promises(Map<NodeId, Vec<Accepted>>),
-    /// Phase 2a has been sent; collects each instance's vote and its acceptors.
+    /// Phase 2a has been sent. Maps each participant to its vote and the acceptors that have
+    /// accepted that vote.
     Votes(Map<NodeId, (Vote, Set<NodeId>)>),
 }
 
@@ -42,7 +44,7 @@ pub(super) struct Decided {
     pub(super) outcome: Outcome,
     pub(super) group: Group,
     pub(super) ballot: Ballot,
-    /// The chosen vote of each instance that has one.
+    /// The vote chosen for each participant whose Paxos instance has reached consensus.
     pub(super) votes: Map<NodeId, Vote>,
 }
 
@@ -164,7 +166,8 @@ impl Leader {
         attempt.phase = Phase::Votes(Map::new());
     }
 
-    /// Counts an acceptor's votes, per instance, within one ballot.
+    /// Handles an acceptor's phase 2b by counting it towards each vote that it carries. Only
+    /// messages of the same ballot are counted together.
     fn on_votes(
         &mut self,
         from: NodeId,

@@ -2,7 +2,9 @@
 //! consensus instead of being sent to one coordinator, so no single failure blocks a transaction.
 //!
 //! Each participant, the paper's resource manager (RM), has its own Paxos instance. All instances
-//! of a transaction share 2F+1 acceptors, their ballots and their messages.
+//! of a transaction share 2F+1 acceptors, their ballots and their messages. Up to F acceptors may
+//! fail. 1a, 1b, 2a and 2b are the messages of the Paxos phases. To *force* a record is to write it
+//! to the log and sync it. A *lazy* record is not synced.
 //!
 //! # Participant
 //!
@@ -35,18 +37,21 @@
 //! # Deviations
 //!
 //! - Prepared carries the values read, so that any leader knows them.
-//! - A third vote, Already, aborts because an earlier attempt has applied the operation.
-//! - There is no execution round: Prepare carries the work, and readers take part like writers.
-//!   Locks are exclusive, and a conflict is a vote to abort.
-//! - Messages carry the transaction's group, so acceptors need no configuration.
+//! - A third vote, Already, says that an earlier attempt has applied the operation. It aborts the
+//!   transaction.
+//! - Work is not executed in a separate round before the vote: Prepare carries the work, and
+//!   readers take part like writers. Locks are exclusive, and a conflict is a vote to abort.
+//! - Messages carry the transaction's participants and acceptors, so acceptors need no
+//!   configuration.
 //! - An acceptor that rejects a ballot reports its promise, which saves rounds.
 //! - Outcomes are not acked, so logs keep every transaction.
 //! - ABORT after PREPARE is lazy: a participant that loses it asks again.
 //!
 //! # Guarantees
 //!
-//! AC1–AC5, and progress while F+1 acceptors are up, whoever else fails, unless leaders outbid each
-//! other forever. A slow or lost participant's transaction aborts.
+//! The atomic commit properties AC1–AC5 (see the `commit` module), and progress while F+1 acceptors
+//! are up, whoever else fails, unless leaders outbid each other forever. A transaction aborts if
+//! one of its participants is too slow to vote, or is lost before voting.
 //!
 //! # Costs
 //!
@@ -103,7 +108,7 @@ impl Ballot {
     pub const ZERO: Self = Self { round: 0, incarnation: 0, leader: NodeId(0) };
 }
 
-/// The value that a Paxos instance chooses.
+/// A participant's vote, which is the value that its Paxos instance chooses.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Vote {
     /// The participant is prepared and can commit even after a crash.
@@ -113,7 +118,7 @@ pub enum Vote {
     },
     /// The participant cannot commit, or did not vote in time.
     Aborted,
-    /// The operation has already committed in an earlier attempt.
+    /// The transaction must abort, because an earlier attempt has already committed the operation.
     Already,
 }
 
@@ -157,7 +162,8 @@ pub enum Msg {
     Phase2a {
         tx: TxId,
         ballot: Ballot,
-        /// One vote in ballot 0, all of them in a higher one.
+        /// The votes, by participant: only the sender's in ballot 0, and every participant's in a
+        /// higher ballot.
         votes: Vec<(NodeId, Vote)>,
         /// All participants of the transaction.
         participants: Vec<NodeId>,
@@ -184,7 +190,8 @@ pub enum Record {
     Opened { balances: Vec<(Key, i64)> },
     /// Participant, forced: PREPARE.
     Prepared(Redo),
-    /// Participant, forced: COMMIT. The operation's id takes effect together with its changes.
+    /// Participant, forced: COMMIT. It includes the request id, so that the changes and the fact
+    /// that the request was applied become durable together.
     Committed {
         tx: TxId,
         /// The client request that the transaction executes.

@@ -1,5 +1,6 @@
-//! The state that invariants inspect: the participants' logs, since only they record outcomes. It
-//! parses them independently of the recovery code, so that a recovery bug cannot hide itself.
+//! Exposes the state that invariants inspect. Durable state comes from the participants' logs,
+//! since only participants record outcomes. This module parses the logs independently of the
+//! recovery code, so that a recovery bug cannot hide itself.
 
 use super::*;
 use node::{Map, Observe};

@@ -91,7 +91,7 @@ impl Participant {
         self.inquire(tx, cx);
     }
 
-    /// Votes once, in ballot 0.
+    /// Executes the work and proposes this participant's vote in ballot 0. Duplicates are ignored.
     fn on_prepare(
         &mut self,
         tx: TxId,
@@ -127,7 +127,8 @@ impl Participant {
         }
     }
 
-    /// Applies an outcome from any leader. If an abort arrives first, the participant never votes.
+    /// Applies an outcome from any leader. If an abort arrives before `Prepare`, the participant
+    /// never votes.
     fn on_decision(&mut self, tx: TxId, outcome: Outcome, cx: &mut Cx<PaxosCommit>) {
         match (outcome, self.txs.get(&tx)) {
             (Outcome::Commit, Some(State::Prepared { redo, .. })) => {

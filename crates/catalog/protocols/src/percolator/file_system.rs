@@ -1,7 +1,7 @@
 //! File system calls as transactions.
 //!
 //! Each call reads everything that it relies on, such as a directory existing or being empty. It
-//! does not write all of those rows, so it needs the serializable option.
+//! does not write all of those rows, so it is correct only under serializable isolation.
 
 use super::super::transactions::Key;
 use super::super::transactions::file_system::{
@@ -106,7 +106,8 @@ pub(super) fn rename(rows: &mut Rows<'_>, from: Key, to: Key) -> Result<(), Stop
     set(rows, to, inode)
 }
 
-/// Checks that a directory is not moved into itself, by walking up from its new parent.
+/// Checks that the directory `moved` would not end up inside itself, by walking from its new
+/// parent, `directory`, up to the root.
 fn stays_outside(rows: &mut Rows<'_>, moved: i64, mut directory: i64) -> Result<(), Stop> {
     for _ in 0..DIRECTORIES {
         match directory {

@@ -2,12 +2,14 @@
 //!
 //! This follows Peng and Dabek, *Large-scale Incremental Processing Using Distributed Transactions
 //! and Notifications* (OSDI 2010), section 2. There is no coordinator: a transaction's outcome is
-//! stored in one of its rows, the *primary*, where any blocked transaction can look it up.
+//! stored in one of its rows, the *primary*, where any blocked transaction can look it up. Rows are
+//! stored on *tablets*, and *workers* run the transactions. To *force* a record is to write it to
+//! the log and sync it.
 //!
 //! # Timestamp oracle
 //!
-//! - On `GetTimestamp`: return the next one. The end of each block is forced before it is used, and
-//!   a restarted oracle starts above it.
+//! - On `GetTimestamp`: return the next timestamp. Timestamps are reserved in blocks, by forcing
+//!   the end of a block before any of it is used. A restarted oracle starts above the last block.
 //!
 //! # Worker
 //!
@@ -16,13 +18,13 @@
 //!   again. If it writes nothing, reply.
 //! - **12.1** `Prewrite` the primary, then all other rows.
 //! - **12.2** Once all are locked: get `commit_ts` and `Commit` the primary, which is the decision.
-//!   Reply, and notify the other rows once.
+//!   Reply, and send `Commit` to the other rows without retrying.
 //! - **12.6** `commit_ts` is taken after locking, so any reader that missed a lock has an older
 //!   snapshot.
 //! - On `Conflict`, or if the primary's lock is `Gone`: `RollBack` every row, back off
 //!   exponentially, and retry with a new `start_ts`. Fail after too many conflicts.
 //! - **12.3** On `Locked`: `Check` the other transaction's primary. `Commit` or `RollBack` the row
-//!   to match, or wait and `Get` again if it is alive.
+//!   to match, or wait and `Get` again if that transaction is still running.
 //! - Requests are resent with a doubling timeout, so that retries cannot overload a slow oracle.
 //! - **12.5** While waiting, resend the primary's `Prewrite` to keep its lock alive.
 //!
@@ -49,8 +51,8 @@
 //!
 //! # Costs
 //!
-//! Writing `w` keys and reading `r` others takes 5w + 2r + 10 messages and w + 2 forces. Only
-//! reading takes 2r + 2 messages. The oracle forces once per block.
+//! Writing `w` keys and reading `r` others takes 5w + 2r + 10 messages and w + 2 forces. A
+//! read-only transaction takes 2r + 2 messages. The oracle forces once per block.
 //!
 //! # Deviations
 //!
@@ -59,7 +61,7 @@
 //! - A lock expires by the primary tablet's clock. The paper uses wall-clock times and a lock
 //!   service.
 //! - Commits and rollbacks of secondary rows are not forced, since the primary can restore them.
-//! - Old versions and rollbacks are kept forever. There are no notifications.
+//! - Old versions and rollbacks are kept forever. The paper's notifications are not implemented.
 //!
 //! # Guarantees
 //!
@@ -67,8 +69,8 @@
 //! snapshot isolation, or strict serializability with the option. Each operation takes effect
 //! atomically and at most once. A dead worker's locks are resolved by whoever finds them.
 //!
-//! It cannot bound latency under contention, protect a worker slower than `lock_ttl` from rollback,
-//! or proceed while the oracle or a needed tablet is down.
+//! The protocol cannot bound latency under contention, protect a worker slower than `lock_ttl` from
+//! rollback, or proceed while the oracle or a needed tablet is down.
 
 mod file_system;
 mod on_call;
@@ -93,7 +95,7 @@ use worker::Worker;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Question {
     pub operation: RequestId,
-    /// The worker's incarnation, within which `nth` counts timestamp requests.
+    /// The worker's incarnation. `nth` restarts with each incarnation.
     pub life: Incarnation,
     /// The sequence number within that incarnation.
     pub nth: u32,
@@ -146,8 +148,8 @@ pub enum Msg {
     Gone { tx: Tx },
     /// Worker to tablet: unlock the row without changing its value.
     RollBack { tx: Tx, row: Row },
-    /// Worker to primary's tablet: asks for the status of transaction `lock`, which blocks `tx` on
-    /// `row`.
+    /// Worker to primary's tablet: asks for the status of the transaction `lock`, whose lock on
+    /// `row` is blocking `tx`.
     Check { lock: Tx, tx: Tx, row: Row },
     /// Primary's tablet to worker: the status of `lock`.
     Checked { lock: Tx, tx: Tx, row: Row, fate: Fate },

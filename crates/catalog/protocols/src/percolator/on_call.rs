@@ -1,5 +1,6 @@
-//! Doctors on call: a doctor who leaves relies on another to stay, but does not write that doctor's
-//! row. So this needs the serializable option.
+//! The rule that at least one doctor stays on call. A doctor who goes off call reads the other
+//! doctors' rows but does not write them, so under snapshot isolation the last two could leave at
+//! once. The rule therefore needs serializable isolation.
 
 use super::super::transactions::Key;
 use super::super::transactions::patients::{doctors, is_on_call};

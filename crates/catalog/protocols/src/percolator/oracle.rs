@@ -6,11 +6,11 @@ use node::NodeId;
 /// Issues increasing timestamps.
 #[derive(Debug)]
 pub struct Oracle {
-    /// The number of timestamps reserved per force.
+    /// The number of timestamps that one synced log record reserves.
     block: u64,
     /// The last timestamp issued.
     last: Ts,
-    /// The highest timestamp that may be issued before the next force.
+    /// The highest timestamp that may be issued before another block must be reserved.
     reserved: Ts,
 }
 

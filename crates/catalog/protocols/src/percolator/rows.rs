@@ -2,10 +2,10 @@
 
 use super::super::transactions::{Key, Lists};
 
-/// The reason why an operation stopped.
+/// The reason why an operation stopped before its last step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stop {
-    /// This row must be read first.
+    /// The operation needs this row, which has not been fetched yet.
     Unread(Key),
     /// The operation is rejected.
     Refused(&'static str),
@@ -41,7 +41,8 @@ impl<'a> Rows<'a> {
         Ok(list)
     }
 
-    /// Writes a row. It must have been fetched first, which resolves any stale lock on it.
+    /// Writes a row. The row must have been fetched, because only a fetch resolves a lock that
+    /// another transaction has left on it.
     pub(super) fn set(&mut self, key: Key, list: Vec<i64>) -> Result<(), Stop> {
         self.first(key)?;
         self.written.insert(key, list);

@@ -5,8 +5,8 @@ use super::rows::{Rows, Stop};
 use super::{Op, Ret, file_system, on_call, parcels};
 use node::RequestId;
 
-/// Runs all steps and returns the result. A stopped operation has no effect, and can be run again
-/// once more rows are fetched.
+/// Runs all steps of `op` and returns the result. An operation that ends in `Stop` has no effect,
+/// so one that lacks a row can be run again once that row is fetched.
 pub(super) fn run(op: &Op, operation: RequestId, rows: &mut Rows<'_>) -> Result<Ret, Stop> {
     let mut reads = Vec::new();
     for (nth, &Step { key, action }) in op.steps.iter().enumerate() {

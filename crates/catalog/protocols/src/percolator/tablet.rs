@@ -171,7 +171,8 @@ impl Tablet {
         }
     }
 
-    /// Returns a transaction's status from its primary, rolling it back if its lock has expired.
+    /// Returns a transaction's status according to its primary row. If the lock on that row has
+    /// expired, first rolls the transaction back.
     fn on_check(&mut self, tx: Tx, cx: &mut Context) -> Fate {
         let (now, row) = (cx.now(), primary(tx));
         let columns = self.rows.entry(row).or_default();

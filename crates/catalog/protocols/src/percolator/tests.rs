@@ -1,6 +1,7 @@
 //! Unit tests of the rules in the protocol's module documentation.
 //!
-//! The result of an odd-numbered request is stored on the first tablet, like the key `X`.
+//! In these tests, the first tablet stores the key `X` and the primary row of every odd-numbered
+//! request.
 
 use super::super::transactions::file_system::{entry, read_directories};
 use super::super::transactions::parcels::{PARCELS, Stage};
@@ -216,7 +217,8 @@ fn an_operation_is_done_once_whoever_is_asked() {
     assert_eq!(answered(&cluster, OTHER_WORKER, 1), [told(&[&[10]])]);
 }
 
-/// Runs a write of `X` and `Y`, and kills its worker while a `kind` message to `to` is in flight.
+/// Starts a transaction that writes `X` and `Y`. As soon as a message named `kind` is in flight to
+/// node `to`, crashes the worker and drops all messages in flight.
 fn dies_before(kind: &str, to: NodeId) -> Cluster<Percolator> {
     let mut cluster = cluster(Isolation::Snapshot);
     let write = op(&[(X, Action::Write), (Y, Action::Write)]);
@@ -232,7 +234,8 @@ fn dies_before(kind: &str, to: NodeId) -> Cluster<Percolator> {
     cluster
 }
 
-/// A reader that finds a lock checks its primary, and rolls forward if that has committed.
+/// A reader that finds a lock checks the lock holder's primary row. If the primary has committed,
+/// the reader commits the locked row too.
 #[test]
 fn what_a_dead_worker_has_committed_is_committed_everywhere() {
     let mut cluster = dies_before("Commit", OTHER_TABLET);
@@ -275,7 +278,8 @@ fn the_client_hears_when_it_is_decided() {
     };
 }
 
-/// A late timestamp from an earlier request is ignored, since it could predate the locks.
+/// A late response to an earlier timestamp request is not used as `commit_ts`, since it may have
+/// been issued before the rows were locked.
 #[test]
 fn a_commit_is_stamped_after_its_locks() {
     let mut cluster = cluster(Isolation::Snapshot);
@@ -370,7 +374,8 @@ fn names_are_given_and_taken_as_posix_says() {
     assert_eq!(answered(&cluster, WORKER, 99), [told(&names)]);
 }
 
-/// A rename writes back its target's ancestors, so it conflicts with any rename that moves them.
+/// Under serializable isolation, renaming a directory also rewrites the rows of its new ancestors,
+/// so it conflicts with any rename that moves one of them.
 #[test]
 fn two_directories_are_not_moved_into_each_other() {
     for (isolation, ok) in [(Isolation::Snapshot, 2), (Isolation::Serializable, 1)] {

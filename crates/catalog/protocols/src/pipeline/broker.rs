@@ -34,8 +34,8 @@ impl Broker {
         cx.force(Record::Appended { partition, entry });
     }
 
-    /// Handles a client's request. A client is a non-transactional producer whose call numbers are
-    /// its sequence numbers.
+    /// Handles a client's request. A client counts as a non-transactional producer, and the `call`
+    /// field of its request id serves as the sequence number.
     pub(super) fn on_request(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         let partition = op.partition();
         let leader = self.config.leader(partition);
@@ -64,7 +64,7 @@ impl Broker {
         }
     }
 
-    /// Forces a record, then acknowledges it.
+    /// Syncs a produced record to the log, then acknowledges it.
     pub(super) fn on_produce(
         &mut self,
         from: NodeId,

@@ -1,11 +1,12 @@
-//! The transaction coordinator: which epoch is the newest, and how each transaction ends.
+//! The transaction coordinator, which grants epochs to workers and decides each transaction's
+//! outcome.
 
 use super::{Config, Context, Msg, Partition, Record, Timer, View};
 use macros::Deserialize;
 use node::{Incarnation, Map, NodeId, Set};
 use serde::Serialize;
 
-/// The state of a transactional id.
+/// The coordinator's state for one transactional id.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Txn {
     /// The newest epoch.
@@ -73,7 +74,7 @@ impl Coordinator {
         cx.force(Record::Transaction { id, txn });
     }
 
-    /// Whether a request comes from the newest epoch.
+    /// Returns whether `epoch` is the newest epoch of `txn`. Always true if fencing is turned off.
     fn is_newest(&self, txn: &Txn, epoch: u32) -> bool {
         txn.epoch == epoch || !self.config.fencing
     }

@@ -4,7 +4,7 @@ use super::Entry;
 use node::{Map, NodeId};
 use std::cmp::Ordering;
 
-/// A partition. All other fields are derived from its entries.
+/// A partition's log. Every field other than `entries` is derived from the entries.
 #[derive(Debug, Default)]
 pub struct Log {
     entries: Vec<Entry>,
@@ -33,7 +33,7 @@ struct Aborted {
     end: u32,
 }
 
-/// Whether an entry may be appended.
+/// The result of checking whether an entry may be appended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Place {
     /// The entry is next in sequence.

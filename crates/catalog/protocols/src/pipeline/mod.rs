@@ -3,14 +3,15 @@
 //! *Brokers* store partitions. A *worker* reads inputs, and writes outputs and its offset in one
 //! transaction. The *coordinator* decides each transaction and has *markers* written to its
 //! partitions. Workers with the same *transactional id* replace each other, and an *epoch* fences
-//! off the *zombies* that have been replaced.
+//! off the *zombies* that have been replaced. To *force* a record is to write it to the log and
+//! sync it.
 //!
 //! # Coordinator
 //!
 //! - **7.7** On `InitProducerId`: raise the epoch and abort any open transaction, in one forced
 //!   record. Answer `Ready` only once the previous markers are written, so that earlier commits
 //!   are visible.
-//! - **7.8** On `AddPartitions`: force them, **then** answer.
+//! - **7.8** On `AddPartitions`: force the list of partitions, **then** answer.
 //! - **7.9** On `EndTxn`: force the decision, **then** resend the markers until every partition has
 //!   one. Only then may the next transaction begin.
 //! - **7.11** Each transaction has its own epoch, so late messages cannot affect the next one. An
@@ -28,8 +29,8 @@
 //! # Worker
 //!
 //! - On start: `InitProducerId` for the next epoch. On `Fenced`: stand by, and take over if the
-//!   epoch stalls. While ending its own transaction, it ignores a broker's `Fenced`, which may be
-//!   the response to a late duplicate.
+//!   other worker's epoch stops advancing. While ending its own transaction, it ignores a broker's
+//!   `Fenced`, which may be the response to a late duplicate.
 //! - On `Ready`: resume from the committed offset.
 //! - After an abort: process the same inputs again.
 //!
@@ -120,7 +121,8 @@ pub enum Timer {
     Markers(u8),
     /// Coordinator: the transaction timeout.
     Timeout(u8),
-    /// Worker: resend, poll or take over.
+    /// Worker: resend a request, poll for inputs, or take over from another worker, depending on
+    /// the phase.
     Next,
 }
 

@@ -70,8 +70,8 @@ pub enum Ret {
     Outputs(Vec<u32>),
 }
 
-/// Returns the partition and value of an input's output. It doubles the value, so outputs are
-/// unique.
+/// Returns the output for `input`: the partition that it goes to, and its value. The value is twice
+/// the input, so distinct inputs have distinct outputs.
 pub fn transform(input: u32) -> (Partition, u32) {
     let index = (input % u32::from(PARTITIONS)) as u8;
     (Partition { topic: Topic::Output, index }, input.rotate_left(1))
@@ -94,7 +94,8 @@ pub enum Role {
 pub enum Offsets {
     /// In the same transaction as the outputs.
     Inside,
-    /// Separately, after the transaction. This is the broken variant.
+    /// In a separate write after the transaction. This is a deliberate bug: a crash between the two
+    /// makes the worker process the same inputs again.
     Apart,
 }
 
@@ -117,7 +118,7 @@ pub struct Config {
     /// How long a fenced worker waits for the active one to make progress before taking over.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// Whether old epochs are rejected. Turning it off gives a broken variant.
+    /// Whether requests from old epochs are rejected. Turning this off is a deliberate bug.
     pub fencing: bool,
     /// Where workers commit their offsets.
     pub offsets: Offsets,

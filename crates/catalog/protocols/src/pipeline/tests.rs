@@ -26,7 +26,8 @@ fn config(role: Role) -> Config {
     }
 }
 
-/// Creates a cluster with one broker and the worker Ann, and optionally a standby.
+/// Creates a cluster with one broker and `workers` workers. The first is `ANN`, and a second is her
+/// standby.
 fn cluster(workers: usize) -> Cluster<PartitionedLog> {
     let workers = vec![Role::Worker { partition: 0 }; workers];
     Cluster::new([vec![Role::Coordinator, Role::Broker], workers].concat().into_iter().map(config))
@@ -57,7 +58,7 @@ fn is_open(coordinator: &Machine<PartitionedLog>) -> bool {
     !coordinator.view().open.is_empty()
 }
 
-/// Returns the committed records in the output partition for odd inputs.
+/// Returns the committed records of the output partition that odd inputs go to.
 fn read(broker: &mut Machine<PartitionedLog>) -> Vec<u32> {
     match &answers(&broker.request(request(99), Op::Read { partition: 1 }))[..] {
         [(_, Answer::Ok(Ret::Outputs(outputs)))] => outputs.clone(),
@@ -94,7 +95,8 @@ fn each_input_has_its_output_once_and_in_order() {
     assert_eq!(read(&mut cluster[BROKER]), [2, 6, 10], "it goes on from the committed offset");
 }
 
-/// `InitProducerId` bumps the epoch and aborts the open transaction, which fences the zombie.
+/// A new worker's `InitProducerId` raises the epoch and aborts the open transaction, which fences
+/// the worker that it replaces.
 #[test]
 fn who_starts_aborts_the_transaction_of_the_one_before() {
     let mut cluster = cluster(1);
@@ -114,7 +116,8 @@ fn who_starts_aborts_the_transaction_of_the_one_before() {
     assert!(!is_open(&cluster[COORDINATOR]));
 }
 
-/// A standby takes over when the epoch stalls, and the old worker then stands by.
+/// A standby takes over when the active worker's epoch stops advancing, and the old worker then
+/// stands by.
 #[test]
 fn a_stand_in_takes_over() {
     let mut cluster = cluster(2);
@@ -131,8 +134,8 @@ fn a_stand_in_takes_over() {
     assert_eq!(read(&mut cluster[BROKER]), [2]);
 }
 
-/// A worker's own commit marker can fence a duplicate of its record. The worker must not mistake
-/// that for a takeover.
+/// Once a broker has a transaction's commit marker, it answers a late duplicate of that
+/// transaction's record with `Fenced`. The worker must not conclude that it has been replaced.
 #[test]
 fn a_worker_is_not_fenced_by_its_own_record() {
     let mut cluster = cluster(1);

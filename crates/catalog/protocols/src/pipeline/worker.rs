@@ -6,7 +6,7 @@ use super::{
 use node::{Incarnation, Map, NodeId};
 use std::time::Duration;
 
-/// The number of attempts after which the backoff stops growing.
+/// The maximum number of times a delay is doubled.
 const MOST_TRIES: u32 = 3;
 
 /// A transactional producer. It runs one transaction at a time.
@@ -21,7 +21,7 @@ pub struct Worker {
     phase: Phase,
     /// The offset of the next input to process.
     position: u32,
-    /// The input offset after the current transaction.
+    /// The value that `position` takes once the current transaction commits.
     next: u32,
     /// The transaction's writes that no broker has acknowledged yet.
     writes: Vec<(Partition, Entry)>,
@@ -36,11 +36,12 @@ enum Phase {
     Starting,
     /// Standing by, because another worker has a newer epoch.
     Standby,
-    /// Requesting the next epoch, unless the other worker has made progress.
+    /// Trying to take over after standing by. The request for the next epoch fails if the active
+    /// worker has moved to a newer epoch in the meantime.
     Claiming,
     /// Fetching the committed offset.
     Seeking,
-    /// Fetching inputs, after `polls` empty responses.
+    /// Fetching inputs. `polls` counts the fetches that have brought none so far.
     Reading { polls: u32 },
     /// Registering the transaction's partitions.
     Adding,
@@ -48,7 +49,7 @@ enum Phase {
     Writing,
     /// Waiting for the transaction to end.
     Ending { commit: bool },
-    /// Committing the offset outside the transaction, in the broken variant.
+    /// Committing the offset after the transaction has ended. Only used with `Offsets::Apart`.
     Committing,
 }
 
@@ -146,7 +147,8 @@ impl Worker {
         self.go(phase, cx);
     }
 
-    /// Handles a newer epoch. A worker that has just started takes over; any other stands by.
+    /// Handles `Fenced`, which reports a newer epoch. A worker that has just started asks again for
+    /// the next epoch, to take over. Any other worker stands by.
     pub(super) fn on_fenced(&mut self, from: NodeId, epoch: u32, cx: &mut Context) {
         let ending = matches!(self.phase, Phase::Ending { .. });
         if epoch <= self.epoch || ending && from != COORDINATOR {
@@ -170,7 +172,8 @@ impl Worker {
         }
     }
 
-    /// Begins a transaction with the outputs and the new offset.
+    /// Transforms the fetched inputs, and begins a transaction that writes their outputs and the
+    /// new consumer offset.
     pub(super) fn on_fetched(&mut self, from: u32, records: &[(u32, u32)], cx: &mut Context) {
         let Some((last, _)) = records.last() else { return };
         if !matches!(self.phase, Phase::Reading { .. }) || from != self.position {
@@ -221,7 +224,7 @@ impl Worker {
     }
 }
 
-/// Returns `time` doubled for each attempt.
+/// Returns `time` doubled `tries` times, but at most `MOST_TRIES` times.
 fn longer(time: Duration, tries: u32) -> Duration {
     time * (1 << tries.min(MOST_TRIES))
 }

@@ -9,7 +9,8 @@ use std::time::Duration;
 enum Slot {
     /// The cached content.
     Entry(Content),
-    /// No content. Only the lease holder may fill it, with version `floor` or later.
+    /// A placeholder for a page that is not cached. Only the holder of `lease` may fill it, and
+    /// only with version `floor` or later.
     Tombstone { floor: Version, lease: Option<(Lease, Duration)> },
 }
 
@@ -108,8 +109,9 @@ impl Cache {
         }
     }
 
-    /// Invalidates versions older than `version`, and returns whether an entry was removed. An
-    /// absent page needs no tombstone, since it has no valid lease.
+    /// Invalidates versions of `page` older than `version`, and returns whether an entry was
+    /// removed. A page without a slot needs no tombstone: it has no valid lease, so no stale fill
+    /// is accepted.
     fn forget_older(&mut self, page: Page, version: Version) -> bool {
         let Some((slot, _)) = self.slots.get_mut(&page) else { return false };
         match slot {

@@ -1,5 +1,5 @@
 //! The front end, which serves clients from the caches and the database, and tracks the versions
-//! that each has seen.
+//! that each client has seen.
 
 use super::{Config, Content, Context, Lease, Msg, Op, Page, Ret, Task, Timer, Version, View};
 use node::{Map, NodeId, RequestId, Set};
@@ -44,8 +44,8 @@ impl Front {
         }
     }
 
-    /// Reads from the cache if the client's minimum version is known, and otherwise from the
-    /// database.
+    /// Starts a read. Asks the cache if the front end knows the highest version that the client has
+    /// seen, and otherwise asks the database.
     fn ask(&mut self, request: RequestId, op: Op, cx: &mut Context) {
         if self.minimum(request.client, op.page(), cx).is_some() {
             return self.go(request, op, Phase::Asking, cx);

@@ -2,7 +2,8 @@
 //!
 //! One *database* stores versioned pages. Each page belongs to one *cache*, and each client uses
 //! one *front end*. The rules combine leases (Nishtala et al., *Scaling Memcache at Facebook*,
-//! 2013) with session guarantees (Terry et al., 1994).
+//! 2013) with session guarantees (Terry et al., 1994). To *force* a record is to write it to the
+//! log and sync it.
 //!
 //! # Front end
 //!
@@ -21,8 +22,8 @@
 //!
 //! - **10.1** On a `Get` without an entry: create a tombstone and grant a lease.
 //! - **10.2** While a lease lasts, other readers wait.
-//! - **10.3** On `Invalidate`: replace an older entry with a tombstone of that version, or raise
-//!   the tombstone's. Answer `Heard`.
+//! - **10.3** On `Invalidate`: replace an older entry with a tombstone of that version, or raise an
+//!   existing tombstone's version. Answer `Heard`.
 //! - On `Fill`: accept it only under the tombstone's lease, and only at or above its version.
 //! - Eviction is LRU, and drops a tombstone's lease too. This is why a version alone is not enough:
 //!   the lease proves that the tombstone was never evicted.
@@ -73,8 +74,8 @@ use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
 
-/// A client request in one incarnation of its front end. Responses to earlier incarnations are
-/// ignored, since they may be older than what the client has seen.
+/// Identifies a client request within one incarnation of its front end. Responses addressed to an
+/// earlier incarnation are ignored, since their content may be older than what the client has seen.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Task {
     pub request: RequestId,
@@ -82,7 +83,7 @@ pub struct Task {
     pub life: Incarnation,
 }
 
-/// A cache's permission to fill a page.
+/// A permission to fill a page, which a cache grants to a reader on a miss.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Lease {
     /// The cache's incarnation, since a restart loses all tombstones.

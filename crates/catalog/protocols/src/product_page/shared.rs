@@ -73,7 +73,8 @@ pub struct Config {
     /// How long a node waits for an answer.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
-    /// How long a front end waits while another one fills a page.
+    /// How long a front end waits before it asks the cache again, when another reader is filling
+    /// the page.
     #[serde(with = "humantime_serde")]
     pub pause: Duration,
 }
@@ -120,7 +121,7 @@ pub struct View {
     pub cached: Map<Page, Content>,
     /// Front end: the operations in progress.
     pub running: Vec<RequestId>,
-    /// Database: the highest acknowledged invalidation of each page.
+    /// Database: for each page, the highest version whose invalidation has been acknowledged.
     pub heard: Map<Page, Version>,
     /// Database: the pages whose newest invalidation is unacknowledged.
     pub unheard: Vec<Page>,

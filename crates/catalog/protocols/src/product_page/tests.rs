@@ -38,7 +38,7 @@ fn content(version: Version) -> Content {
     Content { version, price: 7 }
 }
 
-/// Creates a node whose effects omit marks.
+/// Creates a node that leaves coverage marks out of the effects that it returns.
 fn machine(role: Role) -> Machine<VersionedCache> {
     let mut machine = Machine::new(CACHE, config(role));
     machine.ignore = &[EffectKind::Mark];
@@ -250,7 +250,7 @@ fn a_reader_waits_for_the_cache_but_not_for_ever() {
     assert_eq!(front.deliver(ASKER, row), replied(1, Ret::Page(content(3))));
 }
 
-/// Each read sends, as its minimum, the highest version that the client has seen.
+/// Each `Get` carries the highest version that the client has seen, as the minimum to accept.
 #[test]
 fn a_client_asks_for_what_it_has_seen_or_newer() {
     let mut front = machine(Role::Front);
@@ -264,7 +264,8 @@ fn a_client_asks_for_what_it_has_seen_or_newer() {
     assert_eq!(front.request(request(3), READ)[0], Effect::Send(CACHE, get));
 }
 
-/// After a restart, the front end gets the minimum version from the database.
+/// A restarted front end has forgotten which versions its clients have seen, so it reads from the
+/// database before it uses the cache again.
 #[test]
 fn a_later_life_does_not_know_what_its_clients_have_seen() {
     let mut front = machine(Role::Front);
@@ -284,7 +285,8 @@ fn a_later_life_does_not_know_what_its_clients_have_seen() {
     assert_eq!(front.request(request(5), READ)[0], Effect::Send(CACHE, get));
 }
 
-/// A late row that predates the client's own write does not lower its minimum version.
+/// A late database response that predates the client's own write does not lower the minimum version
+/// of the client's next read.
 #[test]
 fn a_later_life_knows_what_its_clients_wrote_since() {
     let mut front = machine(Role::Front);

@@ -1,4 +1,4 @@
-//! The broker: the queues, in one log.
+//! The broker, which stores all queues in one log.
 
 use super::{Config, Context, Letter, Msg, Queue, Receipt, Record, Stamp, Timer, View};
 use node::{Incarnation, Map, NodeId, Set};
@@ -71,7 +71,7 @@ impl Broker {
         *last = (*last).max((epoch, seq));
     }
 
-    /// Forces a new message before confirming or delivering it.
+    /// Syncs a new message to the log before confirming or delivering it.
     pub(super) fn on_publish(
         &mut self,
         from: NodeId,
@@ -192,8 +192,8 @@ impl Broker {
     }
 }
 
-/// Returns the lease for the `nth` delivery. It doubles each time, so that a slow consumer
-/// eventually finishes within it.
+/// Returns the lease duration for a message's `nth` delivery. It doubles with each delivery, so
+/// that a slow consumer eventually finishes in time.
 fn lease(first: Duration, nth: u32) -> Duration {
     first * (1 << (nth - 1).min(MAX_DOUBLINGS))
 }

@@ -5,6 +5,10 @@
 //! the broker and the store have durable state. The rules come from AMQP 0-9-1 (confirms and
 //! acknowledgements), Kafka's idempotent producer (KIP-98) and the transactional outbox.
 //!
+//! The store's *inbox* records finished jobs, so that duplicates are recognized. Its *outbox* holds
+//! replies until its *relay* has published them. To *force* a record is to write it to the log and
+//! sync it.
+//!
 //! # Producer (a front end, or the store's relay)
 //!
 //! - **7.1** Each message has a *stamp*: producer, epoch and a gapless sequence number. On
@@ -16,8 +20,8 @@
 //!
 //! - **7.2** On `Take`: lease the oldest deliverable message, with a *receipt*. A message is
 //!   deliverable if it is not leased and no older one for its account is queued. An expired lease
-//!   makes it deliverable again, with twice the lease. `Ack` drops the message only if its receipt
-//!   is current.
+//!   makes it deliverable again, with a lease twice as long. `Ack` drops the message only if its
+//!   receipt is current.
 //! - **7.3** `Nack` ends the lease at once.
 //!
 //! # Worker
@@ -31,16 +35,17 @@
 //! - **7.2** On `Commit`: write the effect, the *inbox* row keyed by the request id, and the
 //!   *outbox* row with the reply as one record. If the inbox row exists, skip the effect, but reply
 //!   again to a republished job, since the front end may have restarted.
-//! - **7.5** The relay publishes an outbox row, **then** marks it.
-//! - **7.6** The relay follows commit order, not ids assigned earlier.
+//! - **7.5** The relay publishes an outbox row, **then** marks it as published.
+//! - **7.6** The relay publishes rows in commit order, not in the order of ids assigned before the
+//!   commit.
 //! - Inbox rows are deleted after the retention time.
 //!
 //! # Front end
 //!
 //! - On a request: publish the job with the request id as its correlation id. A client that does
 //!   not wait gets `Accepted` on `Published`.
-//! - **7.4** A reply goes only to the client whose request id it carries, if that is still waiting.
-//!   It is acknowledged either way.
+//! - **7.4** A reply goes only to the client whose request id it carries, if that client is still
+//!   waiting. The reply is acknowledged to the broker either way.
 //!
 //! # Costs
 //!
@@ -49,8 +54,8 @@
 //!
 //! # Deviations
 //!
-//! - Leases and delivery counts are volatile. A receipt includes the broker's incarnation, so older
-//!   ones never match.
+//! - Leases and delivery counts are volatile. A receipt includes the broker's incarnation, so
+//!   receipts from before a restart never match.
 //! - `Acked` and `Marked` are not forced. Losing them causes duplicates, which are recognized.
 //! - Gaps are rejected, so the broker remembers only each producer's last stamp.
 //! - The retention time restarts when the store does.
@@ -61,9 +66,9 @@
 //! once, or is dead-lettered and never done. One account's jobs are done in the broker's order.
 //! Each client gets the reply to its own request. Once faults heal, the queues drain.
 //!
-//! It cannot deliver exactly once (only the effect happens once), protect an effect outside the
-//! store, recognize a duplicate after the retention time, or serve while the broker or the store is
-//! down.
+//! The queue cannot deliver exactly once (only the effect happens once), protect an effect outside
+//! the store, recognize a duplicate after the retention time, or serve while the broker or the
+//! store is down.
 
 mod broker;
 mod front;
@@ -84,13 +89,14 @@ use serde::Serialize;
 use store::Store;
 use worker::Worker;
 
-/// A queued message. `id` identifies the job across duplicates, and serves as the inbox key and the
-/// correlation id.
+/// A queued message. Its `id` is the same in every duplicate of a job. The store uses the id to
+/// detect duplicates, and the front end uses it to match a reply to its request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Letter {
     /// A job for any worker. `wait` is set if the client wants the result.
     Job { id: RequestId, job: Job, wait: bool },
-    /// A reply for the front end that published the job with the stamp `reply_to`.
+    /// A job's reply, addressed to a front end. `reply_to` is the stamp with which that front end
+    /// published the job.
     Reply { id: RequestId, reply_to: Stamp, ret: Ret },
 }
 
@@ -162,7 +168,8 @@ pub enum Msg {
     Ack { receipt: Receipt },
     /// Consumer to broker: processing failed, so redeliver the message.
     Nack { receipt: Receipt },
-    /// Worker to store: commit this job, or dead-letter it. `reply_to` is set if a reply is wanted.
+    /// Worker to store: commit this job, or dead-letter it if `dead` is set. `reply_to` is set if a
+    /// reply is wanted.
     Commit { receipt: Receipt, id: RequestId, job: Job, reply_to: Option<Stamp>, dead: bool },
     /// Store to worker: the job is durably committed.
     Committed { receipt: Receipt },
@@ -177,7 +184,7 @@ pub enum Record {
     Acked { stamp: Stamp },
     /// Broker, in a snapshot: a producer's last stamp.
     Last { stamp: Stamp },
-    /// Store: the effect, the inbox row and the outbox row, in one record.
+    /// Store: a job's effect, its inbox row and its outbox row, in one atomic record.
     Committed { id: RequestId, job: Job, reply_to: Option<Stamp>, ret: Ret },
     /// Store: an outbox row that repeats an earlier reply.
     Again { id: RequestId, reply_to: Stamp, ret: Ret },

@@ -1,4 +1,5 @@
-//! A producer: it numbers what it publishes, and sends it until the broker has it.
+//! The producer, which numbers the messages that it publishes and resends each one until the broker
+//! confirms it.
 
 use super::{Config, Context, Letter, Msg, Stamp, Timer};
 use node::{Map, NodeId};

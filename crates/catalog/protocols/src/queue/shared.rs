@@ -88,7 +88,8 @@ pub enum Role {
     Worker,
 }
 
-/// The state recorded in a node's log. Effects are listed individually to reveal duplicates.
+/// The state recorded in a node's log. Each job's effect is listed separately, so that the checks
+/// can detect a job that was done twice.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Durable {
     /// Broker: the queued jobs, oldest first.

@@ -1,4 +1,5 @@
-//! The store: accounts, inbox and outbox, in one log.
+//! The store, which keeps the accounts, an inbox of finished jobs and an outbox of replies in one
+//! log.
 
 use super::producer::Producer;
 use super::{Config, Context, Job, Letter, Record, Ret, Stamp, Timer, View};
@@ -11,7 +12,8 @@ use std::time::Duration;
 struct Row {
     ret: Ret,
     since: Duration,
-    /// The stamps of this job's copies that already have a reply in the outbox.
+    /// The stamps for which a reply has already been put in the outbox. A job that is published
+    /// again has a new stamp, and gets another reply.
     replied: Set<Stamp>,
 }
 
@@ -81,7 +83,8 @@ impl Store {
         }
     }
 
-    /// Writes the effect, the inbox row and the outbox row in one record.
+    /// Commits a job by logging its effect, its inbox row and its outbox row in one record. A job
+    /// that is already in the inbox is not applied again.
     pub(super) fn on_commit(
         &mut self,
         id: RequestId,
@@ -109,7 +112,7 @@ impl Store {
         }
     }
 
-    /// Publishes a reply from the outbox.
+    /// Adds a reply to the outbox and publishes it, if `reply_to` is set.
     fn reply(&mut self, id: RequestId, reply_to: Option<Stamp>, ret: Ret, cx: &mut Context) {
         if let Some(reply_to) = reply_to {
             self.put_out(id, reply_to, ret);

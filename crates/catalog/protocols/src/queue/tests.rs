@@ -40,7 +40,8 @@ fn stamp(epoch: Incarnation, seq: u32) -> Stamp {
     Stamp { producer: FRONT, epoch, seq }
 }
 
-/// Returns the job message for a call whose client waits for the reply.
+/// Returns the job message for the request numbered `call`, with `wait` set so that it gets a
+/// reply.
 fn job(call: u32, account: u16) -> Letter {
     Letter::Job { id: request(call), job: credit(account), wait: true }
 }
@@ -81,7 +82,8 @@ fn open(machine: &Machine<DurableQueue>) -> usize {
     machine.view().open.len()
 }
 
-/// The broker forces a message before it acknowledges it, and deduplicates by stamp.
+/// The broker syncs a message to its log before confirming it, and recognizes duplicates by their
+/// stamp.
 #[test]
 fn a_message_is_durable_before_its_producer_knows() {
     let mut broker = machine(Role::Broker);
@@ -108,7 +110,8 @@ fn a_gap_is_not_taken_and_an_older_life_not_heard() {
     assert_eq!(open(&broker), 3);
 }
 
-/// When a lease expires, the message is redelivered with a new receipt, and the old one is ignored.
+/// When a lease expires, the message is redelivered with a new receipt, and the old receipt is
+/// ignored.
 #[test]
 fn an_old_receipt_changes_nothing() {
     let mut broker = machine(Role::Broker);
@@ -220,7 +223,8 @@ fn a_transaction_is_one_record() {
     assert_eq!(store.durable().done[&0], [(id, 5)]);
 }
 
-/// The relay publishes an outbox row before it marks it, so a restart republishes unmarked rows.
+/// The store marks an outbox row as published only after publishing it, so after a restart it
+/// publishes the unmarked rows again.
 #[test]
 fn the_relay_marks_what_is_published() {
     let mut store = machine(Role::Store);

@@ -11,7 +11,7 @@ impl<M: Machine> Raft<M> {
         cx.set_background_timer(shortest.saturating_add(more), Timer::Election);
     }
 
-    /// Starts a Pre-Vote, unless this server has been removed or was never added.
+    /// Starts a Pre-Vote, unless this server is not a member of the cluster.
     pub(super) fn on_election_timeout(&mut self, cx: &mut Cx<Self>) {
         if let Role::Leader(_) = self.role {
             return;
@@ -43,7 +43,8 @@ impl<M: Machine> Raft<M> {
         cx.send(candidate, Msg::PreVote { term: if granted { term } else { self.term }, granted });
     }
 
-    /// Counts a granted pre-vote, or adopts the newer term of a refusal.
+    /// Handles a response to `RequestPreVote`. A grant is counted, and a refusal that carries a
+    /// newer term moves this server to that term.
     pub(super) fn on_pre_vote(
         &mut self,
         from: NodeId,
@@ -146,7 +147,8 @@ impl<M: Machine> Raft<M> {
         cx.set_background_timer(self.config.heartbeat, Timer::Heartbeat);
     }
 
-    /// Enters `term`, forcing it and the vote before any message that depends on them is sent.
+    /// Enters `term` with the vote `voted_for`. Both are synced to the log before any message that
+    /// depends on them is sent.
     pub(super) fn enter(&mut self, term: Term, voted_for: Option<NodeId>, cx: &mut Cx<Self>) {
         (self.term, self.voted_for) = (term, voted_for);
         cx.force(Record::Term { term, voted_for });

@@ -12,7 +12,7 @@ pub struct Entry<C> {
     pub payload: Payload<C>,
 }
 
-/// The entries that follow a base position.
+/// The entries that are not in the snapshot. `base` is the position just before the first of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Log<C> {
     base: Position,

@@ -1,5 +1,5 @@
 //! Raft, following Ongaro and Ousterhout (*In search of an understandable consensus algorithm*,
-//! 2014) and Ongaro's thesis (2014).
+//! 2014) and Ongaro's thesis (2014). To *force* a record is to write it to the log and sync it.
 //!
 //! # Elections (thesis 3.4)
 //!
@@ -9,7 +9,8 @@
 //! - It ignores candidates while it hears from a leader (thesis 4.2.3), so that a removed server
 //!   cannot disrupt the cluster.
 //! - Pre-Vote (thesis 9.6): a server increments its term only after a majority has said that it
-//!   would vote for it. So a partitioned or stale server does not outbid one that can win.
+//!   would vote for it. So a partitioned or stale server cannot keep raising the term and so block
+//!   a server that can win.
 //!
 //! # Replication (thesis 3.5, 3.6)
 //!
@@ -17,8 +18,8 @@
 //!   entries that it has forced.
 //! - 4.4 A leader commits by counting replicas only for entries of its *own* term. Earlier entries
 //!   commit with them.
-//! - 4.5 A follower truncates its log only at a conflicting entry, never because a message is
-//!   short.
+//! - 4.5 A follower truncates its log only at a conflicting entry, never just because a message
+//!   ends before the follower's log does.
 //!
 //! # Reads (thesis 6.4)
 //!
@@ -232,7 +233,7 @@ struct Peer {
 pub struct Raft<M: Machine> {
     me: NodeId,
     config: Config,
-    /// The current term. It is durable, like the vote, the snapshot and the log.
+    /// The current term. It is durable, as are the vote, the snapshot and the log.
     term: Term,
     voted_for: Option<NodeId>,
     snapshot: Snapshot<M>,
@@ -354,8 +355,8 @@ impl<M: Machine> Raft<M> {
         self.members.without(self.me)
     }
 
-    /// Becomes a follower, and redirects waiting clients. Their commands may be in the log; the
-    /// next leader either commits them or handles the retry.
+    /// Becomes a follower, and redirects waiting clients. Their commands may already be in the log,
+    /// but retrying is safe: client sessions keep a command from running twice.
     fn follow(&mut self, leader: Option<NodeId>, cx: &mut Cx<Self>) {
         let before = std::mem::replace(&mut self.role, Role::Follower { leader });
         if let Role::Leader(deposed) = before {

@@ -26,7 +26,7 @@ impl<M: Machine> Raft<M> {
         self.serve_reads(cx);
     }
 
-    /// Serves the queries whose round has been answered.
+    /// Serves each query whose round a majority has answered and whose index has been applied.
     pub(super) fn serve_reads(&mut self, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &mut self.role else { return };
         if leader.reads.is_empty() {

@@ -21,7 +21,7 @@ impl<M: Machine> Raft<M> {
         let entry = Entry { term: self.term, payload };
         self.log.push(entry.clone());
         self.find_members();
-        // The leader counts towards the majority once the entry is forced.
+        // The leader counts itself towards the majority, so it must sync the entry first.
         cx.force(Record::Entry(entry));
         self.send_to_all(cx);
         self.advance_commit(cx);
@@ -112,12 +112,13 @@ impl<M: Machine> Raft<M> {
             new.iter().for_each(|entry| self.log.push(entry.clone()));
             self.find_members();
         }
-        // Later entries are not known to match the leader's.
+        // Commit only up to `matched`, since later entries may differ from the leader's.
         self.commit_up_to(commit.min(matched), cx);
         Outcome::Matches(matched)
     }
 
-    /// Drops the entries from index `from` on, which cannot have been committed.
+    /// Drops the entries from index `from` on. They conflict with the leader's log, so none of them
+    /// is committed.
     fn truncate(&mut self, from: Index, cx: &mut Cx<Self>) {
         if from <= self.log.last().index {
             cx.mark("follower's log truncated");

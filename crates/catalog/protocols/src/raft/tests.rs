@@ -1,4 +1,5 @@
-//! Raft, handler by handler: each test quotes its rule.
+//! Unit tests of Raft's handlers. Rule numbers in test names refer to the protocol's module
+//! documentation.
 
 use super::super::replicated::{Machine as _, RegisterAnswer, RegisterCommand, Registers};
 use super::*;
@@ -54,7 +55,8 @@ fn told(call: u32, value: u32) -> Effect<Server> {
     Effect::Reply(request(9, call), Answer::Ok(Ret::Answer(RegisterAnswer::Value(value))))
 }
 
-/// Creates server A with this log. Its effects omit timers and marks.
+/// Creates server A with this log. It leaves timers and coverage marks out of the effects that it
+/// returns.
 fn server(config: Config, log: &[Record<Registers>]) -> Machine<Server> {
     let mut server = Machine::with_log(A, config, log.to_vec());
     server.ignore = &[EffectKind::SetTimer, EffectKind::CancelTimer, EffectKind::Mark];
@@ -68,7 +70,8 @@ fn with(entries: &[Entry<Command>]) -> Machine<Server> {
     server(config(), &[term].into_iter().chain(entries).collect::<Vec<_>>())
 }
 
-/// Fires the election timer in term 1, then delivers B's pre-vote and returns its effects.
+/// Fires the election timer in term 1, then delivers B's pre-vote. Returns the effects of that
+/// delivery.
 fn stand(server: &mut Machine<Server>) -> Effects {
     server.fire(Timer::Election);
     server.deliver(B, Msg::PreVote { term: 2, granted: true })
@@ -312,7 +315,8 @@ fn an_earlier_leader_is_told_the_term() {
     let mut a = server(config(), &[Record::Term { term: 5, voted_for: None }]);
     let msg = Msg::Append { term: 4, round: 1, prev: at(0, 0), entries: vec![], commit: 0 };
     let outcome = Outcome::Lacks(0);
-    // The reply does not echo the round: if B also leads term 5, it could count it for a read.
+    // The reply does not echo the round: if B has since won term 5, it would count the reply
+    // towards a read.
     assert_eq!(a.deliver(B, msg), [Effect::Send(B, Msg::Appended { term: 5, round: 0, outcome })]);
 }
 

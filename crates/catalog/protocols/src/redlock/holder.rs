@@ -24,7 +24,8 @@ pub struct Holder {
 struct Attempt {
     object: Object,
     token: Token,
-    /// The end of the hold on the local monotonic clock, once a majority has the key.
+    /// The time at which the lock must be considered lost, on the local monotonic clock. `None`
+    /// until a majority has set the key.
     until: Option<Duration>,
     /// The latest round of requests to the lock servers.
     round: Round,
@@ -256,7 +257,8 @@ impl Holder {
         }
     }
 
-    /// Starts over if the hold has ended, and returns whether it has.
+    /// Returns whether the lock's validity has run out. If so, releases the lock and schedules a
+    /// new attempt.
     fn stopped(&mut self, cx: &mut Context) -> bool {
         let now = cx.now();
         if self.attempt.as_ref().and_then(|a| a.until).is_none_or(|until| now < until) {
@@ -268,7 +270,7 @@ impl Holder {
         true
     }
 
-    /// Releases the key on every server.
+    /// Ends the current attempt, and releases its key on every server.
     fn end(&mut self, cx: &mut Context) {
         let Some(attempt) = self.attempt.take() else { return };
         let Attempt { object, token, until, round, .. } = attempt;

@@ -2,6 +2,10 @@
 //! wall clock. See S. Sanfilippo, "Distributed locks with Redis", and the critique in M. Kleppmann,
 //! "How to do distributed locking".
 //!
+//! *Holders* take locks on behalf of clients and update objects in a *store*. A *hold* is the
+//! period during which a holder believes that it has the lock. To *force* a record is to write it
+//! to the log and sync it.
+//!
 //! # Lock server
 //!
 //! - **R1** On `Set` (`SET name token NX PX ttl`): refuse if an unexpired key exists. Otherwise set
@@ -21,7 +25,8 @@
 //! - **R6** On a timeout, or once a majority is impossible: `Release` on **all** servers, and retry
 //!   with random exponential backoff, capped at four timeouts.
 //! - **R7** Extend when half of the remaining time has passed. A majority **before the old bound**
-//!   moves it to `ttl − drift` after this round began. Otherwise the old bound and the keys stay.
+//!   moves the bound to `ttl − drift` after this round began. Otherwise the old bound and the keys
+//!   stay.
 //! - **R8** At the bound, stop working, release and start over.
 //! - **R9** `Release` goes to all servers once, unacknowledged, and stops extensions.
 //!
@@ -52,7 +57,7 @@
 //! under any loss, duplication, reordering, delay, pause, crash, power loss and clock offset. With
 //! a majority of servers up, a free lock is granted.
 //!
-//! It does not survive a clock jump (`naive::redlock_clock_jump`) or an immediate restart
+//! Redlock does not survive a clock jump (`naive::redlock_clock_jump`) or an immediate restart
 //! (`naive::redlock_amnesiac`). Without fencing, a paused holder or a late message can lose an
 //! update (`naive::redlock_unfenced`). It is a lock for efficiency, not for correctness.
 
@@ -87,7 +92,8 @@ pub enum Msg {
     Release { object: Object, token: Token },
     /// Holder to store: read the object.
     Read { object: Object, token: Token, request: RequestId },
-    /// Store to holder: the object's value; the request has not been applied.
+    /// Store to holder: the object's value. Sent only if the client's request has not been applied
+    /// yet.
     Value { token: Token, value: u64 },
     /// Holder to store: write the object.
     Write { object: Object, token: Token, request: RequestId, value: u64 },
@@ -109,9 +115,9 @@ pub enum Timer {
     Round(Token, u32),
     /// The store has not responded yet.
     Resend(Token),
-    /// Half of the hold's remaining time has passed.
+    /// Half of the lock's remaining validity has passed, so it is time to extend it.
     Extend(Token),
-    /// The hold has ended by the holder's clock.
+    /// The lock's validity has run out, according to the holder's clock.
     Bound(Token),
     /// The work between the read and the write is done.
     Work(Token),

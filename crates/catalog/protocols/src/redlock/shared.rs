@@ -7,10 +7,11 @@
 //!
 //! # Reconstructing holds
 //!
-//! An `Acquire` or `Extend` that ends in `Ok(Held { token, from, until })` means that the lock is
-//! held during `[from, until)` on the holder's monotonic clock. A timely extension lengthens the
-//! hold, and the *invocation* of a `Release` ends it early. `Fail` and `Info` add nothing. So the
-//! hold of a paused or crashed holder ends at its bound.
+//! A *hold* is the period during which a holder has the lock. An `Acquire` or `Extend` that ends in
+//! `Ok(Held { token, from, until })` means that the lock is held during `[from, until)` on the
+//! holder's monotonic clock. A timely extension lengthens the hold, and the *invocation* of a
+//! `Release` ends it early. A step that fails (`Fail`) or has an unknown outcome (`Info`) neither
+//! starts nor lengthens a hold. So the hold of a paused or crashed holder ends at `until`.
 
 pub use crate::lease_lock::Object;
 use macros::Deserialize;
@@ -45,7 +46,8 @@ pub enum Op {
     Acquire(Object),
     /// Holder step: extend the lock's TTL.
     Extend { object: Object, token: Token },
-    /// Holder step: delete the key on all servers. The hold ends when this step is invoked.
+    /// Holder step: delete the key on all servers. The lock counts as released as soon as this step
+    /// is invoked.
     Release { object: Object, token: Token },
 }
 
@@ -59,7 +61,7 @@ pub enum Ret {
         token: Token,
         /// When the holder saw the majority, on its monotonic clock.
         from: Duration,
-        /// When the hold ends at the latest, on the same clock.
+        /// When the lock's validity runs out, on the same clock.
         until: Duration,
     },
     /// The result of `Release`: the messages have been sent.
@@ -81,7 +83,8 @@ pub enum Role {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Config {
     pub role: Role,
-    /// The number of lock servers. They are nodes 0 to `servers` − 1, and the store is the next.
+    /// The number of lock servers. They are nodes 0 to `servers` − 1, and the store is node
+    /// `servers`.
     pub servers: u16,
     /// How long a key lasts, on its server's *wall* clock.
     #[serde(with = "humantime_serde")]
@@ -91,7 +94,8 @@ pub struct Config {
     /// How long a lock server stays silent after a restart.
     #[serde(with = "humantime_serde")]
     pub silence: Duration,
-    /// A holder's timeout for a majority, and for the store's response.
+    /// How long a holder waits for a majority of lock servers to answer, or for the store to
+    /// respond.
     #[serde(with = "humantime_serde")]
     pub patience: Duration,
     /// The maximum backoff after the first failed attempt. It doubles with further failures.

@@ -26,7 +26,8 @@ fn machine(role: Role) -> Machine<Redlock> {
     machine
 }
 
-/// Delivers a message to a lock server, and returns whether it succeeded, or `None` if unanswered.
+/// Delivers a message to a lock server. Returns whether the request succeeded, or `None` if the
+/// server did not answer.
 fn answer(server: &mut Machine<Redlock>, msg: Msg) -> Option<bool> {
     match sent(&server.deliver(NodeId(9), msg)).as_slice() {
         [] => None,
@@ -52,7 +53,7 @@ fn to_all(msg: &Msg) -> Vec<(NodeId, Msg)> {
     (0..3).map(|server| (NodeId(server), msg.clone())).collect()
 }
 
-/// Returns the end of the hold that these effects begin or extend.
+/// Returns the time until which the lock is held, if these effects acquire or extend it.
 fn bound(effects: &[Effect<Redlock>]) -> Option<Duration> {
     effects.iter().find_map(|effect| match effect {
         Effect::Complete(_, Step::Ok(Ret::Held { until, .. })) => Some(*until),

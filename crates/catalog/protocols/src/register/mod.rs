@@ -2,7 +2,8 @@
 //! robustly in message-passing systems*, 1995) and Lynch and Shvartsman (1997).
 //!
 //! Every node is a front end for clients, and also a replica if it is in `Config::replicas`. It
-//! sends messages to itself like to any other node.
+//! sends messages to itself like to any other node. To *force* a record is to write it to the log
+//! and sync it.
 //!
 //! - **17.1** A replica keeps one durable `(ts, value)` per key. `ts = (counter, writer)` is
 //!   totally ordered.
@@ -19,12 +20,13 @@
 //! # Deviations
 //!
 //! - Each key is a register. A front end's timestamps increase across all keys.
-//! - A refusal is silent, not a failure, because the older write may still take effect.
+//! - A refused request gets no response rather than a failure, because the older write may still
+//!   take effect.
 //! - The log does not record that a write has finished. A retry stores again with the same `ts`,
 //!   which changes nothing.
 //! - After a restart, an unfinished write resumes only if the client retries.
-//! - The highest logged `ts` is always some client's last write, so snapshots need no record for
-//!   it.
+//! - The highest logged `ts` is always some client's last write, so a snapshot of those writes
+//!   needs no separate record for it.
 //! - A front end resends to silent replicas forever.
 //!
 //! # Costs
@@ -39,7 +41,7 @@
 //! and connected. A client must send a write and its retries to one front end; reads can go
 //! anywhere.
 //!
-//! It cannot serve without a majority, or offer compare-and-set, which needs consensus.
+//! The register cannot serve without a majority, or offer compare-and-set, which needs consensus.
 
 pub mod shared;
 
@@ -83,7 +85,8 @@ pub enum Timer {
     Heartbeat,
 }
 
-/// Identifies one round of a front end. Numbers restart with each incarnation.
+/// Identifies one round of requests from a front end to the replicas. Round numbers restart with
+/// each incarnation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Round {
     incarnation: Incarnation,
@@ -152,7 +155,8 @@ impl Running {
 #[derive(Debug)]
 pub struct QuorumRegister {
     config: Config,
-    /// An in-memory copy of the logged state. Changes are forced before any message reveals them.
+    /// An in-memory copy of the logged state. Changes are synced to the log before any message
+    /// reveals them.
     durable: Durable,
     /// The number of records appended since the last compaction.
     appended: usize,

@@ -51,7 +51,7 @@ pub struct Config {
     pub compact_after: u32,
 }
 
-/// A timestamp. They are totally ordered: the writer breaks ties.
+/// A write's timestamp. Timestamps are totally ordered: by counter, then by writer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ts {
     /// One more than the highest counter that the writer knew of.

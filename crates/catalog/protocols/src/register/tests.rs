@@ -51,7 +51,7 @@ fn round(a: &Replica, number: u32) -> Round {
     Round { incarnation: a.incarnation, number }
 }
 
-/// Returns the effects expected at the start of a round.
+/// Returns the effects expected when `a` starts a round that sends `msg` on behalf of `client`.
 fn begins(a: &Replica, client: u16, msg: &Msg) -> Effects {
     let replicas = a.config.replicas.iter();
     let mut effects: Vec<_> = replicas.map(|&to| Effect::Send(to, msg.clone())).collect();

@@ -1,4 +1,5 @@
-//! Three machines to replicate: registers under keys, locks with fences, and a log of decisions.
+//! Three state machines to replicate: a map of registers, a table of locks with fencing tokens, and
+//! a log of commit decisions.
 
 use super::Machine;
 use crate::commit::{Outcome, TxId};
@@ -59,7 +60,8 @@ impl Machine for Registers {
     }
 }
 
-/// A table of locks by id. A grant never expires: its owner or an operator must release it.
+/// A table of locks by id. A grant never expires, so it lasts until its owner, or an operator
+/// acting for the owner, releases it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Locks(Map<u8, Lock>);
 

@@ -122,7 +122,8 @@ pub type Term = u64;
 /// The number of an entry in the log; 0 before the first one.
 pub type Index = u64;
 
-/// An entry's index and term. Two logs that share a position are equal up to it.
+/// An entry's index and term. If two logs contain the same position, they are identical up to that
+/// entry.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 pub struct Position {
     pub index: Index,
@@ -180,7 +181,8 @@ pub enum Fact<C> {
     },
 }
 
-/// A server's log records as facts, in order. A slice of the log yields only its own facts.
+/// A server's log as the checks see it: its records as `Fact`s, in order. If only a slice of the
+/// log is parsed, the result describes only the records in that slice.
 pub type Durable<C> = Vec<Fact<C>>;
 
 /// The volatile state of a running server.

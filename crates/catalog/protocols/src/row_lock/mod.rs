@@ -3,11 +3,11 @@
 //!
 //! One *store* holds the rows and runs statements on *connections*. Stateless *workers* serve
 //! clients. The lock needs no lease or fence, because it lives with the data and ends with the
-//! transaction.
+//! transaction. To *force* a record is to write it to the log and sync it.
 //!
 //! # Worker
 //!
-//! Each attempt has a connection to itself.
+//! Each attempt at an operation uses its own connection.
 //!
 //! - On a request: open a connection, and `SELECT … FOR UPDATE` the row along with any stored
 //!   result of this operation.
@@ -19,7 +19,8 @@
 //! # Store
 //!
 //! - On `Open`: create a connection with a unique id.
-//! - Statements are numbered. A duplicate is not run again, and a gap closes the connection.
+//! - Statements are numbered. A duplicate is not run again, and a gap in the numbers closes the
+//!   connection.
 //! - `SELECT … FOR UPDATE` begins a transaction and queues for the lock. It returns the row **as of
 //!   when the lock is granted**.
 //! - `UPDATE` is buffered in the transaction.
@@ -45,8 +46,8 @@
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
 //! every operation takes effect at most once, and a failed one never does.
 //!
-//! It cannot protect work on another connection or store (`naive::row_lock_pooled`), free a silent
-//! holder's lock before its idle timeout, or serve while the store is down.
+//! The lock cannot protect work on another connection or store (`naive::row_lock_pooled`), free a
+//! silent holder's lock before its idle timeout, or serve while the store is down.
 
 mod store;
 #[cfg(test)]
@@ -101,7 +102,7 @@ pub struct Conn {
 pub struct Attempt {
     /// The request that caused it.
     pub operation: RequestId,
-    /// The worker's incarnation, within which `nth` counts attempts.
+    /// The worker's incarnation. `nth` restarts with each incarnation.
     pub life: Incarnation,
     /// The sequence number within that incarnation.
     pub nth: u32,

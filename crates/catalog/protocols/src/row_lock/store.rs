@@ -1,4 +1,4 @@
-//! The store: rows, connections, and who waits for which row.
+//! The store, which holds the rows, the connections and each row's lock queue.
 
 use super::{Answer, Attempt, Conn, Context, Item, Msg, Record, Ret, Row, Statement, Timer, View};
 use node::{Map, NodeId, RequestId};

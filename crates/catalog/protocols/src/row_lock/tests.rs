@@ -35,7 +35,7 @@ fn committed(call: u32) -> Record {
     Record::Committed { operation: request(call), item: ITEM, row, ret }
 }
 
-/// Creates a node whose effects omit marks and timers.
+/// Creates a node that leaves coverage marks and timers out of the effects that it returns.
 fn machine(role: Role) -> Machine<RowLock> {
     let config = Config {
         role,
@@ -99,7 +99,7 @@ fn a_row_is_read_when_it_is_locked() {
     assert_eq!(effects, [force, ran(1, Answer::Committed), locked(2, row)]);
 }
 
-/// A connection can end by an idle timeout or by `Close`.
+/// A connection that ends, by an idle timeout or by `Close`, rolls back and releases its lock.
 #[test]
 fn a_connection_that_ends_rolls_back_and_releases() {
     let silence = |store: &mut Machine<RowLock>| store.fire(Timer::Idle(conn(1)));
@@ -159,7 +159,7 @@ fn an_operation_that_is_done_is_found() {
     assert_eq!(effects, [close, Effect::Reply(request(1), Told::Ok(SOLD))]);
 }
 
-/// Each attempt uses one connection, so the retry starts a new transaction.
+/// If COMMIT gets no response, the worker retries on a new connection, and so in a new transaction.
 #[test]
 fn a_commit_without_an_answer_is_looked_for_on_a_new_connection() {
     let mut worker = machine(Role::Worker);

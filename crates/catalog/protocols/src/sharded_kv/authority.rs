@@ -24,7 +24,8 @@ impl Authority {
         }
     }
 
-    /// Applies a record, when it is written and during recovery.
+    /// Applies a log record to the in-memory state. Called both for new records and during
+    /// recovery.
     fn apply(&mut self, record: &Record) {
         match *record {
             Record::Assigned { range, owner } => {

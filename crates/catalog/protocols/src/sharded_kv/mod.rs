@@ -1,8 +1,9 @@
 //! A key-value store whose ranges move between servers while clients write.
 //!
-//! Placement alone gives no consistency, because a node with a stale map picks a different owner.
-//! So one *authority* numbers each range's owners with *epochs*. *Servers* hand a range over from
-//! one epoch to the next, and *routers* forward client requests using maps that may be stale.
+//! A map from ranges to servers is not enough for consistency, because a node with a stale map
+//! picks the wrong owner. So one *authority* numbers each range's owners with *epochs*. *Servers*
+//! hand a range over from one epoch to the next, and *routers* forward client requests using maps
+//! that may be stale. To *force* a record is to write it to the log and sync it.
 //!
 //! # Authority
 //!
@@ -36,7 +37,8 @@
 //! - The configuration lists the first owners, and operators choose later ones.
 //! - The authority is a single node with a durable log, used only for moves.
 //! - **13.3** There are no leases, so a move waits for an unreachable owner.
-//! - A duplicated move is repeated if another came in between, which is harmless.
+//! - A duplicate of a move request is carried out again if another move came in between. This is
+//!   harmless.
 //!
 //! # Guarantees
 //!
@@ -44,7 +46,7 @@
 //! a key at a time, no acknowledged write is lost, and each key is linearizable. Once faults heal,
 //! every operation and move finishes.
 //!
-//! It cannot serve a range that is in transit or whose owner is down, move one away from a
+//! The store cannot serve a range that is in transit or whose owner is down, move one away from a
 //! permanently lost owner, or keep two keys consistent with each other.
 
 mod authority;
@@ -75,7 +77,7 @@ pub struct Owner {
 pub struct Shard {
     /// The value of every key that has been written.
     pub(crate) cells: Map<u8, u32>,
-    /// The last write of each client.
+    /// The call number of each client's last write, used to recognize duplicates.
     pub(crate) last: Map<NodeId, u32>,
 }
 

@@ -1,4 +1,4 @@
-//! A router: a client's side of the store, with a map that may be old.
+//! The router, which forwards client requests using a map of range owners that may be stale.
 
 use super::{Config, Context, Msg, Op, Owner, Range, Ret, Timer, View, first_owners};
 use node::{Map, RequestId};

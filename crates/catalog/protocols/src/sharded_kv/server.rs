@@ -1,4 +1,4 @@
-//! A server: the ranges that it owns, and the owners of the others.
+//! The server, which stores the ranges that it owns and remembers who owns the others.
 
 use super::{
     Config, Context, Msg, Op, Owner, Range, Record, Ret, Shard, Timer, View, first_owners,
@@ -11,7 +11,8 @@ use std::cmp::Ordering;
 pub struct Server {
     me: NodeId,
     config: Config,
-    /// The newest known owner of each range. This server is listed only while it serves the range.
+    /// The newest known owner of each range. This server appears as a range's owner only while it
+    /// serves that range.
     owners: Map<Range, Owner>,
     /// The data of the ranges being served or handed over.
     shards: Map<Range, Shard>,
@@ -34,7 +35,8 @@ impl Server {
         }
     }
 
-    /// Applies a record, when it is written and during recovery.
+    /// Applies a log record to the in-memory state. Called both for new records and during
+    /// recovery.
     fn apply(&mut self, record: &Record) {
         match record {
             Record::Written { request, key, value } => {
@@ -57,7 +59,8 @@ impl Server {
         cx.force(record);
     }
 
-    /// Serves a request if this server owns its range, and otherwise redirects it.
+    /// Serves a request if this server owns its range, or redirects the router if a newer owner is
+    /// known. Otherwise the range has not arrived yet, and the request is ignored.
     pub(super) fn on_ask(
         &mut self,
         from: NodeId,
@@ -117,7 +120,7 @@ impl Server {
         cx.set_timer(self.config.resend, Timer::Taken(range));
     }
 
-    /// Forces a received range, then serves it.
+    /// Syncs a received range to the log, then starts serving it.
     pub(super) fn on_take(
         &mut self,
         from: NodeId,

@@ -156,8 +156,8 @@ fn a_write_is_done_once_wherever_its_copies_come() {
     assert_eq!(told(&bob.deliver(ROUTER, ask(3, READ))), Some(Ret::Value(6)));
 }
 
-/// A move waits until the previous move's old owner has acknowledged `Give`. A restarted authority
-/// resends that `Give`.
+/// A range's next move waits until the server that last gave the range away has acknowledged
+/// `Give`. A restarted authority resends that `Give`.
 #[test]
 fn moves_of_a_range_come_one_after_the_other() {
     let mut cluster = cluster();
@@ -176,7 +176,8 @@ fn moves_of_a_range_come_one_after_the_other() {
     assert_eq!(cluster[AUTHORITY].view().moving, []);
 }
 
-/// A server that does not have the range yet ignores `Give`, which is resent.
+/// A server ignores `Give` for a range that it has not received yet, and relies on the authority to
+/// resend it.
 #[test]
 fn a_range_goes_on_when_it_has_come() {
     let mut bob = server(BOB);

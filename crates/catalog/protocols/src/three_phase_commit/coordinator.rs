@@ -4,7 +4,7 @@ use super::*;
 use node::{Map, Set};
 use std::time::Duration;
 
-/// Leads each transaction unless it crashes.
+/// Drives each transaction to its outcome. If it crashes, the participants decide without it.
 pub struct Coordinator {
     participants: Vec<NodeId>,
     /// The round-trip bound, 2Δ.
@@ -20,7 +20,7 @@ struct Transaction {
 }
 
 enum Phase {
-    /// CanCommit has been sent; collects the values read by the Yes voters.
+    /// CanCommit has been sent. `votes` holds the values read by each participant that voted Yes.
     Voting {
         op: Op,
         votes: Map<NodeId, Vec<i64>>,

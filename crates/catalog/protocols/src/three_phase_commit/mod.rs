@@ -2,7 +2,7 @@
 //!
 //! A pre-committed state, `pc`, lies between having voted Yes (`w`) and committing. Nobody commits
 //! until every live participant knows that all voted Yes, so survivors can always determine the
-//! outcome.
+//! outcome. To *force* a record is to write it to the log and sync it.
 //!
 //! - 2.1 The messages are CanCommit and Vote, PreCommit and PreAck, DoCommit, and Abort.
 //! - 2.3 `w`, `pc` and the outcome are forced before any message reveals them.
@@ -38,7 +38,8 @@
 //!
 //! # Deviations
 //!
-//! - There is no execution round: votes carry the values read, and readers take part like writers.
+//! - Work is not executed in a separate round before the vote: votes carry the values read, and
+//!   readers take part like writers.
 //! - Locks are exclusive, and a conflict is a No.
 //! - Duplicate requests are recognized from the single coordinator's log, not from the data.
 //! - DoCommit is not acked, so logs keep every transaction.
@@ -47,10 +48,11 @@
 //!
 //! # Guarantees
 //!
-//! AC1–AC5, and no live participant waits for a crashed one, but **only under synchrony**: delays
-//! within Δ, no loss, no pauses, equal clock rates, and no restarts. Otherwise two false suspicions
-//! break it without any crash. With restarts, it blocks once all who knew of a transaction have
-//! crashed.
+//! The atomic commit properties AC1–AC5 hold (see the `commit` module), and no live participant
+//! waits for a crashed one, but **only under synchrony**: delays within Δ, no loss, no pauses,
+//! equal clock rates, and no restarts. Otherwise two nodes that wrongly assume each other crashed
+//! can decide differently. With restarts, the protocol blocks once all who knew of a transaction
+//! have crashed.
 //!
 //! # Costs
 //!
@@ -97,7 +99,7 @@ pub enum Msg {
     /// A survivor asks the other participants for their states.
     AskState {
         tx: TxId,
-        /// Numbers the survivor's rounds of state requests.
+        /// The number of this round of state requests, which the response echoes.
         round: u32,
     },
     /// The response to `AskState`.
@@ -107,7 +109,7 @@ pub enum Msg {
         round: u32,
         state: State,
     },
-    /// A recovering node asks everyone for the outcome.
+    /// A restarted node asks the other nodes of the transaction for the outcome.
     Inquire { tx: TxId },
 }
 
@@ -159,13 +161,14 @@ pub enum Record {
     Voted(Redo),
     /// Participant: `pc`.
     PreCommitted { tx: TxId },
-    /// Participant: the outcome. The operation's id takes effect together with its changes.
+    /// Participant: the transaction committed. The record includes the request id, so that the
+    /// changes and the fact that the request was applied become durable together.
     Committed {
         tx: TxId,
         /// The client request that the transaction executes.
         request: RequestId,
     },
-    /// Participant: the outcome.
+    /// Participant: the transaction aborted.
     Aborted { tx: TxId },
 }
 

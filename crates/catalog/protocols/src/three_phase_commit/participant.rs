@@ -21,10 +21,10 @@ enum Transaction {
     Aborted,
 }
 
-/// A transaction that has a Yes vote but no outcome.
+/// A transaction on which this participant has voted Yes, and whose outcome it does not know.
 struct Open {
     redo: Redo,
-    /// Whether the state is `pc` rather than `w`.
+    /// Whether the transaction is pre-committed (`pc`), rather than only voted on (`w`).
     pre_committed: bool,
     /// The number of times this participant has asked for states.
     round: u32,
@@ -35,7 +35,7 @@ struct Open {
 enum Part {
     /// Waits for the coordinator or an elected survivor.
     Follows,
-    /// Has asked the others, and collects their states.
+    /// Has asked the other participants for their states, and is collecting the answers.
     Asks(Set<State>),
     /// Has sent PreCommit to the others, and will commit.
     Commits,
@@ -171,8 +171,8 @@ impl Participant {
             match open.part {
                 // A recovering participant stays silent, so the others treat it as crashed.
                 Part::Recovers => return,
-                // The earliest in the list is elected. `from` will yield when our `AskState`
-                // arrives.
+                // If two survivors run termination, the one earlier in the participant list wins.
+                // That is this one, and `from` will yield when our `AskState` arrives.
                 Part::Asks(_) | Part::Commits if self.me < from => return,
                 Part::Asks(_) => cx.mark("survivor gave way to one before it"),
                 Part::Follows | Part::Commits => {}
@@ -184,7 +184,7 @@ impl Participant {
         cx.send(from, Msg::TellState { tx, round, state });
     }
 
-    /// Returns the state of `tx`, first aborting it if this participant has not voted.
+    /// Returns the state of `tx`. If this participant has not voted, it aborts `tx` first.
     fn state(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) -> State {
         match self.txs.get(&tx) {
             Some(Transaction::Open(open)) if open.pre_committed => State::PreCommitted,
@@ -260,7 +260,7 @@ impl Participant {
         }
     }
 
-    /// Asks every participant for the outcome, and sets the resend timer.
+    /// Asks the coordinator and the other participants for the outcome, and sets the resend timer.
     fn inquire(&self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         cx.send(tx.coordinator, Msg::Inquire { tx });
         self.tell(tx, &Msg::Inquire { tx }, cx);
@@ -276,7 +276,8 @@ impl Participant {
         self.release(tx, cx);
     }
 
-    /// Aborts `tx`, unless its outcome is known. A participant that has not voted yet never will.
+    /// Aborts `tx`, unless its outcome is already known. If this participant has not voted yet, the
+    /// abort also keeps it from voting later.
     fn abort(&mut self, tx: TxId, cx: &mut Cx<ThreePhaseCommit>) {
         if let Some(Transaction::Committed | Transaction::Aborted) = self.txs.get(&tx) {
             return;
@@ -317,7 +318,7 @@ impl Participant {
 }
 
 impl Open {
-    /// Moves from `w` to `pc`.
+    /// Moves from the waiting state (`w`) to the pre-committed state (`pc`).
     fn pre_commit(&mut self, cx: &mut Cx<ThreePhaseCommit>) {
         if !self.pre_committed {
             cx.force(Record::PreCommitted { tx: self.redo.tx });

@@ -1,7 +1,7 @@
 //! File system metadata, stored in the rows of a transactional store.
 //!
-//! There are a few inodes, of which the first are directories, including [`ROOT`]. Each row holds
-//! one number:
+//! There are a few inodes, and those with the lowest numbers, including [`ROOT`], are directories.
+//! Each row holds one number:
 //!
 //! - a directory *entry*: its inode, or [`NOTHING`];
 //! - a directory's *attributes*: its parent, or [`GONE`];
@@ -50,7 +50,8 @@ pub fn attributes(inode: i64) -> Key {
     Key(ENTRIES + inode as u8)
 }
 
-/// Returns the number that a row holds, or its initial value if `list` is empty.
+/// Returns the number stored in `row`, whose content is `list`. An empty list means that the row
+/// still has its initial value.
 pub fn number(row: Key, list: &[i64]) -> i64 {
     let first = || {
         if row.0 < ENTRIES {
@@ -69,12 +70,12 @@ pub fn number(row: Key, list: &[i64]) -> i64 {
     list.last().copied().unwrap_or_else(first)
 }
 
-/// Formats an entry for messages.
+/// Formats a directory entry for display, such as `i0/a` for the name `a` in directory 0.
 pub(super) fn path(entry: Key) -> String {
     format!("i{}/{}", directory(entry), char::from(b'a' + entry.0 % NAMES))
 }
 
-/// Reads every name in these directories: `readdir`, in one transaction.
+/// Returns a transaction that reads every entry of these directories, like an atomic `readdir`.
 pub fn read_directories(directories: impl IntoIterator<Item = u8>) -> Op {
     let names = |directory: u8| (0..NAMES).map(move |name| entry(directory.into(), name));
     Op::reads(directories.into_iter().flat_map(names))

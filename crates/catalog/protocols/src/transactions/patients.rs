@@ -1,7 +1,7 @@
 //! Patient records and on-call doctors, stored in the rows of a transactional store.
 //!
-//! A record is an append-only list. A doctor's row says whether they are on call. All are at first,
-//! and at least one must always be.
+//! A patient record is an append-only list. A doctor's row says whether that doctor is on call.
+//! Every doctor starts on call, and at least one must be on call at all times.
 
 use super::Key;
 

@@ -1,4 +1,5 @@
-//! The coordinator of two-phase commit, including its side of the execution round.
+//! The coordinator of two-phase commit. It also runs the execution round, in which participants
+//! take locks and execute their work before they vote.
 
 mod presumed_commit;
 
@@ -269,7 +270,8 @@ impl Coordinator {
         cx.set_timer(self.resend_interval, Timer::Resend(tx));
     }
 
-    /// Writes a lazy END.
+    /// Forgets a finished transaction and logs END without syncing. END is not needed if the log
+    /// was just compacted.
     fn end(&mut self, tx: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         if !self.forget(tx, cx) {
             cx.persist(Record::End { tx });
@@ -321,7 +323,8 @@ impl Coordinator {
         }
     }
 
-    /// Makes the abort final, and notifies the participants that may still hold locks.
+    /// Makes the abort final, and notifies the participants that may still hold locks. `knows` is
+    /// the participant whose response caused the abort, which needs no notice.
     fn latch_abort(&mut self, tx: TxId, knows: Option<NodeId>, cx: &mut Cx<TwoPhaseCommit>) {
         let Some(transaction) = self.txs.get_mut(&tx) else { return };
         let told: Vec<NodeId> = match &transaction.phase {
@@ -343,7 +346,8 @@ impl Coordinator {
         }
     }
 
-    /// Returns the oldest unfinished transaction. All older ones are aborted or ended.
+    /// Returns the low-water mark: the oldest transaction that has neither aborted nor ended, or
+    /// `next` if there is none.
     fn low_water(&self, next: TxId) -> TxId {
         let open = self.txs.iter().find(|(_, old)| !matches!(old.phase, Phase::Aborted));
         open.map_or(next, |(tx, _)| *tx)

@@ -2,6 +2,9 @@
 //! cooperative termination. The `presumed_commit.rs` files add presumed commit. To *force* a record
 //! is to write and sync it; a *lazy* record is not synced.
 //!
+//! In the *execution round*, which precedes the vote, participants take locks and execute their
+//! work. Decision(C) is a decision to commit, and Decision(A) a decision to abort.
+//!
 //! # Coordinator
 //!
 //! - 1.1 Send Prepare to every participant, and start the vote timeout.
@@ -34,7 +37,8 @@
 //! - G5 A decision that contradicts the local outcome is ignored.
 //! - G6 A participant that has not voted aborts durably before it answers "abort".
 //! - G7 A Decision for a forgotten transaction is acked.
-//! - G8 Below the coordinator's low-water mark, Work, Prepare and Decision(A) are ignored.
+//! - G8 Work, Prepare and Decision(A) are ignored for transactions below the coordinator's
+//!   low-water mark, which is its oldest unfinished transaction.
 //! - G9 Outcomes are forgotten only below that mark, where PeerAsk gets no answer.
 //!
 //! # Restart
@@ -46,9 +50,9 @@
 //!
 //! # Data
 //!
-//! - 1.18 The execution round takes every lock before the first Prepare, without waiting or by
-//!   wound-wait. Work is volatile, so Done carries the participant's incarnation and Prepare
-//!   repeats it. Abandoned work is never executed again.
+//! - 1.18 The execution round takes every lock before the first Prepare, and handles a conflict
+//!   either by refusing at once or by wound-wait. Work is volatile, so Done carries the
+//!   participant's incarnation and Prepare repeats it. Abandoned work is never executed again.
 //! - 1.19 Reading all accounts is an ordinary transaction.
 //! - 1.20 The request id is stored with the data it changed, and outlives the outcome. One
 //!   participant that finds it is enough to report success.
@@ -59,7 +63,7 @@
 //! - All locks are exclusive, including read locks.
 //! - PREPARE holds new balances rather than deltas, so redoing it needs the locks.
 //! - Only writers log a unilateral abort. A reader's record could contradict a commit whose
-//!   ReadOnly vote it forgot in a crash. Decision(A) is logged everywhere.
+//!   ReadOnly vote it forgot in a crash. A Decision(A) is logged by readers and writers alike.
 //! - Decision(A) is not sent to participants that refused or voted No or ReadOnly.
 //! - The low-water mark, the oldest transaction that is neither aborted nor ended, is piggybacked
 //!   on Work. It becomes durable with the checkpoint that drops the outcomes below it.
@@ -68,12 +72,13 @@
 //!
 //! # Guarantees
 //!
-//! AC1–AC5 (see [`commit`](crate::commit)). Each operation is applied at most once, exactly once if
-//! it was acknowledged, and reads a consistent snapshot.
+//! The atomic commit properties AC1–AC5 (see [`commit`](crate::commit)). Each operation is applied
+//! at most once, exactly once if it was acknowledged, and reads a consistent snapshot.
 //!
-//! It is blocking: while the coordinator is down and every reachable writer is prepared, a prepared
-//! participant waits and keeps its locks. After a coordinator restart the client must retry with
-//! the same id. Aborts are not remembered, so a later duplicate of the request may still commit.
+//! The protocol is blocking: while the coordinator is down and every reachable writer is prepared,
+//! a prepared participant waits and keeps its locks. After a coordinator restart the client must
+//! retry with the same id. Aborts are not remembered, so a later duplicate of the request may still
+//! commit.
 //!
 //! # Costs
 //!
@@ -180,7 +185,8 @@ pub enum Record {
     End { tx: TxId },
     /// Participant, forced: PREPARE.
     Prepared(Redo),
-    /// Participant, forced: COMMIT. The operation's id takes effect together with its changes.
+    /// Participant, forced: COMMIT. It includes the request id, so that the changes and the fact
+    /// that the request was applied become durable together.
     Committed {
         tx: TxId,
         /// The client request that the transaction executes.
@@ -234,7 +240,7 @@ pub struct Checkpoint {
 /// A timer for one transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// Coordinator: the vote timeout, which runs from the request to the last vote.
+    /// Coordinator: the timeout for all votes to arrive, counted from the client's request.
     Vote(TxId),
     /// Coordinator: resend the decision to participants that have not acked it.
     Resend(TxId),

@@ -1,4 +1,5 @@
-//! The participant of two-phase commit, including its side of the execution round.
+//! The participant of two-phase commit. It also handles the execution round, in which it takes
+//! locks and executes its work before voting.
 
 mod presumed_commit;
 mod wound_wait;
@@ -195,8 +196,8 @@ impl Participant {
         cx.send(tx.coordinator, Msg::Done { tx, incarnation: cx.incarnation(), values });
     }
 
-    /// Returns the new balances and the values read, or `None` on a locked key or a negative
-    /// balance.
+    /// Returns the new balances and the values read, or `None` if a key is locked or a balance
+    /// would become negative.
     fn execute(&self, work: &[(Key, Action)]) -> Option<(Map<Key, i64>, Vec<i64>)> {
         let (mut writes, mut values) = (Map::new(), Vec::new());
         for (key, action) in work {
@@ -254,7 +255,7 @@ impl Participant {
         cx.send(tx.coordinator, Msg::Vote { tx, vote });
     }
 
-    /// Forces PREPARE, giving up the right to abort unilaterally.
+    /// Syncs PREPARE to the log, giving up the right to abort unilaterally.
     fn promise(&mut self, redo: Redo, cx: &mut Cx<TwoPhaseCommit>) {
         let tx = redo.tx;
         cx.force(Record::Prepared(redo.clone()));
@@ -333,7 +334,7 @@ impl Participant {
         }
     }
 
-    /// Aborts an undecided transaction, and writes a lazy ABORT if `record` is set.
+    /// Aborts an undecided transaction. If `record` is set, logs ABORT without syncing.
     fn abort(&mut self, tx: TxId, record: bool, cx: &mut Cx<TwoPhaseCommit>) {
         if let Some(State::Aborted(_)) = self.txs.get(&tx) {
             return;
@@ -355,12 +356,14 @@ impl Participant {
         }
     }
 
-    /// Returns whether `tx` is below its coordinator's low-water mark.
+    /// Returns whether `tx` is below its coordinator's low-water mark, which means that it has
+    /// finished and its outcome may have been discarded.
     fn forgotten(&self, tx: TxId) -> bool {
         self.low_water.get(&tx.coordinator).is_some_and(|mark| tx < *mark)
     }
 
-    /// Raises the low-water mark. A prepared transaction is never discarded.
+    /// Raises the low-water mark to `mark`, and discards the older transactions of that
+    /// coordinator, except for those that are still prepared.
     fn forget_below(&mut self, mark: TxId, cx: &mut Cx<TwoPhaseCommit>) {
         let known = self.low_water.entry(mark.coordinator).or_insert(mark);
         *known = mark.max(*known);

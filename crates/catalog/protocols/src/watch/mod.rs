@@ -1,11 +1,12 @@
 //! Redis transactions (WATCH, MULTI, EXEC): the write is dropped if a watched key has changed.
 //!
-//! One *store* holds keys and runs commands on *connections*. Stateless *workers* serve clients.
+//! One *store* holds keys and runs commands on *connections*. Stateless *workers* serve clients. To
+//! *force* a record is to write it to the log and sync it.
 //!
 //! # Worker
 //!
-//! **6.4** Each attempt has a connection to itself. On a shared one, another task's EXEC would end
-//! the watch.
+//! **6.4** Each attempt at an operation uses its own connection. On a shared one, another task's
+//! EXEC would end the watch.
 //!
 //! - On a request: open a connection, then `WATCH` and `GET` the row and this operation's stored
 //!   result.
@@ -20,8 +21,8 @@
 //! # Store
 //!
 //! - On `Open`: create a connection with a unique id.
-//! - Commands come in numbered pipelines. A duplicate is not run again, and a gap closes the
-//!   connection.
+//! - Commands come in numbered pipelines. A duplicate is not run again, and a gap in the numbers
+//!   closes the connection.
 //! - **6.5** `WATCH` remembers keys. Any write to one spoils the watch, even with the same value.
 //! - After `MULTI`, `SET` is queued.
 //! - `EXEC` ends the watch. If it was spoiled, drop the queue and answer `Nil`. Otherwise force the
@@ -43,8 +44,8 @@
 //! Under any loss, duplication, reordering, pause, crash and power loss: each row is linearizable,
 //! every operation takes effect at most once, and a failed one never does.
 //!
-//! It cannot bound latency under contention, protect a task that shares its connection, or serve
-//! while the store is down.
+//! The protocol cannot bound latency under contention, protect a task that shares its connection,
+//! or serve while the store is down.
 
 mod store;
 #[cfg(test)]
@@ -118,7 +119,7 @@ pub struct Conn {
 pub struct Attempt {
     /// The request that caused it.
     pub operation: RequestId,
-    /// The worker's incarnation, within which `nth` counts attempts.
+    /// The worker's incarnation. `nth` restarts with each incarnation.
     pub life: Incarnation,
     /// The sequence number within that incarnation.
     pub nth: u32,

@@ -1,4 +1,4 @@
-//! The store: keys, values, and connections with what they watch.
+//! The store, which holds the keys and values, and tracks the keys that each connection watches.
 
 use super::{Attempt, Command, Conn, Context, Key, Msg, Record, Reply, Value};
 use node::{Map, NodeId, Set};

@@ -42,7 +42,7 @@ fn write(call: u32) -> Vec<Command> {
     commands
 }
 
-/// Creates a node whose effects omit marks.
+/// Creates a node that leaves coverage marks out of the effects that it returns.
 fn machine(role: Role) -> Machine<Watch> {
     let config = Config {
         role,
@@ -101,7 +101,7 @@ fn an_exec_whose_watch_is_spoiled_does_nothing() {
     assert_eq!(pipe(&mut store, 2, 1, write(2)), [replies(2, nil)]);
 }
 
-/// WATCH compares versions, not values.
+/// Any write to a watched key makes EXEC fail, even one that leaves the value unchanged.
 #[test]
 fn a_write_of_the_same_value_spoils_a_watch() {
     let mut store = store(3);
@@ -167,7 +167,8 @@ fn an_operation_that_is_done_is_answered_from_the_store() {
     assert_eq!(effects, [close, cancel, reply]);
 }
 
-/// The worker reads once more before it fails, since its own EXEC may have caused the conflict.
+/// After too many conflicts, the worker looks for a stored result once more before it fails, since
+/// its own delayed EXEC may have caused the last conflict.
 #[test]
 fn conflicts_end_an_operation_after_one_more_look() {
     for found in [None, Some(Value::Answer(SOLD))] {

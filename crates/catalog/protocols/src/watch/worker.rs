@@ -118,7 +118,8 @@ impl Worker {
         }
     }
 
-    /// Sends MULTI, both writes and EXEC.
+    /// Applies the operation to `row`, and sends a pipeline of MULTI, a SET of the new row, a SET
+    /// of the result, and EXEC.
     fn execute(&mut self, request: RequestId, row: Row, cx: &mut Context) {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         let Some((row, ret)) = row.after(task.op) else {

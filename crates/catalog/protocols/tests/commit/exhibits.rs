@@ -16,7 +16,7 @@ fn transfer() -> Op {
     Op::transfer((0, key(0)), (1, key(0)), 3)
 }
 
-/// Runs a transfer that B vetoes, without faults.
+/// Runs a transfer on which participant B votes No, without faults.
 fn one_no<N: Commit>() -> Cluster<N> {
     let mut net = bank(2);
     let mut op = transfer();

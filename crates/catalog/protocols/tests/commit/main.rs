@@ -1,4 +1,5 @@
-//! Commit protocols and their exhibits, handler by handler: no engine, no time.
+//! Tests of the commit protocols and their deliberately buggy variants (exhibits). The tests call
+//! the nodes' handlers directly, without a simulation engine or a clock.
 
 mod exhibits;
 mod net;

@@ -4,7 +4,7 @@ use node::testing::{self, Cluster};
 use node::{Answer, Dice, Effect, Node, NodeId, Observe, RequestId, variant};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Ret, Role, View};
 
-/// The bounds that these tests require of a commit protocol.
+/// The trait bounds that these tests require of a commit protocol.
 pub trait Commit:
     Node<Op = Op, Ret = Ret, Config = Config> + Observe<Durable = Durable, View = View>
 {
@@ -26,7 +26,8 @@ pub fn call(number: u32) -> RequestId {
     RequestId { client: NodeId(9), call: number }
 }
 
-/// Creates a cluster with node 0 as coordinator. Each participant has accounts k0 to k3 of 10 each.
+/// Creates a cluster with node 0 as coordinator. Each participant has accounts k0 to k3, each with
+/// a balance of 10.
 pub fn bank<N: Commit>(participants: u16) -> Cluster<N> {
     with(1, participants, &Config::default())
 }
@@ -61,7 +62,7 @@ pub fn agreed<N: Commit>(
     net
 }
 
-/// Sends `op` to the coordinator as call `number`.
+/// Sends `op` to the coordinator as the client request with this number.
 pub fn ask<N: Commit>(net: &mut Cluster<N>, number: u32, op: &Op) {
     net.request(COORDINATOR, call(number), op.clone());
 }
@@ -72,7 +73,8 @@ pub fn fire<N: Commit>(net: &mut Cluster<N>, id: NodeId, place: usize) {
     net.fire(id, timer);
 }
 
-/// Restarts every node that is down, then delivers messages and fires timers until all are idle.
+/// Restarts every node that is down, then delivers messages and fires timers for a fixed number of
+/// rounds. Returns whether all nodes are idle afterwards.
 pub fn heal<N: Commit>(net: &mut Cluster<N>) -> bool {
     let ids: Vec<NodeId> = net.machines.iter().map(|machine| machine.id).collect();
     for &id in &ids {
@@ -98,7 +100,7 @@ pub fn answers<N: Commit>(net: &Cluster<N>) -> Vec<(RequestId, Answer<Ret>)> {
     net.machines.iter().flat_map(|machine| testing::answers(&machine.done)).collect()
 }
 
-/// Returns all marks, node by node.
+/// Returns all coverage marks emitted so far, node by node.
 pub fn marks<N: Commit>(net: &Cluster<N>) -> Vec<&'static str> {
     let mark = |effect: &Effect<N>| match effect {
         Effect::Mark(label) => Some(*label),
@@ -107,7 +109,7 @@ pub fn marks<N: Commit>(net: &Cluster<N>) -> Vec<&'static str> {
     net.machines.iter().flat_map(|machine| machine.done.iter().filter_map(mark)).collect()
 }
 
-/// Returns the number of forces so far at each node.
+/// Returns the number of synced log writes so far at each node, including snapshots.
 pub fn forces<N: Commit>(net: &Cluster<N>) -> Vec<usize> {
     let is_force = |effect: &&Effect<N>| matches!(effect, Effect::Force(_) | Effect::Snapshot(_));
     net.machines.iter().map(|machine| machine.done.iter().filter(is_force).count()).collect()
@@ -124,7 +126,8 @@ pub fn count<N: Commit>(net: &Cluster<N>, kinds: &[&str]) -> usize {
     sent(net).iter().filter(|kind| kinds.contains(&kind.as_str())).count()
 }
 
-/// Builds an operation that adds 1 to k0 at every participant. Participant `no`, if any, vetoes.
+/// Builds an operation that adds 1 to account k0 at every participant. If `no` is set, the
+/// participant with that index votes No.
 pub fn free_votes(participants: u16, no: Option<u16>) -> Op {
     let item = |at, key, action| Item { at, key, action };
     let mut items: Vec<_> = (0..participants).map(|at| item(at, key(0), Action::Add(1))).collect();

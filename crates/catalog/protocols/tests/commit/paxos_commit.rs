@@ -36,7 +36,8 @@ fn voted() -> Agreed {
     net
 }
 
-/// Delivers the 2a of participant `from` to `acceptors`, and drops its other messages.
+/// Delivers the phase 2a message of participant `from` to `acceptors`, and drops that participant's
+/// other messages.
 fn accepted_by(net: &mut Agreed, from: NodeId, acceptors: &[NodeId]) {
     for acceptor in acceptors {
         let wanted = |(sender, to, msg): &(NodeId, NodeId, Msg)| {
@@ -116,7 +117,7 @@ fn what_was_read_comes_with_the_votes() {
     assert_eq!(answers(&net), [(call(0), Answer::Ok(Ret::Committed { values }))]);
 }
 
-/// An acceptor bundles a transaction's votes into one force and one 2b.
+/// An acceptor waits for all of a transaction's votes, then syncs once and sends one phase 2b.
 #[test]
 fn an_acceptor_waits_for_the_last_vote() {
     let mut net = voted();
@@ -138,7 +139,8 @@ fn a_copy_of_2a_is_not_answered() {
     assert_eq!((sent(&net).len(), answers(&net).len()), before);
 }
 
-/// A transaction commits only if every instance has a majority of 2b Prepared.
+/// A transaction commits only if, for every participant, a majority of acceptors reports having
+/// accepted its Prepared vote.
 #[test]
 fn a_majority_of_acceptors_is_enough_and_a_minority_is_not() {
     let mut net = voted();
@@ -156,7 +158,8 @@ fn lose_acceptors_and_vote(net: &mut Agreed, lost: &[NodeId]) {
     net.settle();
 }
 
-/// Non-blocking: the coordinator and F acceptors are lost permanently.
+/// The protocol does not block when the coordinator and a minority of the acceptors are lost
+/// permanently.
 #[test]
 fn those_who_live_commit_what_a_majority_has_accepted() {
     for lost in [A1, A2, A3] {
@@ -170,7 +173,8 @@ fn those_who_live_commit_what_a_majority_has_accepted() {
     }
 }
 
-/// If the quorum has accepted no value for an instance, the new leader proposes Aborted.
+/// If no acceptor in its quorum has accepted a vote from some participant, the new leader proposes
+/// Aborted for that participant.
 #[test]
 fn a_vote_that_no_acceptor_of_the_quorum_knows_is_aborted() {
     let mut net = voted();
@@ -198,7 +202,7 @@ fn of_two_votes_that_of_the_higher_ballot_counts() {
     assert_eq!(net[A1].view().decisions, [(TX, Outcome::Abort)]);
 }
 
-/// An acceptor forces its promise before it sends 1b.
+/// An acceptor syncs its promise to the log before it sends phase 1b.
 #[test]
 fn a_promise_outlives_a_power_loss() {
     let mut net = voted();
@@ -299,7 +303,8 @@ fn inquired(net: &mut Agreed, to: NodeId) {
     net.settle();
 }
 
-/// Lets the coordinator's ballots time out unanswered, and returns how long it waited after each.
+/// Lets the coordinator's ballots time out unanswered, and returns the timeout that it set for each
+/// ballot.
 fn backoffs(seed: u64, resend_interval: Duration, ballots: usize) -> Vec<Duration> {
     let mut net: Agreed = agreed(1, 2, 3, &Config { resend_interval, ..Config::default() });
     net[COORDINATOR].dice = Dice::new(seed);

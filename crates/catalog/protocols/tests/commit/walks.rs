@@ -1,5 +1,6 @@
-//! Random walks over deliveries, copies, losses, timers, crashes and power losses, judged at every
-//! step for agreement, validity, stability and at-most-once application. At the end, a walk is
+//! Random walks over the commit protocols. Each step is a random event, such as a timer, a crash, a
+//! power loss, or the delivery, duplication or loss of a message. After every step, the walk is
+//! checked for agreement, validity, stability and at-most-once application. At the end, it is
 //! checked for termination and for a constant total balance.
 
 use crate::net::{Commit, answers, call, fire, heal, key, marks, with};
@@ -12,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const PARTICIPANTS: u16 = 3;
 const CALLS: u32 = 6;
 
-/// Every outcome observed so far, since nodes may forget theirs.
+/// Every outcome observed so far in a walk. It is kept here because nodes may forget outcomes.
 #[derive(Default)]
 struct Seen {
     committed: BTreeSet<TxId>,
@@ -55,7 +56,7 @@ fn judge<N: Commit>(net: &Cluster<N>, seen: &mut Seen) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that every sum read by a client is the same.
+/// Checks that every read of all accounts adds up to the initial total.
 fn sums<N: Commit>(net: &Cluster<N>) -> Result<(), String> {
     for (request, answer) in answers(net) {
         if let Answer::Ok(Ret::Committed { values }) = answer {
@@ -155,7 +156,8 @@ fn walk<N: Commit>(
     Ok(answers(&net).iter().filter(|(_, answer)| matches!(answer, Answer::Ok(_))).count() as u32)
 }
 
-/// Checks that balances match the applied operations, and that acknowledged ones are applied.
+/// Checks that the balances match the applied operations, and that every operation acknowledged to
+/// a client was applied.
 fn ledger<N: Commit>(
     net: &Cluster<N>,
     coordinators: u16,

@@ -19,7 +19,8 @@ fn net() -> Tpc {
     with(2, 2, &Config { locking: Locking::WoundWait, ..Config::default() })
 }
 
-/// The older transaction, call 0 at C1. [`back`] uses the same two accounts in reverse.
+/// Returns the older transaction, a transfer from P1 to P2 that is sent to C1 as request 0.
+/// [`back`] is the same transfer in the opposite direction.
 fn there() -> Op {
     Op::transfer((0, key(0)), (1, key(0)), 3)
 }
@@ -28,7 +29,8 @@ fn back() -> Op {
     Op::transfer((1, key(0)), (0, key(0)), 3)
 }
 
-/// Starts both transactions, and lets each take its first lock: the older at P1, the younger at P2.
+/// Starts the transfers `there` and `back`, and lets each take its first lock: the older at P1, the
+/// younger at P2. `kind` names the message that takes the lock.
 fn crossed<N: Commit>(net: &mut Cluster<N>, kind: &str) {
     net.request(C1, call(0), there());
     assert!(net.pass(kind, P1));
@@ -64,7 +66,7 @@ fn the_older_wounds_the_younger_waits_and_both_commit() {
     }
 }
 
-/// Without wound-wait, the same schedule deadlocks.
+/// Without wound-wait, two transactions deadlock when each holds a lock that the other needs.
 #[test]
 fn without_an_age_they_wait_for_each_other_for_ever() {
     let mut net: Cluster<TwoPhaseLocking> = with(2, 2, &Config::default());
@@ -140,7 +142,7 @@ fn a_wound_finds_an_abort_whose_news_was_lost() {
     assert!(matches!(answers[..], [(request, Answer::Ok(_)), _] if request == call(0)));
 }
 
-/// A late wound for a committed and forgotten transaction aborts nothing.
+/// A late `Wound` aborts nothing if its transaction has committed and been forgotten.
 #[test]
 fn a_wound_that_finds_nothing_is_not_answered() {
     let mut net = net();
@@ -160,7 +162,7 @@ fn a_wound_that_finds_nothing_is_not_answered() {
     assert_eq!((answers(&net).len(), count(&net, &["Wound"])), (2, 1));
 }
 
-/// The lock queue is volatile, since waiters were promised nothing.
+/// A restart drops the lock queue. That is safe, because waiting transactions have not voted yet.
 #[test]
 fn a_restarted_participant_has_no_queue() {
     let mut net = net();

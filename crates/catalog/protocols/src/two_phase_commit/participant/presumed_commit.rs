@@ -1,5 +1,5 @@
-//! The participant under presumed commit. An abort must be durable before it is acknowledged, while
-//! a lost commit can be asked for again.
+//! The participant under presumed commit. An abort must be durable before it is acknowledged. A
+//! commit need not be, since a participant that loses the record can ask for the outcome again.
 
 use super::*;
 
@@ -12,8 +12,9 @@ impl Participant {
         cx: &mut Cx<TwoPhaseCommit>,
     ) {
         match (outcome, self.txs.get(&tx)) {
-            // Lazy and unacknowledged: if a crash loses the record, an Inquiry recovers it.
-            // Transactions that depend on these balances come later in the log.
+            // The commit is neither synced nor acknowledged: if a crash loses the record, an
+            // Inquiry recovers it. Transactions that depend on these balances come later in the
+            // log, so their records cannot survive without this one.
             (Outcome::Commit, Some(State::Prepared { redo, .. })) => {
                 cx.persist(Record::Committed { tx, request: redo.request });
                 self.release(tx, cx);

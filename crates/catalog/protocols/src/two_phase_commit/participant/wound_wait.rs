@@ -1,10 +1,10 @@
 //! Wound-wait locking (Rosenkrantz, Stearns and Lewis).
 //!
 //! - 5.20 All locks are held until the outcome is durable (strict two-phase locking).
-//! - 5.21 A transaction keeps its age across retries. An older requester wounds a younger holder,
-//!   whose coordinator aborts and restarts it unless it has already decided. The older one then
-//!   waits for the locks. A younger requester only waits, even for free locks that an older one is
-//!   waiting for.
+//! - 5.21 A transaction keeps its age across retries. An older requester *wounds* a younger lock
+//!   holder: it asks the holder's coordinator to abort and restart the holder, which happens unless
+//!   the outcome is already decided. The older transaction then waits for the locks. A younger
+//!   requester only waits, even for free locks that an older one is waiting for.
 //! - 5.22 A prepared transaction cannot be wounded, so the older one waits. This cannot deadlock,
 //!   because a prepared transaction already holds all its locks.
 //!
@@ -14,13 +14,14 @@
 //!
 //! - The age is the request id, which clients increment and retries keep.
 //! - Wounding a transaction that is voting has no effect, since it no longer waits for locks.
-//! - A wound is sent once per pair. If it is lost, the vote timeout ends the wait.
+//! - A wound is sent once per pair of requester and holder. If it is lost, the vote timeout ends
+//!   the wait.
 //! - A wound for an aborted transaction is answered by resending Decision(A). A wound for an
 //!   unknown one is ignored, because a read-only participant may have forgotten a commit.
 
 use super::*;
 
-/// A transaction's priority. Smaller is older.
+/// A transaction's age, which is its priority. A smaller value is older, and wins conflicts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Age {
     call: u32,
@@ -73,8 +74,8 @@ impl Participant {
     }
 
     /// Runs queued work whose locks are free, oldest first, and drops finished transactions. A key
-    /// that an older transaction waits for does not count as free; otherwise a restarted victim
-    /// would take it and be wounded over and over.
+    /// that an older transaction is waiting for does not count as free. Otherwise a wounded
+    /// transaction would restart, take the key again and be wounded over and over.
     pub(in super::super) fn wake(&mut self, cx: &mut Cx<TwoPhaseCommit>) {
         let mut queue = std::mem::take(&mut self.queue);
         let mut wanted = Set::new();
@@ -105,7 +106,8 @@ impl Participant {
         self.queue = queue;
     }
 
-    /// Returns each holder of a key in `work`, and whether it is prepared.
+    /// Returns the age of each transaction that has locked a key in `work`, and whether that
+    /// transaction is prepared.
     fn holders(&self, work: &[(Key, Action)]) -> Vec<(Age, bool)> {
         let locked = work.iter().filter_map(|(key, _)| self.locks.get(key));
         let holders = locked.filter_map(|tx| match self.txs.get(tx)? {
