@@ -1,11 +1,12 @@
 //! The loader: the only Tribunal code that runs in a program's process.
 //!
-//! It makes no decisions. It traps every system call and fault, reports each trap to the
-//! simulation, and carries out the simulation's orders ([`protocol`]). The simulation also maps the
-//! program through these orders. The loader uses no C library and no thread-local storage.
+//! The loader makes no decisions. It traps every system call and fault, reports each trap to the
+//! simulation, and carries out the simulation's orders ([`protocol`]). The simulation also uses
+//! these orders to map the program's executable. The loader uses no C library and no thread-local
+//! storage.
 //!
-//! It starts with the shared memory as descriptor 1, and with a pipe as descriptor 0 whose other
-//! end the simulation holds.
+//! At startup, descriptor 1 is the memory that the loader shares with the simulation. Descriptor 0
+//! is a pipe whose other end the simulation holds.
 
 #![no_std]
 #![no_main]

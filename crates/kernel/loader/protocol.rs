@@ -1,7 +1,8 @@
 //! The memory that a program's process shares with the simulation. Both sides compile this file.
 //!
-//! Each thread of the program has a [`Slot`], whose `turn` says which side may use it. The thread
-//! passes the turn when it traps, and when it has carried out an order.
+//! Each thread of the program has a [`Slot`], whose `turn` field says which side may use the slot.
+//! The thread hands the slot to the simulation when it traps, and after it has carried out one of
+//! the simulation's orders.
 
 use core::sync::atomic::{AtomicU8, AtomicU32, AtomicU64};
 
@@ -9,7 +10,8 @@ use core::sync::atomic::{AtomicU8, AtomicU32, AtomicU64};
 pub const VDSO: usize = 0x6e00_0000_0000;
 /// The number of threads that a process and its forks can have at once.
 pub const SLOTS: usize = 2048;
-/// The number of words in a context: those of `gregset_t`, and the address of the vector registers.
+/// The number of words in a thread's saved context: those of `gregset_t`, followed by one for the
+/// address of the vector registers.
 pub const CONTEXT_WORDS: usize = 24;
 /// The virtual time that reading a clock takes, in nanoseconds.
 pub const READ_TIME: u64 = 100;
@@ -38,7 +40,7 @@ pub const EXIT: u32 = 4;
 /// The layout of the shared memory. A forked child uses the same memory as its parent.
 #[repr(C)]
 pub struct Shared {
-    /// The machine's monotonic clock and its wall clock, when the running thread was resumed.
+    /// The readings of the machine's monotonic and wall clocks when the running thread was resumed.
     pub clocks: [AtomicU64; 2],
     /// The number of times that the thread has read each clock since it was resumed.
     pub reads: [AtomicU64; 2],

@@ -8,11 +8,13 @@ use core::sync::atomic::Ordering::Relaxed;
 const SECOND: u64 = 1_000_000_000;
 const MONOTONIC: usize = 0;
 const WALL: usize = 1;
-/// The number of clock reads without a trap after which a thread yields.
+/// The number of times that a thread may read the clocks without trapping. Its next read calls
+/// `sched_yield` first.
 const MAX_READS: u64 = 256;
 
-// A shared object. glibc expects it to have one segment, and Go expects symbol versions. The parts
-// are the ELF header, the program headers, the dynamic section, and the tables that it points to.
+// The vDSO's ELF image, a shared object. glibc expects it to have one segment, and Go expects
+// symbol versions. It consists of the ELF header, the program headers, the dynamic section, and the
+// tables that the dynamic section points to.
 global_asm!(
     r#".pushsection .vdso, "ax"
     .macro symbol name, code

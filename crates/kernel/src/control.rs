@@ -62,14 +62,14 @@ pub fn program_inputs() -> BTreeMap<String, PathBuf> {
 
 /// Kills a machine's process. Its connections are closed, and its unsynced writes are kept.
 ///
-/// On a thread of that process, this does not return.
+/// If it is called from a thread of that process, this does not return.
 pub fn crash(machine: Id) {
     settle(machine);
     with_kernel(|kernel| kernel.crash(machine));
 }
 
 /// Cuts a machine's power until its next process starts, and returns the fate of each unsynced
-/// write. Its peers are not told.
+/// write. The machine's network peers are not notified.
 pub fn lose_power(machine: Id, loss: &Loss) -> Vec<Unsynced> {
     settle(machine);
     with_kernel(|kernel| kernel.lose_power(machine, loss))
@@ -117,12 +117,12 @@ pub fn fill(machine: Id, full: bool) {
     with_disk(machine, |disk| disk.full = full);
 }
 
-/// Makes a machine's next sync fail. The data that it covers never reaches the disk.
+/// Makes a machine's next sync fail. The data that the sync covers never reaches the disk.
 pub fn fail_sync(machine: Id) {
     with_disk(machine, |disk| disk.fail_next_sync = true);
 }
 
-/// Clears a disk's lasting I/O errors, and undoes [`fail_sync`] if no sync has failed yet.
+/// Stops a disk's ongoing injected I/O errors, and cancels a [`fail_sync`] that is still pending.
 pub fn repair_disk(machine: Id) {
     with_disk(machine, |disk| {
         (disk.fail_next_sync, disk.failing_calls, disk.failing_writes) = (false, 0, 0);
@@ -139,7 +139,8 @@ pub fn set_profile(machine: Id, profile: Profile) {
     with_kernel(|kernel| kernel.fs.set_profile(machine, profile));
 }
 
-/// Places a fault at one of a machine's future calls. The count continues across restarts.
+/// Arms a fault that fires at one of a machine's future system calls. The trigger keeps counting
+/// calls when the machine restarts.
 pub fn arm(machine: Id, trigger: Trigger) {
     with_kernel(|kernel| kernel.triggers.armed.push((machine, trigger)));
 }
@@ -149,7 +150,7 @@ pub fn disarm() {
     with_kernel(|kernel| kernel.triggers.armed.clear());
 }
 
-/// Fills a machine's empty disk with an image, and starts to record its history.
+/// Fills a machine's empty disk with an image, and starts to record the disk's history.
 pub fn restore_and_watch(machine: Id, image: &Image) {
     with_kernel(|kernel| {
         kernel.restore(machine, image);
@@ -157,7 +158,8 @@ pub fn restore_and_watch(machine: Id, image: &Image) {
     });
 }
 
-/// Takes the watched disk's history since the last call, and returns it with the disk as it is now.
+/// Takes the history recorded since the last call for the disk given to `restore_and_watch`.
+/// Returns that history and a snapshot of the disk as it is now.
 pub fn disk_history() -> Option<(DiskHistory, Snapshot)> {
     with_kernel(|kernel| {
         let machine = kernel.watch.machine?;
@@ -172,7 +174,7 @@ pub fn end_process(machine: Id) {
     with_kernel(|kernel| kernel.exit(machine, Some(0)));
 }
 
-/// Returns whether a sync has failed since this was last called.
+/// Returns whether `fail_sync` has made a machine's sync fail since this was last called.
 pub fn has_failed(machine: Id) -> bool {
     with_disk(machine, |disk| std::mem::take(&mut disk.sync_failed))
 }
@@ -187,7 +189,8 @@ pub fn slow_sync(machine: Id, nanos: u64) {
     with_disk(machine, |disk| disk.sync_delay = nanos);
 }
 
-/// Returns the paths outside its own disk that each machine has changed. No fault affects them.
+/// Returns the paths that each machine has changed outside its own disk. Disk faults do not affect
+/// these paths.
 pub fn stray_writes() -> Vec<(Id, PathBuf)> {
     with_kernel(|kernel| kernel.fs.stray_writes())
 }

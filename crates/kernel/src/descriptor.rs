@@ -1,8 +1,9 @@
 //! File descriptors, and the open files that they refer to.
 //!
-//! All closures share one table, because they share statics, which can hold descriptors. Each entry
-//! belongs to the machine that opened it, and is closed when its process ends. Each process of a
-//! program has its own table.
+//! A simulated process is either a Rust closure that runs in the real process, or a separate
+//! program. All closures share one descriptor table, because they share statics, which can hold
+//! descriptors. Each entry belongs to the machine that opened it, and is closed when that machine's
+//! process ends. Each process of a program has its own table.
 
 use crate::epoll::{Epoll, Watcher};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
@@ -72,7 +73,8 @@ enum Slot {
         owner: Id,
         cloexec: bool,
     },
-    /// Left open when its process ended. A static may still hold the number, so it is not reused.
+    /// The descriptor was still open when its process ended. A static may still hold the number, so
+    /// it is not reused.
     Stale,
 }
 
@@ -94,7 +96,7 @@ pub(crate) struct Descriptors {
 }
 
 impl Descriptors {
-    /// Returns the caller's lowest simulated descriptor.
+    /// Returns the lowest descriptor number that is simulated for the caller.
     pub(crate) fn first(&self) -> i32 {
         if self.current.is_some() { 0 } else { FIRST_FD }
     }

@@ -1,7 +1,8 @@
 //! Epoll instances.
 //!
-//! As on Linux, a notification puts a registration on the ready list, and a wait polls only the
-//! files on that list. A level-triggered registration goes back on the list when it is reported.
+//! As on Linux, when a file's readiness changes, its registrations are put on their instances'
+//! ready lists, and a wait polls only the files on the list. A level-triggered registration goes
+//! back on the list when it is reported.
 
 use crate::descriptor::{FileId, Kind};
 use crate::errno::{Errno, fail};

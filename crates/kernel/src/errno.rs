@@ -9,9 +9,9 @@ pub(crate) struct Errno(pub(crate) i32);
 pub(crate) enum Stop {
     /// The call fails.
     Error(Errno),
-    /// The thread waits, and the call is made again when it wakes. See `Call::block`.
+    /// The thread waits, and the call is attempted again when the thread wakes. See `Call::block`.
     Block,
-    /// The real kernel handles the call, which cannot affect the simulation.
+    /// The call cannot affect the simulation, so it is passed to the real kernel.
     Native,
     /// The call, or this use of it, is not modelled. The text names it, as in `fcntl(F_SETLEASE)`.
     Unsupported(String),

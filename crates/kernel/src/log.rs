@@ -1,4 +1,4 @@
-//! The log of what processes do, for digests and stories.
+//! The log of what processes do. It is hashed to compare runs, and shown in failure reports.
 
 use crate::machine::Id;
 use crate::state::Kernel;
@@ -19,7 +19,8 @@ pub struct Record {
     pub text: String,
     /// A hash of all the bytes that were written, sent or received.
     pub payload: u64,
-    /// Its sequence number in the simulation: its key in [`source_lines`](crate::source_lines).
+    /// Its sequence number in the simulation, which is also its key in the result of
+    /// [`source_lines`](crate::source_lines).
     pub number: u64,
 }
 

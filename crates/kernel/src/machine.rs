@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use world::Clock;
 
-/// A machine's initial uptime. It is large, because programs subtract from `Instant::now()`.
+/// A machine's initial uptime, in nanoseconds. It is large, so that a program can subtract a
+/// duration from `Instant::now()` without underflow.
 const UPTIME: u64 = 1_000_000_000_000_000;
 
 /// The index of a machine.

@@ -44,10 +44,10 @@ pub(crate) struct Mapping<'a> {
 pub(crate) trait AddressSpace {
     fn page_size(&self) -> usize;
 
-    /// Carries out the caller's `mmap`. No other call may use this.
+    /// Carries out the caller's `mmap`. Only the handler of that system call may use this.
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr>;
 
-    /// Carries out the caller's `mremap`. No other call may use this.
+    /// Carries out the caller's `mremap`. Only the handler of that system call may use this.
     fn remap(
         &self,
         address: Addr,

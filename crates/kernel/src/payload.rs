@@ -1,4 +1,4 @@
-//! The data of a write, which is copied only as far as there is room for it.
+//! The data of a write. Only as much of it is copied as the destination has room for.
 
 use crate::errno::Errno;
 use crate::memory::{Buffers, Memory};

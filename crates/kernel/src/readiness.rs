@@ -16,7 +16,7 @@ pub(crate) const RDHUP: Events = libc::EPOLLRDHUP as u32;
 pub(crate) const WRBAND: Events = libc::EPOLLWRBAND as u32;
 pub(crate) const READABLE: Events = IN | libc::EPOLLRDNORM as u32;
 pub(crate) const WRITABLE: Events = OUT | libc::EPOLLWRNORM as u32;
-/// Notifies every watcher, whatever it is interested in.
+/// All events. A notification with this set reaches every watcher, whatever it is interested in.
 pub(crate) const ANY: Events = u32::MAX;
 
 /// Returns `events` if the condition holds, and otherwise none.

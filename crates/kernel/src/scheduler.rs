@@ -1,7 +1,8 @@
 //! Decides which thread runs. When all threads wait, time moves to the next timer.
 //!
 //! By default a thread runs until it blocks or its time slice ends, and ready threads run in the
-//! order in which they became ready. A machine's [`Schedule`] departs from that at system calls.
+//! order in which they became ready. A machine's [`Schedule`] can also preempt its threads at
+//! system calls.
 
 use crate::descriptor::FileId;
 use crate::fs::Ino;
@@ -21,16 +22,17 @@ const CALL_TIME: u64 = 200;
 const TIME_SLICE: u32 = 1000;
 /// The number of consecutive clock reads and yields after which a thread counts as spinning.
 const SPIN_AFTER: u32 = 5000;
-/// The time that a spinning thread's call takes, so that waiting for a deadline is cheap.
+/// The virtual time that each call of a spinning thread takes, in nanoseconds. It is long, so that
+/// a busy-wait for a deadline needs few calls.
 const SPIN_TIME: u64 = 10_000;
 
 /// The preemptions of one machine's threads.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Schedule {
-    /// Preempts at one in this many calls, at random, and more often where a thread starts or wakes
-    /// another. Zero means never.
+    /// Threads are preempted at random, at about one in this many system calls, and more often when
+    /// a thread starts or wakes another thread. Zero disables random preemption.
     pub one_in: u32,
-    /// Preempts at these calls.
+    /// The calls at which threads are always preempted.
     pub preemptions: Vec<Preemption>,
 }
 
@@ -106,13 +108,13 @@ pub(crate) struct Thread {
     pub(crate) timer: Option<TimerId>,
     /// The value of the futex word at which it waits.
     pub(crate) futex_value: u32,
-    /// The time of its last wall-clock read, and the number of consecutive ones.
+    /// The time of its last wall-clock read, and the number of consecutive reads at that time.
     pub(crate) wall_reads: (u64, u32),
     /// Whether it is running harness code, whose calls are neither counted nor preempted.
     pub(crate) shielded: bool,
-    /// Whether it has been preempted since it last blocked. It may then hold a lock that all
-    /// machines share, as in `parking_lot`'s global table, so it runs until it blocks before a
-    /// pause or a crash takes effect.
+    /// Whether it has been preempted since it last blocked. Such a thread may hold a lock that all
+    /// machines share, such as one in `parking_lot`'s global table. So a pause or a crash takes
+    /// effect only after the thread has run on and blocked.
     interrupted: bool,
     calls: u32,
     /// The number of calls since it last blocked or yielded.
@@ -129,7 +131,7 @@ pub(crate) struct Scheduler {
     pub(crate) waiters: Vec<(Channel, ThreadId)>,
     /// The futex words at which killed threads were waiting, with their machines.
     pub(crate) abandoned: Vec<(Addr, Id)>,
-    /// Whether a process has tried to wake a thread of an earlier incarnation.
+    /// Whether a restarted process has tried to wake a thread that was killed before the restart.
     pub(crate) woke_killed: bool,
     /// The last thread that the current system call has created or woken.
     last_readied: Option<ThreadId>,
@@ -304,9 +306,9 @@ impl Kernel {
         true
     }
 
-    /// Returns whether a machine's process can end, because none of its threads is `interrupted`.
-    /// Otherwise this pauses the machine and resumes those threads. `caller` yields to them, and
-    /// must call this again.
+    /// Returns `true` if a machine's process can end now, because none of its threads is
+    /// `interrupted`. Otherwise this pauses the machine, lets only the interrupted threads run, and
+    /// returns `false`. The thread `caller` yields to them, and must then call this again.
     pub(crate) fn settle(&mut self, machine: Id, caller: ThreadId) -> bool {
         let mut settled = true;
         for id in (0..self.scheduler.threads.len()).filter(|id| *id != caller) {
@@ -351,8 +353,9 @@ impl Kernel {
         let has_woken_sibling =
             last_readied.is_some_and(|it| threads[it].machine == threads[id].machine);
         // Preempt more often at thread starts and wakes, because they decide the order of the
-        // threads. On Linux too, a woken thread often runs before its waker continues. Some orders
-        // need that several times in a row, so a process uses one rate for all its wakes.
+        // threads. On Linux too, a woken thread often runs before its waker continues. Some
+        // interleavings need that several times in a row, so each process draws one preemption rate
+        // and uses it for all its wakes.
         let (chosen, delays) = match call {
             0 => (dice.below(2) == 0, DELAYS_US),
             _ if after && has_woken_sibling => {

@@ -1,6 +1,8 @@
-//! Signal masks, and the signals that a closure sends to itself. `program::signals` has the rest.
+//! Signal masks, and the signals that a closure (code under test that runs in our own process)
+//! sends to itself. Signals to separate programs are in `program::signals`.
 //!
-//! The closures' handlers belong to all machines, like the statics that they use.
+//! Closures share their signal handlers across all machines, just as they share the statics that
+//! the handlers use.
 
 use crate::memory::plain;
 use crate::scheduler::ThreadId;

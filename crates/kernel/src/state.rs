@@ -102,7 +102,7 @@ impl Kernel {
         }
     }
 
-    /// Ends a machine's process. Its peers are told, and what it wrote stays in the page cache.
+    /// Ends a machine's process. Its connections are closed, and its writes stay in the page cache.
     pub(crate) fn crash(&mut self, machine: Id) {
         self.end_process(machine);
     }
@@ -114,7 +114,8 @@ impl Kernel {
         self.wake_all(Channel::Exit);
     }
 
-    /// Cuts a machine's power, and returns the fate of each unsynced write. Its peers are not told.
+    /// Cuts a machine's power, and returns the fate of each unsynced write. The machine's network
+    /// peers are not notified.
     pub(crate) fn lose_power(&mut self, machine: Id, loss: &Loss) -> Vec<Unsynced> {
         self.machines[machine.0].powered = false;
         self.end_process(machine);

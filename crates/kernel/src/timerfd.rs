@@ -24,7 +24,8 @@ pub(crate) struct TimerFd {
     pending: Option<TimerId>,
 }
 
-/// The nanoseconds until a timer expires, and between its later expirations. Zero means never.
+/// A timer's setting, in nanoseconds. `value` is the time until it expires, or 0 if it is disarmed.
+/// `interval` is its period, or 0 if it expires only once.
 #[derive(Clone, Copy)]
 pub(crate) struct Setting {
     pub(crate) value: u64,

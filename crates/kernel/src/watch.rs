@@ -1,4 +1,5 @@
-//! Records the crash points of one machine's disk, so that a sweep can examine them after the run.
+//! Records the crash points of one machine's disk: its states after each change. A crash at each of
+//! them can then be examined after the run.
 
 use crate::fs::{Mark, Snapshot};
 use crate::machine::Id;
@@ -27,7 +28,7 @@ pub struct DiskHistory {
     pub points: Vec<CrashPoint>,
     /// The calls at which a fault can be placed, in order.
     pub calls: Vec<Syscall>,
-    /// The injected error, if any: its description, its number for
+    /// The injected I/O error, if any. The tuple holds its description, its change number for
     /// [`call_site`](crate::call_site), and the number of crash points before it.
     pub error: Option<(String, u64, usize)>,
 }

@@ -24,7 +24,7 @@ fn run_on<T: Send + 'static>(seed: u64, network: Network, body: fn(Id) -> T) -> 
     simulate(config, move || body(control::machine(IP, "server"))).unwrap_or_else(|h| panic!("{h}"))
 }
 
-/// Runs a body on the test's machine, and gives it another machine at [`IP`].
+/// Runs a body on the test's machine, and passes it the id of a second machine at [`IP`].
 fn run(body: fn(Id)) {
     run_on(1, Network::default(), body);
 }

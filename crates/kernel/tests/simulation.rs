@@ -60,7 +60,8 @@ fn raw_calls_the_vdso_and_rdtsc_depend_only_on_the_seed() {
     assert_ne!(observe(1), observe(2));
 }
 
-/// Returns the result of two threads that each add 20 to a counter, without holding its lock.
+/// Runs two threads that each increment a counter 20 times, releasing its lock between the read and
+/// the write. Returns the final count and the preemptions.
 fn racy_count(seed: u64, schedule: Schedule) -> (u32, Vec<Preemption>) {
     let count = || {
         let count = Mutex::new(0);

@@ -51,7 +51,7 @@ impl FileSystem {
         self.disks.entry(machine).and_modify(|disk| disk.syncing.clear());
     }
 
-    /// Fails with `ENOSPC` if the inode is on the machine's own disk, and that is full.
+    /// Fails with `ENOSPC` if the inode is on the machine's own disk and the disk is full.
     pub(crate) fn check_space(&mut self, here: Id, inode: Ino) -> Result<(), Errno> {
         let own = self.is_own(here, inode);
         match self.faults(here).filter(|faults| own && (faults.full || faults.failing_writes > 0)) {
@@ -128,8 +128,8 @@ impl Kernel {
         }
     }
 
-    /// Starts a sync on a machine's own disk. Returns the mark up to which it covers changes, and
-    /// the time at which it ends.
+    /// Starts a sync on a machine's own disk. Returns a mark and the time at which the sync ends.
+    /// The sync covers the changes up to that mark.
     pub(crate) fn start_sync(&mut self, here: Id, target: SyncTarget) -> (Mark, u64) {
         match target {
             SyncTarget::Inode(inode) => self.collect_stores(here, inode, true),
@@ -148,8 +148,9 @@ impl Kernel {
         (mark, end)
     }
 
-    /// Ends a sync, and returns whether it succeeded. It fails if `doomed` is set, or if both
-    /// `fallible` and the disk's `fail_next_sync` are.
+    /// Ends a sync, and returns whether it succeeded. It always fails if `doomed` is set. If
+    /// `fallible` is set, it also fails when the disk's `fail_next_sync` flag is set, and clears
+    /// that flag.
     pub(crate) fn finish_sync(
         &mut self,
         here: Id,

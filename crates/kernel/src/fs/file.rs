@@ -1,4 +1,4 @@
-//! Regular files, whose bytes are on the host, in pages, or in memory that is mapped.
+//! Regular files. Their contents are in a host file, in simulated pages, or in mapped memory.
 
 use super::pages::{PAGE, Pages, Write};
 use crate::errno::{Errno, Stop, SysResult};
@@ -20,7 +20,8 @@ pub(crate) struct File {
     pub(crate) failed_syncs: u32,
 }
 
-/// A copy of a file in real memory. Stores through maps reach it before they reach the pages.
+/// A copy of a mapped file in real memory. Stores through the maps go to this copy, and are
+/// transferred to the file's pages later.
 struct Mirror {
     memory: MemoryFile,
     /// Whether a shared map has been writable.
@@ -111,7 +112,8 @@ impl File {
         }
     }
 
-    /// Returns a real file to map. `may_write` is whether the map could ever change the file.
+    /// Returns a real file that can be mapped in place of this one. `may_write` says whether the
+    /// map could ever change the file.
     pub(crate) fn backing(&mut self, may_write: bool) -> SysResult<OwnedFd> {
         if let (Some(path), false) = (&self.host, may_write) {
             return Ok(std::fs::File::open(path).map_err(errno)?.into());

@@ -33,7 +33,7 @@ pub(crate) enum Mount {
     Disk(Id),
 }
 
-/// Every inode belongs to the one simulated user.
+/// A file, directory or other object in the file system. All belong to the one simulated user.
 pub(crate) struct Inode {
     pub(crate) body: Body,
     pub(crate) mount: Mount,

@@ -1,7 +1,8 @@
 //! The files that processes have mapped into memory.
 //!
-//! All maps of a file share a real memory file, so they are coherent without our help. Stores are
-//! found by comparing that with the file's pages, at a sync and when a map goes away.
+//! All maps of a file share one real in-memory file, so the real kernel keeps them coherent. To
+//! find out what was stored through them, we compare that file with the simulated file's pages.
+//! This happens at a sync, and when a map is removed.
 
 use super::Ino;
 use crate::machine::Id;
@@ -85,8 +86,8 @@ impl Kernel {
         ended.collect::<Vec<_>>().iter().for_each(|map| self.unmapped(map));
     }
 
-    /// Detaches an ended closure's maps from their files. They stay in the address space, because a
-    /// static may still point into them.
+    /// Detaches an ended closure's maps from their files. The maps stay in the address space,
+    /// because a static may still point into them.
     pub(super) fn release_maps(&mut self, machine: Id) {
         let ended: Vec<_> = self.fs.maps.0.extract_if(.., |map| map.machine == machine).collect();
         for map in ended {

@@ -1,8 +1,8 @@
 //! The file system: one tree of inodes in memory, which all machines share.
 //!
-//! The host's files show through it, and are never changed. Each machine's disk is mounted at
-//! `/tribunal/<name>`. Programs see the page cache; what a power loss would keep of it is recorded
-//! separately, in `disk`.
+//! The tree overlays the host's files, which are never changed. Each machine's disk is mounted at
+//! `/tribunal/<name>`. Programs see the page cache. The `disk` module separately records what a
+//! power loss would keep.
 
 mod data;
 mod disk;
@@ -86,7 +86,8 @@ pub(crate) struct Handle {
     /// The name by which it was opened.
     link: Option<LinkId>,
     pub(crate) offset: u64,
-    /// The number of the file's failed syncs that have been reported, or that predate the handle.
+    /// The number of the file's failed syncs that this handle need not report, because it already
+    /// has or because they happened before it was opened.
     pub(crate) failed_syncs: u32,
 }
 
@@ -139,7 +140,7 @@ impl FileSystem {
         self.disks.entry(machine).and_modify(|disk| disk.profile = profile);
     }
 
-    /// Returns the paths outside its own disk that each machine has changed.
+    /// Returns the paths that each machine has changed outside its own disk.
     pub(crate) fn stray_writes(&self) -> Vec<(Id, PathBuf)> {
         self.stray_writes.iter().cloned().collect()
     }
@@ -196,7 +197,7 @@ impl FileSystem {
         inode
     }
 
-    /// Sets or removes a directory entry, and returns the inode that it had.
+    /// Sets or removes a directory entry, and returns the inode that the entry referred to before.
     fn set_entry(&mut self, slot: &Slot, inode: Option<Ino>) -> Option<Ino> {
         let entries = &mut self[slot.directory].directory().ok()?.entries;
         let old = match inode {
@@ -282,20 +283,22 @@ impl Kernel {
         }
     }
 
-    /// Handles the close of an inode's last descriptor.
+    /// Handles the close of the last descriptor for an open file description of an inode.
     pub(crate) fn release_inode(&mut self, file: FileId, handle: Handle) {
         self.unlock(|lock| [Owner::Description(file), Owner::Flock(file)].contains(&lock.owner));
         self.fs[handle.inode].opens -= 1;
         self.fs.evict(handle.inode);
     }
 
-    /// Drops what a machine's closure holds besides descriptors: maps, locks and settings.
+    /// Releases the maps, locks and settings of a machine's closure. Descriptors are closed
+    /// separately.
     pub(crate) fn release_files(&mut self, machine: Id) {
         self.release_maps(machine);
         self.release_program_files(self.machines[machine.0].pid());
     }
 
-    /// Drops what a program's process holds besides descriptors.
+    /// Releases the maps, locks and settings of a program's process. Descriptors are closed
+    /// separately.
     pub(crate) fn release_program_files(&mut self, pid: Pid) {
         self.release_program_maps(pid);
         self.unlock(|lock| lock.owner == Owner::Process(pid));

@@ -1,7 +1,8 @@
 //! Directory entries, including those that are imported from the host on first use.
 //!
-//! Only names, types, permissions and contents come from the host. Its inode numbers, owners and
-//! listing order do not, nor do its times, except those of Python's sources.
+//! Only names, types, permissions and contents come from the host. Inode numbers, owners, listing
+//! order and timestamps are simulated, except that Python's library sources keep their real
+//! modification times.
 
 use super::file::errno;
 use super::inode::Slot;

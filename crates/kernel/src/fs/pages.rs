@@ -59,7 +59,7 @@ impl Page {
     }
 }
 
-/// Bytes past the length are always zero, and so are missing pages.
+/// A file's contents, stored as sparse pages. Missing pages and bytes past the length are zero.
 #[derive(Clone, Default)]
 pub(super) struct Pages {
     pub(super) len: u64,
@@ -139,7 +139,8 @@ impl Pages {
     }
 }
 
-/// Returns where a page and a range of bytes overlap, relative to each of them.
+/// Returns the overlap of a page and a byte range twice: as offsets within the page, and as offsets
+/// within the range.
 fn overlap(index: u64, range: &Range<u64>) -> (Range<usize>, Range<usize>) {
     let base = index * PAGE;
     let (start, end) = (range.start.max(base), range.end.min(base + PAGE));

@@ -187,7 +187,8 @@ impl Kernel {
         self.fs.entry(*directory, name)
     }
 
-    /// Returns the target of a link in `/proc`: an inode, or else a name such as `pipe:[3]`.
+    /// Returns the target of a link in `/proc`. That is `Ok` with an inode, or `Err` with a name
+    /// such as `pipe:[3]` if the file has no inode.
     fn proc_target(&mut self, here: Id, link: ProcLink) -> SysResult<Result<Target, String>> {
         let ProcLink::Descriptor(fd) = link else {
             return Ok(Ok((self.origin(here, b".")?, None)));

@@ -1,5 +1,5 @@
-//! How programs see the file system, so that a case runs the same way on any host and in any
-//! directory.
+//! The view that separate programs have of the file system. It hides details of the host, so that a
+//! test case runs the same way on any host and in any directory.
 
 use super::inode::{ProcLink, Slot};
 use super::{Body, Directory, File, FileSystem, Ino, LONG_AGO, Mount, Write};
@@ -44,8 +44,9 @@ fn joined(strings: &[Vec<u8>]) -> Body {
 }
 
 impl Kernel {
-    /// Looks up a name that programs see differently from closures. Returns `None` for any other
-    /// name, and `Some(None)` for a hidden one.
+    /// Looks up a name, such as `/etc/hosts`, that has special contents for programs, as opposed to
+    /// closures. Returns `Some(None)` if the name is hidden from programs, and `None` if it is not
+    /// special.
     pub(super) fn view(&mut self, here: Id, pid: Pid, slot: &Slot) -> Option<Option<Ino>> {
         let directory = &self.fs[slot.directory];
         let is_etc = directory.names.first().is_some_and(|(_, it)| it.name == b"etc");

@@ -1,6 +1,7 @@
 //! The host's files, which a simulation may read, and real memory for the files that it maps.
 //!
-//! The kernel calls these functions while it handles a call, so they reach the real kernel.
+//! The simulated kernel calls these functions while it handles a system call, so their own calls
+//! are not intercepted, and reach the real kernel.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -28,8 +29,9 @@ impl Environment {
         }
     }
 
-    /// If `directory` is a temporary directory, returns the host entries that stay visible in it:
-    /// those that lead to the working directory, the program or another temporary directory.
+    /// Returns the host entries that stay visible in a temporary directory: those on the path to
+    /// the working directory, to the executable or to another temporary directory. Returns `None`
+    /// if `directory` is not a temporary directory, or is the working directory.
     pub(crate) fn kept_in_temporary(&self, directory: &Path) -> Option<Vec<PathBuf>> {
         if directory == self.working_directory || !self.temporary.iter().any(|t| t == directory) {
             return None;

@@ -63,8 +63,9 @@ pub fn exit(status: i32) -> ! {
     unsafe { libc::exit(status) }
 }
 
-/// Runs `job` in one forked child after another, until it returns `false` or a child dies. Returns
-/// how that child ended. Every child starts from the same memory, with fresh statics.
+/// Runs `job` repeatedly, each time in a new forked child, until `job` returns `false` or a child
+/// dies. Returns how the last child ended. Every child starts from the same memory, with fresh
+/// statics.
 ///
 /// Jobs arrive on standard input. If the other end closes during a job, the child is killed.
 ///
@@ -127,8 +128,9 @@ fn kill_on_hangup(child: i32, pipe: &PipeReader) {
     }
 }
 
-/// Keeps simulated threads out of the main thread's `malloc` arena, which glibc offers to the first
-/// new thread of a forked child. Its contents depend on the command line and the environment.
+/// Keeps simulated threads out of the main thread's `malloc` arena, whose contents depend on the
+/// command line and the environment. glibc offers that arena to the first new thread of a forked
+/// child, so this starts an idle thread to take it.
 #[expect(clippy::disallowed_methods, reason = "the thread is no part of a run")]
 fn occupy_main_arena() {
     let (sender, receiver) = mpsc::channel();

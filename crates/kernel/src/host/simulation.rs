@@ -11,7 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
-/// How long the running thread has to make a system call, once the deadline has passed.
+/// The time that the running thread is given to make a system call after the deadline has passed.
+/// If it makes none, it counts as stuck.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The reason why a simulation stopped early. It marks a limit of the simulation, and does not
@@ -110,8 +111,9 @@ pub(super) fn prepare(config: &Config) {
     OUT_OF_TIME.store(false, Ordering::Relaxed);
 }
 
-/// Runs `main` on a new thread. Unlike std's `spawn`, this hands it no allocation to free: the
-/// thread would reuse it, and its addresses would depend on the caller's history.
+/// Runs `main` on a new thread. Unlike std's `spawn`, this gives the thread no heap allocation to
+/// free. The thread would reuse that memory, so its addresses would depend on what the caller had
+/// allocated before.
 ///
 /// # Safety
 /// `main` must stay valid for as long as the thread runs.
@@ -139,9 +141,9 @@ unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t,
     })
 }
 
-/// Pins this thread and its descendants to one core, to make context switches cheap. They cost
-/// several times more across cores, and twice as much if the woken thread preempts the waker before
-/// the waker has parked.
+/// Pins this thread and its descendants to one core, to make context switches cheap. A switch costs
+/// several times more across cores. It also costs twice as much if the woken thread preempts the
+/// waker before the waker has parked.
 fn stay_on_this_core() {
     // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is
     // harmless.

@@ -1,4 +1,4 @@
-//! Stack traces: of every thread for a hang, and of each logged call for a story.
+//! Stack traces: of all threads when a run hangs, and of each logged call for failure reports.
 //!
 //! Capturing a stack allocates nothing, so it does not change the addresses that a program sees.
 
@@ -23,7 +23,8 @@ const SHOWN_FRAMES: usize = 12;
 /// The return addresses of a stack, innermost first, padded with zeros.
 type Stack = [usize; MAX_FRAMES];
 
-/// The stack of each log record. The vector never grows, so records beyond its capacity have none.
+/// The stack of each log record. The vector is never reallocated, so once it is full, later records
+/// get no stack.
 static LOGGED: Mutex<Vec<(u64, Stack)>> = Mutex::new(Vec::new());
 /// The stack of each call that has changed a disk, with the numbers of its changes.
 static CHANGED: Mutex<Vec<(RangeInclusive<u64>, Stack)>> = Mutex::new(Vec::new());
@@ -254,9 +255,10 @@ pub fn source_lines(package: &Path) -> BTreeMap<u64, String> {
     lines.flatten().collect()
 }
 
-/// Returns the program's innermost frames at a disk change of the last simulation, innermost first.
-/// Each is a line such as `redb-4.1.0/src/db.rs:73`, or without debug information a function. That
-/// needs [`Config::backtraces`](crate::Config::backtraces).
+/// Returns up to `depth` of the program's stack frames, innermost first, for the call that made a
+/// disk change in the last simulation. Each is a source line such as `redb-4.1.0/src/db.rs:73`, or
+/// a function name if there is no debug information. This needs
+/// [`Config::backtraces`](crate::Config::backtraces).
 pub fn call_site(change: u64, depth: usize) -> Vec<String> {
     const WRAPPERS: [&str; 5] =
         ["std::", "rustix::", "store::run::", "store::adapter::", "store::options::"];
@@ -295,7 +297,7 @@ fn program_file(package: &Path, file: &Path) -> Option<String> {
     (!is_foreign).then(|| in_registry.map_or(&*path, |(_, path)| path).to_owned())
 }
 
-/// Formats a line, if it is in the package's own code and not in its tests.
+/// Formats a source location, if it is in the package's own code and not in its tests.
 fn own_line(package: &Path, file: &Path, line: u32) -> Option<String> {
     let file = file.strip_prefix(package).ok()?;
     (file.starts_with("src") || file.starts_with("examples"))

@@ -20,7 +20,8 @@ thread_local! {
     /// 1 while this thread's calls are simulated, and 0 while they are real. The real kernel reads
     /// it too, as the selector of Syscall User Dispatch.
     pub(super) static SELECTOR: AtomicU8 = const { AtomicU8::new(0) };
-    /// The machine for the next thread that this one creates, if it is not its own.
+    /// The machine on which the next thread created by this one will run. `None` means the same
+    /// machine as this thread.
     static SPAWN_ON: Cell<Option<Id>> = const { Cell::new(None) };
 }
 
@@ -52,7 +53,8 @@ pub(super) struct RealThread {
 pub(super) struct InKernel(());
 
 impl InKernel {
-    /// Returns `None` on other threads, and inside the kernel.
+    /// Enters the simulated kernel. Returns `None` if this thread is not simulated, or is already
+    /// inside it.
     #[inline]
     pub(super) fn enter() -> Option<Self> {
         let simulated = SELECTOR.with(|selector| selector.load(Ordering::Relaxed)) == 1;
@@ -112,7 +114,8 @@ impl Locked {
         self.kernel.scheduler.threads[current()].machine
     }
 
-    /// Runs other threads until this one is scheduled again. A killed thread never is.
+    /// Runs other threads until this one is scheduled again. Never returns if this thread is
+    /// killed.
     pub(super) fn switch(self) -> Self {
         let (simulation, next) = self.pick();
         if next == current() {
@@ -160,8 +163,8 @@ impl Locked {
         halt(self, Reason::TooSlow)
     }
 
-    /// Returns the next thread of this process to run, or ends the simulation if there is none. Any
-    /// program threads ahead of it in the ready queue are run first.
+    /// Returns the next thread to run in our own real process, or ends the simulation if there is
+    /// none. If threads of programs are ahead of it in the ready queue, this runs them first.
     fn pick(mut self) -> (Self, ThreadId) {
         // A thread outside the simulation may hold a lock, such as one of the allocator's.
         for _ in 0..20 {
@@ -293,7 +296,8 @@ unsafe extern "C-unwind" fn run(launch: *mut c_void) -> *mut c_void {
 
 /// Makes this thread leave the simulation after its other thread-local destructors have run.
 ///
-/// The C library runs the destructors of keys in up to four rounds. Ours waits for the last.
+/// The C library runs the destructors of thread-local keys in up to four rounds. Our destructor
+/// registers itself again in each round, and acts only in the last.
 fn finish_in_round(round: usize) {
     const ROUNDS: usize = 4;
     static KEY: OnceLock<libc::pthread_key_t> = OnceLock::new();
@@ -368,7 +372,8 @@ pub fn here() -> Option<Id> {
     InKernel::enter().map(|inside| inside.lock().machine())
 }
 
-/// Runs harness code on a program's thread. Its calls take no time, and are never preempted.
+/// Runs harness code on a thread of the code under test. The system calls that `action` makes take
+/// no virtual time, and are never preempted.
 pub fn uninterrupted<T>(action: impl FnOnce() -> T) -> T {
     let shield = |shielded| {
         let inside = InKernel::enter()?;
@@ -384,8 +389,9 @@ pub fn uninterrupted<T>(action: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Returns whether a static seems to make a restarted process depend on a thread from before its
-/// crash: the process waits for a static lock, or has tried to wake such a thread.
+/// Returns whether a restarted process seems to depend, through a static, on a thread that its
+/// crash killed. The signs are that it waits for a lock in a static, or that it has tried to wake a
+/// killed thread.
 pub fn is_stuck_on_static() -> bool {
     /// The value of a contended lock, in std and in glibc.
     const CONTENDED: u32 = 2;
@@ -432,8 +438,9 @@ pub fn exited(deadline: Option<u64>) -> Option<(Id, Option<i32>)> {
     wait_for(Channel::Exit, deadline, |kernel| kernel.exits.pop_front())
 }
 
-/// Waits until a thread stops at a trigger, and returns the trigger's number. The thread goes on
-/// when this is called again. Returns `None` once [`now`] has reached the deadline.
+/// Waits until a thread stops at a trigger, and returns the number in the trigger's `Action::Stop`.
+/// Stopped threads resume when a later call finds no more stops to report. Returns `None` once
+/// [`now`] has reached the deadline.
 pub fn next_stop(deadline: u64) -> Option<usize> {
     wait_for(Channel::Stop, Some(deadline), |kernel| {
         let stop = kernel.triggers.stops.pop_front();

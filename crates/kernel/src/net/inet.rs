@@ -21,7 +21,7 @@ const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
 #[derive(Clone, Copy)]
 pub(super) struct Binding {
     pub(super) address: SocketAddr,
-    /// Its place among the holders of its port, if it is listed in [`Ports`].
+    /// Its position in the order in which sockets were bound, if it is listed in [`Ports`].
     ticket: Option<u64>,
     /// The address that was passed to `bind`. An explicit IP or port is kept after a disconnect.
     pub(super) requested: SocketAddr,
@@ -92,7 +92,8 @@ impl Ports {
         self.holders.range((machine, port, 0)..=(machine, port, u64::MAX)).map(|(_, id)| *id)
     }
 
-    /// Returns the next ephemeral port that is free, or for whose holders `shares` is always true.
+    /// Returns the next usable ephemeral port. A port is usable if it is free, or if `shares`
+    /// returns true for every socket that is bound to it.
     pub(super) fn ephemeral(&mut self, machine: Id, shares: impl Fn(usize) -> bool) -> Option<u16> {
         let last = self.last.get(&machine).copied().unwrap_or(*EPHEMERAL.end());
         let mut ports = (last + 1..=*EPHEMERAL.end()).chain(*EPHEMERAL.start()..=last);

@@ -24,7 +24,8 @@ pub(super) enum Body {
 
 impl Kernel {
     /// Returns whether packets arrive before the call that sends them returns, as they do on
-    /// Linux's loopback interface. Under the `delay` fault, even those take a few microseconds.
+    /// Linux's loopback interface. With the `delay` fault enabled, even loopback packets take a few
+    /// microseconds.
     pub(super) fn is_immediate(&self, from: Id, to: Id) -> bool {
         from == to && self.config.network.delay == 0
     }
@@ -73,7 +74,8 @@ impl Kernel {
         }
     }
 
-    /// Logs a send or a receive. Traffic within a machine is logged only on send, as a hash.
+    /// Logs a send or a receive. For traffic within a machine, only the send is logged, with a hash
+    /// of the bytes and no description.
     pub(super) fn record_transfer(
         &mut self,
         machine: Id,

@@ -3,7 +3,8 @@
 use crate::errno::{Errno, fail};
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, IPPROTO_UDP, SOL_SOCKET};
 
-/// The default of `net.core.rmem_default` and `wmem_default`, and the limit on both sizes.
+/// The default buffer size of UDP and Unix sockets (`net.core.rmem_default` and `wmem_default`). It
+/// is also the largest buffer size that a program can request for any socket.
 pub(crate) const DEFAULT_BUFFER: usize = 212_992;
 
 /// An option whose value is an integer.

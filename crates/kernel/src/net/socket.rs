@@ -115,7 +115,8 @@ pub(crate) struct Ancillary {
     pub(crate) class: Option<u8>,
     /// The size of the datagrams into which a send is split.
     pub(crate) segment_size: Option<u16>,
-    /// The files that are passed. In a received message, each has been retained.
+    /// The files that are passed with `SCM_RIGHTS`. A received message holds a reference to each,
+    /// which must be released.
     pub(crate) rights: Vec<FileId>,
 }
 
@@ -130,7 +131,7 @@ pub(crate) struct Read {
 
 #[derive(Default)]
 pub(crate) struct Received {
-    /// Bytes of a stream up to the limit, or a whole datagram.
+    /// The data: from a stream, at most the requested number of bytes, or else a whole datagram.
     pub(crate) bytes: Vec<u8>,
     pub(crate) from: Option<Address>,
     pub(crate) ancillary: Ancillary,

@@ -142,7 +142,7 @@ impl Net {
             | when(socket.is_writable() && !congested, WRITABLE | WRBAND)
     }
 
-    /// Finds the socket that has a name, for a socket that wants to reach it.
+    /// Finds the socket that is bound to `key`, as a destination for the socket `id`.
     fn find_unix(&self, id: usize, key: &UnixKey) -> Result<usize, Errno> {
         let common = &self.unix[id].common;
         match self.unix_names.get(&(common.machine, key.clone())) {
@@ -394,7 +394,8 @@ impl Kernel {
         }
     }
 
-    /// Closes a socket. Its peer gets a reset if data is unread or it was never accepted.
+    /// Closes a socket. Unless it is a datagram socket, its peer gets `ECONNRESET` if this socket
+    /// has unread data or was never accepted.
     pub(super) fn unix_close(&mut self, id: usize, unaccepted: bool) {
         let socket = &mut self.net.unix[id];
         socket.closed = true;

@@ -16,8 +16,8 @@ const REGISTERS: usize = SIGNAL_STACK + SignalStack::SIZE;
 const MASK: usize = REGISTERS + 256;
 const INFO: usize = MASK + 8;
 const VECTORS: usize = INFO + Info::FULL_SIZE;
-/// The part of the vector registers that `fxsave` covers. The rest is kept outside the frame,
-/// because its size depends on the processor.
+/// The number of bytes of vector registers that go into the frame: the part that `fxsave` covers.
+/// The rest is kept outside the frame, because its size depends on the processor.
 const VECTORS_LEN: usize = 464;
 const FRAME_LEN: usize = VECTORS + 512;
 

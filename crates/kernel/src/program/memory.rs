@@ -180,8 +180,8 @@ impl AddressSpace for Remote {
         Ok(Addr(start))
     }
 
-    /// Moves a map in order to grow it. Growing in place could take addresses that `allocate` will
-    /// hand out later.
+    /// Carries out `mremap`. A map that grows is always moved, because growing in place could take
+    /// addresses that `allocate` will hand out later.
     fn remap(
         &self,
         Addr(address): Addr,

@@ -1,8 +1,9 @@
 //! Unmodified programs, each in a real process of its own.
 //!
 //! The scheduler treats a program's thread like any other, but no thread of our process backs it.
-//! Whichever of our threads finds it next in the ready queue runs it, one `step` at a time. Its
-//! calls enter the same table as a closure's, and reach its memory through `memory::Remote`.
+//! When it reaches the front of the ready queue, whichever of our threads is scheduling runs it,
+//! one `step` at a time. Its system calls go to the same table as those of a closure (Rust code
+//! that runs in our process). Their handlers reach its memory through `memory::Remote`.
 //!
 //! The real process has only memory and registers. Descriptors, signals, timers, process ids and
 //! addresses are all modelled here. So `exec` simply starts another real process.
@@ -35,7 +36,8 @@ use signals::{Info, SignalStack};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A process id. It is that of the process's first thread, and unique among live processes.
+/// A process id. It equals the id of the process's first thread, and is unique among live
+/// processes.
 pub(crate) type Pid = i32;
 
 /// The parent of a machine's first process, and of orphans.
@@ -48,7 +50,7 @@ pub(crate) struct Programs {
     tasks: Vec<Option<Box<Task>>>,
     /// The first process of each machine's latest program.
     pub(crate) first: BTreeMap<Id, Pid>,
-    /// The number of ids that each machine has given out, over all its incarnations.
+    /// The number of process and thread ids that each machine has given out, across restarts.
     ids: BTreeMap<Id, u16>,
     /// The number of address spaces so far.
     spaces: u64,
@@ -176,7 +178,7 @@ impl Programs {
     }
 }
 
-/// The arguments of `clone` that outlive the call.
+/// The arguments of `clone` that set up the new thread or process.
 pub(crate) struct CloneOptions {
     pub(crate) flags: i32,
     pub(crate) stack: Addr,

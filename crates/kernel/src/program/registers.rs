@@ -48,7 +48,7 @@ impl Registers {
         registers
     }
 
-    /// Returns the registers with which this thread's clone starts.
+    /// Returns the initial registers of a child that this thread creates with `clone`.
     pub(super) fn of_child(mut self, child: &Context, stack: Addr) -> Self {
         (self[Register::Rax], self[Register::Vectors]) = (0, Self(*child)[Register::Vectors]);
         if !stack.is_null() {

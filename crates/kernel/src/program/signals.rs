@@ -116,8 +116,8 @@ impl Kernel {
         }
     }
 
-    /// Returns whether a signal must be queued. If it needs no handler, and one of `takers` has not
-    /// blocked it, it takes effect at once instead.
+    /// Returns whether a signal must be queued. If the signal is ignored or fatal, and at least one
+    /// of the threads in `takers` has not blocked it, this applies it at once and returns `false`.
     fn must_queue(&mut self, pid: Pid, takers: &[ThreadId], signal: i32) -> bool {
         let is_blocked = takers.iter().all(|it| self.signals.mask(*it) & bit(signal) != 0);
         match self.programs.process(pid).effect(signal) {

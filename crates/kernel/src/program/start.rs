@@ -25,8 +25,9 @@ pub struct Program {
 }
 
 impl Program {
-    /// Copies a command. It inherits no variables, so that it runs the same way for everyone.
-    /// `home` is its `HOME`, and the base of its working directory.
+    /// Creates a program from a `Command`. The program inherits no environment variables, so that
+    /// it runs the same way for everyone. `home` becomes its `HOME`, and a relative working
+    /// directory is resolved against `home`.
     pub fn new(command: &Command, home: &Path) -> Self {
         let defaults = [("PATH".into(), DEFAULT_PATH.into()), ("HOME".into(), home.into())];
         let mut environment = BTreeMap::from(defaults);
@@ -99,7 +100,8 @@ impl Kernel {
         Ok(())
     }
 
-    /// Returns the path of a program. A relative one starts at the test's working directory.
+    /// Returns the path of a program's executable. A relative path is resolved against the test's
+    /// working directory.
     fn search(&mut self, here: Id, program: &Program) -> SysResult<Vec<u8>> {
         let name = Path::new(&program.arguments[0]);
         let is_path = name.as_os_str().as_bytes().contains(&b'/');

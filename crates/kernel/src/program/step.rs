@@ -236,8 +236,8 @@ impl Kernel {
         }
     }
 
-    /// Wakes a thread from an interruptible wait. It attempts its call again from the start, and
-    /// takes a signal if that would still block.
+    /// Wakes a thread from an interruptible wait. The thread attempts its call again from the
+    /// start, and takes a signal if the call would still block.
     pub(super) fn interrupt(&mut self, thread: ThreadId) {
         if let State::Calling(call) = &mut self.programs.task(thread).state
             && call.progress.interruptible
@@ -267,7 +267,7 @@ impl Kernel {
 }
 
 impl Call<'_> {
-    /// Installs the signal mask that a call such as `ppoll` has for its duration.
+    /// Installs the temporary signal mask that a call such as `ppoll` uses until it returns.
     fn replace_mask(&mut self, number: i64, arguments: [usize; 6]) -> SysResult<()> {
         let Some(mask) = interrupts::temporary_mask(self.memory, number, arguments)? else {
             return Ok(());

@@ -1,7 +1,8 @@
-//! Faults that are placed at system calls.
+//! Faults that are injected at chosen system calls.
 //!
-//! A handler announces its call with [`Call::enter`], which counts it for the armed triggers. A
-//! trigger either makes the call fail, or stops its thread until the harness has injected a fault.
+//! A handler announces its call with [`Call::enter`], which counts the call against each armed
+//! trigger. When a trigger's count is reached, it either makes the call fail, or stops the calling
+//! thread until the harness has injected a fault.
 
 use super::Call;
 use crate::errno::{Stop, SysResult, fail};
@@ -13,7 +14,8 @@ use std::collections::VecDeque;
 use world::Edge;
 use world::parts::{IoError, Syscall};
 
-/// A lasting error ends by itself after this many calls, so that a retry loop cannot last forever.
+/// The number of calls after which an injected `LastingEio` or `LastingEnospc` error clears by
+/// itself, so that a retry loop cannot last forever.
 const LASTING_CALLS: u32 = 1000;
 
 /// A fault that fires at one of a machine's future system calls.
@@ -30,9 +32,9 @@ pub struct Trigger {
 /// The effect of a [`Trigger`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Action {
-    /// The thread stops, and [`next_stop`](crate::next_stop) returns this number. At a stop during
-    /// a write, only the first pages have been written. At a stop during a sync, the sync has made
-    /// nothing durable yet.
+    /// The thread stops at the given edge of the call, and [`next_stop`](crate::next_stop) returns
+    /// the given number. If it stops during a write, only the first pages have been written. If it
+    /// stops during a sync, the sync has made nothing durable yet.
     Stop(Edge, usize),
     /// The call gets an error.
     Fail(IoError),
@@ -48,7 +50,8 @@ pub(crate) struct Triggers {
 /// The faults of one call.
 #[derive(Default)]
 pub(super) struct Faulting {
-    /// The kind that the call was last counted as. A synchronous write also counts as a sync.
+    /// The kind of call that this one was last counted as. A synchronous write is counted as a
+    /// write, and then as a sync.
     entered: Option<Syscall>,
     stops: Vec<(Edge, usize)>,
     pub(super) error: Option<IoError>,
@@ -125,7 +128,8 @@ impl Call<'_> {
         fail(errno)
     }
 
-    /// Starts the lasting error injected into this call, or gives the call an ongoing `EIO`.
+    /// If this call was given a lasting error, makes the disk's later calls fail too. If it was
+    /// given no error but an earlier lasting `EIO` is still in effect, gives it `EIO`.
     fn start_error(&mut self, kind: Syscall) {
         let Some(disk) = self.kernel.fs.faults(self.here).filter(|_| kind != Syscall::Send) else {
             return;
@@ -157,7 +161,8 @@ impl Call<'_> {
         kernel.record(self.here, Activity::Error, None, text, &[]);
     }
 
-    /// Blocks until the harness has handled the call's stops at these edges, if it has any.
+    /// Stops the thread if a trigger asks for that at one of `edges`, such as before or after the
+    /// call. The thread blocks until the harness has handled the stop.
     pub(super) fn stop_at(&mut self, edges: &[Edge]) -> SysResult<()> {
         let stops = &mut self.progress.faults.stops;
         if !stops.iter().any(|(edge, _)| edges.contains(edge)) {

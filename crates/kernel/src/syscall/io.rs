@@ -65,8 +65,8 @@ impl Wait {
         }
     }
 
-    /// Like `retry` for an error, but returns the count transferred so far instead of failing,
-    /// unless that count is 0.
+    /// Handles an error during a transfer as `retry` does. If that would fail the call after part
+    /// of the data has been transferred, returns the count so far instead.
     pub(super) fn interrupt(self, call: &mut Call<'_>, error: Errno) -> SysResult {
         match self.retry(call, Err(error)) {
             Err(Stop::Error(_)) if call.progress.done > 0 => Ok(call.progress.done),
@@ -176,7 +176,8 @@ pub(super) fn close(call: &mut Call<'_>, fd: i32) -> SysResult {
     Ok(0)
 }
 
-/// Affects only the caller's own descriptors, not those of other machines or the real process.
+/// Closes a range of descriptors. This affects only the caller's own, not those of other machines
+/// or of the real process.
 pub(super) fn close_range(call: &mut Call<'_>, first: u32, last: u32, flags: u32) -> SysResult {
     if first > last || flags & !(libc::CLOSE_RANGE_CLOEXEC | libc::CLOSE_RANGE_UNSHARE) != 0 {
         return fail(libc::EINVAL);

@@ -44,7 +44,7 @@ pub(crate) struct Progress {
     /// The number of bytes or messages transferred so far.
     pub(crate) done: usize,
     deadline: Option<u64>,
-    /// The mark up to which the call's pending sync covers changes.
+    /// While the call waits for a sync, the mark of the last change that the sync covers.
     sync: Option<crate::fs::Mark>,
     /// Whether the call has already changed its file, so that only the sync remains.
     has_written: bool,

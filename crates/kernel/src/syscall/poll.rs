@@ -1,6 +1,7 @@
 //! The calls that wait for readiness: `epoll`, `poll` and `select`.
 //!
-//! Their signal masks matter only to programs, for which `program::interrupts` handles them.
+//! Their signal mask arguments are ignored here. Only separate programs can be interrupted by a
+//! signal, and `program::interrupts` applies the masks for them.
 
 use super::Call;
 use super::io::with_file;
@@ -57,7 +58,8 @@ fn resolve(call: &Call<'_>, fd: i32) -> SysResult<Option<FileId>> {
     }
 }
 
-/// Returns a descriptor's readiness, and adds the channel that signals changes to `channels`.
+/// Returns a descriptor's readiness. Adds to `channels` the channel that is woken when the
+/// readiness changes.
 fn inspect(call: &mut Call<'_>, fd: i32, channels: &mut Vec<Channel>) -> SysResult<Events> {
     let Some(file) = resolve(call, fd)? else { return Ok(readiness::of_native(fd)) };
     channels.push(Channel::File(file));

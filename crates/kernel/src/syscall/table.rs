@@ -29,8 +29,8 @@ pub(super) mod numbers {
     }
 }
 
-/// Defines [`dispatch`] and [`name`]. `legacy` marks a call that only x86-64 has. A second handler,
-/// after `|`, is for programs.
+/// Defines [`dispatch`] and [`name`]. `legacy` marks a call that only x86-64 has. If an entry has a
+/// second handler after `|`, separate programs use that one, and closures use the first.
 macro_rules! table {
     ($($(#[$legacy:ident])? $number:ident => $handler:path $(| $program:path)?,)*) => {
         /// Makes one attempt at a system call.
@@ -73,7 +73,8 @@ fn ignore(_: &mut Call<'_>) -> SysResult {
     Ok(0)
 }
 
-/// Fails as an older kernel would. Only for calls whose users are known to fall back.
+/// Fails as an older kernel without this call would. Use this only for calls whose users are known
+/// to have a fallback.
 fn absent(_: &mut Call<'_>) -> SysResult {
     fail(libc::ENOSYS)
 }

@@ -7,7 +7,8 @@ use crate::memory::{Addr, Timespec, Timeval};
 use crate::scheduler::ThreadId;
 use crate::state::Kernel;
 
-/// The number of wall-clock reads at one instant that take no time.
+/// The number of times in a row that a thread can read the wall clock before its reads start to
+/// take virtual time.
 const FREE_WALL_READS: u32 = 1000;
 
 fn is_wall(clock: i32) -> bool {
@@ -15,10 +16,12 @@ fn is_wall(clock: i32) -> bool {
 }
 
 impl Kernel {
-    /// Charges a thread for a call, and returns whether it may be preempted there.
+    /// Advances virtual time for a thread's system call, and returns whether the thread may be
+    /// preempted at that call.
     ///
-    /// Calls that a logger makes take no time, so that the log level cannot change a run. Nor do
-    /// those of `malloc`, which holds a lock that the kernel needs too.
+    /// Calls that a logger makes take no time, so that the log level cannot change a run. Calls
+    /// that `malloc` makes take none either, because it holds a lock that the simulated kernel
+    /// needs too.
     pub(crate) fn begin_call(
         &mut self,
         thread: ThreadId,

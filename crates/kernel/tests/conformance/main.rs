@@ -1,4 +1,5 @@
-//! Runs each test body on real Linux, as a closure and as a program, and compares what it observes.
+//! Runs each test body on real Linux and in the simulation, and compares what it observes. In the
+//! simulation, a body runs both as a closure in this process and as a separate program.
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 #![expect(unsafe_code, reason = "the tests make system calls directly")]

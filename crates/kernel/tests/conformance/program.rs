@@ -17,8 +17,9 @@ const RESULT: &str = "result";
 
 thread_local!(static COMPARISONS: Cell<u32> = const { Cell::new(0) });
 
-/// Counts a comparison, and returns `true` in the test's own process. In a child process, this
-/// returns `false` for earlier comparisons. At the requested one, it runs `body` and exits.
+/// Counts a comparison, and returns `true` if this is the test's own process. A child process is
+/// started to run one comparison: there, this returns `false` for the earlier ones, and runs `body`
+/// and exits at the requested one.
 pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
     COMPARISONS.set(COMPARISONS.get() + 1);
     let Some(nth) = std::env::var_os(NTH) else { return true };

@@ -88,7 +88,7 @@ fn simulate<T: Send + 'static>(seed: u64, test: impl FnOnce(&Server) -> T + Send
     result.unwrap_or_else(|halt| panic!("{halt}"))
 }
 
-/// Returns the [`Server::tree`] that is durable after a program has run.
+/// Runs a program, loses all unsynced writes, and returns the resulting [`Server::tree`].
 #[track_caller]
 fn durable(program: fn(&Path) -> io::Result<()>) -> String {
     simulate(1, move |server| {

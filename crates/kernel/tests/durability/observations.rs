@@ -1,4 +1,5 @@
-//! What the harness learns about a machine's files, and what the machine learns from the seed.
+//! What the harness can observe about a machine's files, and how the seed affects what the machine
+//! observes.
 
 use super::*;
 use kernel::Activity::{Name, Sync, Write};

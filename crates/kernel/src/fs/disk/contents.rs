@@ -10,7 +10,8 @@ use std::sync::Arc;
 /// The unit that a disk writes atomically, in bytes.
 pub(super) const SECTOR: u64 = 512;
 
-/// A clone is cheap, and shares all data.
+/// The durable contents of one file, and its unsynced writes. A clone is cheap, because it shares
+/// the data.
 #[derive(Clone, Default)]
 pub(in crate::fs) struct ContentLog {
     pub(in crate::fs) durable: Arc<Pages>,
@@ -65,7 +66,8 @@ impl ContentLog {
         self.pending.iter().map(|(mark, _)| *mark)
     }
 
-    /// Queues the `forgotten` pages that `write` is about to dirty, with their contents in `cache`.
+    /// Queues the `forgotten` pages that `write` is about to change, so that they are written back
+    /// after all. Their contents are taken from `cache`.
     pub(in crate::fs) fn redirty(&mut self, mark: Mark, write: &Write, cache: &Pages) {
         if self.forgotten.is_empty() {
             return;
@@ -199,8 +201,8 @@ fn boundaries(offset: u64, bytes: &[u8]) -> u32 {
     ((offset + bytes.len() as u64 - 1) / SECTOR - offset / SECTOR) as u32
 }
 
-/// Applies only the first sectors of a lost write. `sectors` is given the maximum number to keep,
-/// and returns how many are kept.
+/// Applies only the first sectors of a lost write. The `sectors` callback receives the maximum
+/// number of sectors that can be kept, and returns how many to keep.
 fn tear(file: &mut Pages, offset: u64, bytes: &[u8], sectors: impl FnOnce(u32) -> u32) -> Fate {
     match sectors(boundaries(offset, bytes)) {
         0 => Fate::Lost,

@@ -77,7 +77,8 @@ impl Image {
         Ok(())
     }
 
-    /// Encodes images for another process of the same program. Equal pages are stored once.
+    /// Encodes images for another process that runs the same executable. Equal pages are stored
+    /// once.
     ///
     /// The format is the number of pages, their bytes, and then little-endian words.
     pub fn encode(images: &[Self]) -> Vec<u8> {
@@ -96,8 +97,8 @@ impl Image {
         bytes
     }
 
-    /// Appends the image to `words`. `number` maps each nonzero page, given with its hash, to its
-    /// index.
+    /// Appends the image to `words`. The `number` callback receives each nonzero page and its hash,
+    /// and returns the page's index.
     fn encode_entries(&self, words: &mut Vec<u64>, number: &mut dyn FnMut(&Page, u64) -> u64) {
         fn text(words: &mut Vec<u64>, bytes: &[u8]) {
             words.push(bytes.len() as u64);

@@ -9,16 +9,17 @@ pub enum Profile {
     /// Appends and directory operations reach the disk in order, as on ext4 with `data=ordered`.
     #[default]
     Ordered,
-    /// They may reach it in any order, and a file's length may do so before its data.
+    /// Appends and directory operations may reach the disk in any order, and a file's new length
+    /// may reach it before the data does.
     Posix,
 }
 
 /// What a power loss does to unsynced data.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Loss {
-    /// A random part of each file's changes survives.
+    /// A random subset of each file's unsynced changes survives.
     Part,
-    /// None of it survives.
+    /// No unsynced data survives.
     Everything,
     /// One of the outcomes that are most likely to expose a bug, chosen by this seed.
     Drawn(u64),
@@ -95,7 +96,8 @@ impl Rule {
 pub struct Unsynced {
     /// Its position among the disk's unsynced writes, as [`Lost::write`] counts them.
     pub index: u32,
-    /// The number of the change, for [`call_site`](crate::call_site). Unknown after a failed sync.
+    /// The sequence number of the disk change, to pass to [`call_site`](crate::call_site). `None`
+    /// if the write was lost to a failed sync.
     pub change: Option<u64>,
     /// The file's path, relative to the disk.
     pub path: String,
@@ -126,12 +128,13 @@ impl fmt::Display for Unsynced {
 pub(super) enum Choice<'a> {
     /// A function that is given a count, and returns how many of those items survive.
     Random(&'a mut dyn FnMut(usize) -> usize),
-    /// For each step that is lost, the number of its sectors that survive.
+    /// One entry per step: `None` if the step survives, or else the number of its sectors that do.
     Listed(&'a [Option<u32>]),
 }
 
 impl Choice<'_> {
-    /// Returns how many of `steps` survive. They reach the disk in order, so those form a prefix.
+    /// Returns how many of `steps` survive. Steps reach the disk in order, so the survivors are a
+    /// prefix.
     pub(super) fn prefix(&mut self, steps: &[usize]) -> usize {
         match self {
             Self::Random(survivors) => survivors(steps.len()),

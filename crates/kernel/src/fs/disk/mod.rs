@@ -55,7 +55,8 @@ pub(crate) struct DiskFaults {
 pub(super) struct Disk {
     pub(super) root: Ino,
     pub(super) profile: Profile,
-    /// The syncs in progress: the inode that each covers, or `None` for all, and its start.
+    /// The syncs in progress. Each has the inode that it covers (`None` for the whole disk), and
+    /// the mark at which it started.
     pub(super) syncing: Vec<(Option<Ino>, Mark)>,
     pub(super) faults: DiskFaults,
     pub(super) names: NameLog,
@@ -89,7 +90,7 @@ impl Disk {
         }
     }
 
-    /// Notes that a file is deleted and closed. Its data is freed once that is durable.
+    /// Notes that a file is deleted and closed. Its data is freed once the deletion is durable.
     pub(super) fn orphan(&mut self, inode: Ino) {
         if self.names.may_restore(inode) {
             self.orphans.insert(inode);

@@ -90,8 +90,9 @@ impl NameLog {
         self.references.get(&inode).is_some_and(|count| *count > 0)
     }
 
-    /// Makes an inode's names durable, and a directory's entries too, as they were at `mark`. With
-    /// `None`, it covers all names. Returns the inodes that have lost a durable name.
+    /// Makes the changes up to `mark` durable if they affect the names of the inode `only`, or its
+    /// entries if it is a directory. If `only` is `None`, all of them become durable. Returns the
+    /// inodes that have lost a durable name.
     pub(super) fn sync(&mut self, only: Option<Ino>, mark: Mark) -> Vec<Ino> {
         self.commit(|at, change| at <= mark && only.is_none_or(|inode| change.concerns(inode)))
     }
@@ -104,9 +105,9 @@ impl NameLog {
 
     /// Makes the `wanted` changes durable, with the earlier ones that they depend on.
     ///
-    /// A change depends on those to the same names, on the creation of its directories, and on
-    /// those that emptied a directory that it removes. Renames of directories keep their order, so
-    /// that no cycle can form.
+    /// A change depends on earlier changes to the same names, and on the creation of the
+    /// directories that hold those names. The removal of a directory also depends on the changes
+    /// that emptied it. Renames of directories keep their order, so that no cycle can form.
     fn commit(&mut self, wanted: impl Fn(Mark, &Change) -> bool) -> Vec<Ino> {
         let Some(last) = self.pending.iter().rposition(|(at, change)| wanted(*at, change)) else {
             return Vec::new();
@@ -179,7 +180,7 @@ impl NameLog {
         entries
     }
 
-    /// Commits the changes that are kept, and returns the edits that undo the others.
+    /// Commits the changes that a power loss keeps, and returns the edits that undo the others.
     pub(in crate::fs) fn lose(&mut self, fates: &[Fate]) -> Vec<Edit> {
         let mut lost = Vec::new();
         for ((_, change), fate) in std::mem::take(&mut self.pending).into_iter().zip(fates) {

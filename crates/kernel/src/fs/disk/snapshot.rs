@@ -27,7 +27,8 @@ pub struct Snapshot {
 struct Node {
     number: u64,
     mode: u32,
-    /// For a file, its cached contents if a sync of it has failed, and otherwise nothing.
+    /// The inode's type and contents. A file's contents are included only if a sync of it has
+    /// failed, and are then those in the page cache.
     content: Content,
     /// The file's path if it has unsynced writes, and otherwise empty.
     path: String,
@@ -47,8 +48,8 @@ pub(super) struct Unit {
     pub(super) file: Option<Ino>,
     /// Its position among the file's steps, or among the directory operations.
     index: usize,
-    /// The ordered sequence that the unit belongs to, if any, identified by file and page. Once a
-    /// unit of a chain is lost, so are the later ones.
+    /// The chain of units that reach the disk in order, if this unit is part of one. A chain is
+    /// identified by file and page. Once a unit of a chain is lost, so are the later ones.
     pub(super) chain: Option<(Option<Ino>, Option<u64>)>,
     /// The number of places at which it can tear.
     pub(super) boundaries: u32,
@@ -126,7 +127,7 @@ impl Snapshot {
 }
 
 impl Writeback<'_> {
-    /// Returns the files that a new process would see if only the old one had crashed.
+    /// Returns the files that a restarted process would see after a crash without a power loss.
     pub fn after_crash(&self) -> Image {
         let mut after = self.apply(&Loss::Listed(Vec::new()), 0);
         for (inode, (pages, _)) in &mut after.files {
@@ -264,8 +265,8 @@ impl Writeback<'_> {
     }
 }
 
-/// Returns the rule that allows the loss of the first step. `later` has the fates of the others,
-/// and `len` is the file's length afterwards.
+/// Returns the rule that allows the loss of the first of `steps`. `later` has the fates of the
+/// other steps, and `len` is the file's length after the power loss.
 fn content_rule(steps: &[Step], later: &[Fate], len: u64) -> Rule {
     let is_overtaken = || {
         steps[1..]

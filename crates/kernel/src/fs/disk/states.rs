@@ -1,7 +1,8 @@
 //! Enumerates the disk states that a power loss can leave.
 //!
-//! There are exponentially many, so a sweep tries four families: each prefix of the unsynced
-//! writes, exactly one write lost, one write torn, and a few random subsets.
+//! There are exponentially many, so a sweep tries only four families of states: a prefix of the
+//! unsynced writes survives; exactly one write is lost; one write is torn; or a random subset is
+//! lost.
 
 use super::snapshot::Writeback;
 use node::Dice;
@@ -23,8 +24,8 @@ pub struct States {
 }
 
 impl Writeback<'_> {
-    /// Returns the states to try. Those that lose every change after number `since` are mostly left
-    /// out, because an earlier crash point covers them. `key` seeds the random subsets.
+    /// Returns the states to try. States that lose every change numbered above `since` are mostly
+    /// left out, because an earlier crash point covers them. `key` seeds the random subsets.
     pub fn states(&self, since: u64, key: u64) -> States {
         let mut states = States::default();
         for family in families(self, since, key) {
@@ -35,8 +36,9 @@ impl Writeback<'_> {
     }
 }
 
-/// Picks a family, and then one of its states. One draw in three instead keeps all names and no
-/// data, as when a journal commits before writeback has begun.
+/// Returns the lost writes of one random state, by picking a family and then one of its states. One
+/// time in three, it instead keeps all directory operations and loses all file data, as when a
+/// journal commits before writeback has begun.
 pub(super) fn draw(writeback: &Writeback<'_>, key: u64) -> Vec<Lost> {
     let (mut families, mut dice) = (Vec::from(families(writeback, 0, key)), Dice::new(key));
     if dice.below(3) == 0 {
@@ -75,7 +77,8 @@ impl State {
             Self::Single(write) => vec![lost(write, 0)],
             Self::Subset(key) => {
                 let mut dice = Dice::new(key);
-                // Losing half of the writes would nearly always cut every chain at its start.
+                // Vary the rate of loss. Always losing half of the writes would nearly always cut
+                // every chain at its start.
                 let one_in = [2, 4, units.len() as u64 / 2 + 1][dice.below(3) as usize];
                 let draw = |write: usize| {
                     let tear = dice.below(u64::from(units[write].boundaries) + 1) * dice.below(2);

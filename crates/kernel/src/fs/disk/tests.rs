@@ -44,8 +44,8 @@ impl File {
     }
 }
 
-/// Syncs a file of `len` bytes `a`, applies `change`, and returns the possible contents after a
-/// power loss.
+/// Creates and syncs a file that holds the byte `a` `len` times, and applies `change`. Returns the
+/// possible contents after a power loss.
 fn outcomes(len: u64, change: impl Fn(&mut File)) -> BTreeSet<String> {
     let outcome = |seed| {
         let (mut file, mut dice) = (File::default(), Dice::new(seed));
@@ -57,7 +57,7 @@ fn outcomes(len: u64, change: impl Fn(&mut File)) -> BTreeSet<String> {
     (0..300).map(outcome).collect()
 }
 
-/// Like [`outcomes`] for two pages, and shows only the first byte of each page.
+/// Like [`outcomes`], but for a file of two pages. Shows only the first byte of each page.
 fn page_outcomes(change: impl Fn(&mut File)) -> Vec<String> {
     let firsts = |text: String| text.bytes().step_by(PAGE as usize).map(char::from).collect();
     Vec::from_iter(outcomes(2 * PAGE, change).into_iter().map(firsts).collect::<BTreeSet<_>>())

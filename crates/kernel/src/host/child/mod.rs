@@ -43,13 +43,14 @@ pub fn programs_are_supported() -> Result<(), &'static str> {
     Err("`machine.run` needs x86-64 Linux 5.11 or later, with Syscall User Dispatch")
 }
 
-/// A process and its forks, which all share one memory region with us.
+/// A program's real process and its forks, which all share one memory region with our process.
 struct Family {
-    /// The address of that memory.
+    /// The address of the shared memory.
     shared: usize,
     /// Whether each slot is in use.
     used: Mutex<Vec<bool>>,
-    /// The real kernel kills the family when this closes, however our process ends.
+    /// The write end of a pipe. When it closes, the real kernel kills the family, so no program
+    /// outlives our process, even if ours is killed.
     _lifeline: PipeWriter,
 }
 
@@ -75,7 +76,7 @@ impl Drop for Family {
     }
 }
 
-/// A child of our process. Only `drop` kills and reaps it, so its pid cannot be reused before.
+/// A child of our process. Only `drop` kills and reaps it, so its pid is not reused until then.
 struct Child(i32);
 
 impl Child {
@@ -105,8 +106,8 @@ impl Drop for Child {
     }
 }
 
-/// A real thread of a program. It runs only during the methods that give it an order. Its process
-/// is killed when the last of its threads is dropped.
+/// A real thread of a program. It runs only during a call of one of the methods that send it an
+/// order. Its process is killed when the last `Thread` of that process is dropped.
 pub(crate) struct Thread {
     process: Arc<Child>,
     family: Arc<Family>,
@@ -119,14 +120,15 @@ pub(crate) type Context = [u64; CONTEXT_WORDS];
 
 /// Why a thread has stopped running: a system call (`SIGSYS`), a fault, or a spin.
 pub(crate) struct Trap {
-    /// Whether it is in a loop that only another thread can end. Then there is no signal.
+    /// Whether the thread is in a loop that only another thread can end. If so, it has not raised a
+    /// signal.
     pub(crate) spins: bool,
     pub(crate) signal: i32,
     pub(crate) code: i32,
     pub(crate) address: Addr,
     /// For a system call, its `AUDIT_ARCH_*`.
     pub(crate) architecture: u32,
-    /// How often the thread has read the monotonic clock and the wall clock.
+    /// The number of times that the thread has read the monotonic clock, and the wall clock.
     pub(crate) clock_reads: [u64; 2],
 }
 
@@ -250,7 +252,8 @@ impl Thread {
         })
     }
 
-    /// Returns the registers of the last trap. For a new thread, only the last word is set.
+    /// Returns the registers at the thread's last trap. For a new thread, only the last word, the
+    /// address of the vector registers, is set.
     pub(crate) fn context(&self) -> Context {
         self.slot().context.each_ref().map(|word| word.load(Relaxed))
     }

@@ -1,8 +1,9 @@
-//! Recognises a thread that spins until another one changes its memory.
+//! Detects a thread that spins while it waits for another thread to change some memory.
 //!
 //! A long-running thread is interrupted and single-stepped. If its registers repeat, it is stopped
-//! at the smallest register state in that cycle. That state does not depend on when it was
-//! interrupted, so the run stays deterministic. Otherwise the thread continues, unaffected.
+//! at the point in the cycle where their values compare lowest. That point does not depend on when
+//! the thread was interrupted, so the run stays deterministic. If they do not repeat, the thread
+//! continues, unaffected.
 
 use super::protocol::{INTERRUPT, RESUME};
 use super::{Context, Thread};

@@ -1,5 +1,5 @@
 //! Directory streams and `realpath`. glibc's versions make their system calls internally, where
-//! only traps can catch them, so hosts without traps need these replacements.
+//! only Syscall User Dispatch can catch them, so hosts without it need these replacements.
 
 use super::library::replace;
 use crate::host::raw::{self, real};

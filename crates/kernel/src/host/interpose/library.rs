@@ -10,7 +10,8 @@ use std::ffi::{CStr, CString};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Defines replacements. Each body runs on simulated threads, with the [`InKernel`] that it names.
+/// Defines replacements for C library functions. Each body runs only on simulated threads. Its
+/// first parameter binds the [`InKernel`] guard, and is not part of the C signature.
 macro_rules! replace {
     ($(
         $(#[$doc:meta])*
@@ -93,8 +94,9 @@ replace! {
         end_process(&inside, Some(128 + libc::SIGABRT))
     }
 
-    /// Treats a `pause` after any `exit` as another exit, with an unknown status. std lets only one
-    /// thread call `exit`, and parks later callers in `pause`.
+    /// Once any simulated process has called `exit`, this ends the calling process with an unknown
+    /// status. The reason is that std lets only one thread call `exit`, and parks later callers in
+    /// `pause`.
     fn pause(inside) -> c_int {
         if HAS_EXITED.load(Ordering::Relaxed) {
             end_process(&inside, None);
@@ -103,7 +105,8 @@ replace! {
         unsafe { call(inside, libc::SYS_ppoll, &[]) as c_int }
     }
 
-    /// Refuses to fork. The original would hold all of `malloc`'s locks by the time it trapped.
+    /// Refuses to fork. The original takes all of `malloc`'s locks before its system call, so it is
+    /// too late to refuse when that call traps.
     fn fork(inside) -> c_int {
         refuse(&inside, "starting another process (fork)")
     }

@@ -8,8 +8,9 @@ use libc::{AT_EMPTY_PATH, AT_FDCWD, AT_REMOVEDIR, AT_SYMLINK_NOFOLLOW};
 type Int = libc::c_int;
 type Ptr = *mut libc::c_void;
 
-/// Defines wrappers: their names, their signature, and the system call that they make. A variadic
-/// function is declared with its optional arguments, which both calling conventions allow.
+/// Defines wrappers from their names, their signature, and the system call that they make. A
+/// variadic function is declared with its optional arguments as fixed ones, which works because
+/// they are passed in the same registers.
 macro_rules! wrappers {
     ($(
         $($name:ident)|+ ($($parameters:tt)*) -> $ret:ty =

@@ -1,7 +1,8 @@
 //! The segments that TCP sends, and how the network's faults affect them.
 //!
 //! The segments of a connection arrive in order. The `loss` fault delays a segment by a
-//! retransmission timeout. Segments are dropped by a cut link or a machine without power.
+//! retransmission timeout. The network drops a segment if its link is cut, or if the machine at
+//! either end has no power.
 
 use super::timers::MIN_TIMEOUT;
 use super::{Sender, copy};

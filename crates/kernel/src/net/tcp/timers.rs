@@ -10,7 +10,8 @@ use crate::net::options::{
 use crate::state::{self, Kernel, TimerId};
 
 const MILLISECOND: u64 = SECOND / 1000;
-/// The first retransmission timeout of data, and of a handshake. It doubles up to the maximum.
+/// The initial retransmission timeouts for data and for a handshake, and the maximum. A timeout
+/// doubles with each retry until it reaches the maximum.
 pub(super) const MIN_TIMEOUT: u64 = 200 * MILLISECOND;
 const HANDSHAKE_TIMEOUT: u64 = SECOND;
 const MAX_TIMEOUT: u64 = 120 * SECOND;

@@ -91,8 +91,8 @@ fn send(call: &mut Call<'_>, from: &End, to: FileId, len: usize) -> SysResult {
     Ok(count)
 }
 
-/// Copies between regular files. Overlapping ranges are unsupported for `sendfile`, and otherwise
-/// fail with `EINVAL`.
+/// Copies between regular files. If the ranges overlap in the same file, `sendfile` ends the
+/// simulation as unsupported, and other calls fail with `EINVAL`.
 fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool) -> SysResult {
     const MAX_LEN: usize = 0x7fff_f000;
     change_file(call, to.opened, |call| {
@@ -116,7 +116,8 @@ fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool
     })
 }
 
-/// Fails as for files that do not support splicing. Callers then fall back to `read` and `write`.
+/// Always fails, as Linux does for files that do not support splicing. Callers then fall back to
+/// `read` and `write`.
 pub(crate) fn splice(_: &mut Call<'_>) -> SysResult {
     fail(libc::EINVAL)
 }

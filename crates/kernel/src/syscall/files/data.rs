@@ -97,8 +97,8 @@ pub(crate) fn pwritev2(
     })
 }
 
-/// Folds the flags of `preadv2` or `pwritev2` into those of the file. Returns `None` if the call is
-/// the same as `readv` or `writev`.
+/// Returns the open file's state, with the flags of `preadv2` or `pwritev2` added to its own.
+/// Returns `None` if the call is equivalent to `readv` or `writev`.
 fn with_flags(
     call: &mut Call<'_>,
     file: FileId,

@@ -52,8 +52,8 @@ impl Opened {
 }
 
 impl Call<'_> {
-    /// Returns an open inode. Fails with `EBADF` if it was opened with `O_PATH`, and with
-    /// `otherwise` if the file is of another kind, such as a socket.
+    /// Returns the state of an open inode. Fails with `EBADF` if it was opened with `O_PATH`, and
+    /// with the error number `otherwise` if the file is of another kind, such as a socket.
     fn opened(&mut self, id: FileId, otherwise: i32) -> SysResult<Opened> {
         let OpenFile { flags, kind, .. } = self.kernel.descriptors.file(id)?;
         match *kind {

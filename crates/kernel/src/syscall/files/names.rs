@@ -102,7 +102,8 @@ pub(crate) fn renameat2(
     Ok(0)
 }
 
-/// Fails with `EXDEV` if one of a call's two paths would be looked up by the real kernel.
+/// Checks the lookup of one path of a two-path call, such as `rename`. Fails with `EXDEV` if the
+/// path lies outside the simulation, and so would be looked up by the real kernel.
 fn simulated<T>(lookup: SysResult<T>) -> SysResult<T> {
     if matches!(lookup, Err(Stop::Native)) { fail(libc::EXDEV) } else { lookup }
 }

@@ -72,7 +72,7 @@ pub(crate) fn openat(
 }
 
 /// Opens one of a program's pipes by a path such as `/dev/stdin` or `/dev/fd/63`, as shells do.
-/// That is modelled only where it equals `dup`: with the flags that the pipe's end already has.
+/// This is modelled as a `dup`, so it returns `None` unless `flags` match those of the pipe's end.
 fn reopen_pipe(call: &mut Call<'_>, path: &[u8], flags: i32) -> Option<i32> {
     call.kernel.current()?;
     let path = str::from_utf8(path).ok()?;

@@ -87,8 +87,9 @@ fn anonymous_status(mode: u32, inode: u64) -> Statx {
 
 /// Returns the major and minor number of a mount's device.
 ///
-/// A disk gets a new number with each incarnation. SQLite and others track locked files in statics,
-/// by device and inode, and would otherwise take the crashed process's locks for live ones.
+/// A disk gets a new number whenever its machine's process restarts. SQLite and others track locked
+/// files in statics, by device and inode, and would otherwise mistake the crashed process's locks
+/// for live ones.
 fn device_numbers(call: &Call<'_>, mount: Mount) -> (u32, u32) {
     match mount {
         Mount::System => (0, 2),

@@ -6,7 +6,7 @@ use crate::fs::{Body, Ino, SyncTarget};
 use world::Edge;
 use world::parts::Syscall;
 
-/// How long a write to a disk takes, in nanoseconds. Its process can end in that time.
+/// How long a write to a disk takes, in nanoseconds. The writing process can crash meanwhile.
 const WRITE_TIME: u64 = 20_000;
 
 pub(crate) fn fsync(call: &mut Call<'_>, fd: i32) -> SysResult {
@@ -53,8 +53,8 @@ pub(crate) fn sync_file_range(
     }
 }
 
-/// Syncs an open file. This also fails if, since its last sync, a sync of the same inode has failed
-/// through another open file description.
+/// Syncs an open file. This also fails if a sync of the same inode through another open file
+/// description has failed since this one was last synced.
 fn sync_opened(call: &mut Call<'_>, opened: Opened) -> SysResult<()> {
     let succeeded = wait_for_sync(call, SyncTarget::Inode(opened.inode), true)?;
     let failures = call.kernel.fs[opened.inode].file().map_or(0, |file| file.failed_syncs);
@@ -106,8 +106,8 @@ pub(super) fn wait_for_write(call: &mut Call<'_>, inode: Ino) -> SysResult<()> {
     Ok(())
 }
 
-/// Runs `change` once, after the time that a write takes, and then syncs if the file is
-/// synchronous.
+/// Waits for the time that a write takes, and runs `change` exactly once, even if the call is
+/// retried. Then syncs the file if it was opened for synchronous writes.
 pub(super) fn change_file(
     call: &mut Call<'_>,
     opened: Opened,

@@ -21,7 +21,7 @@ const NEVER_RESTARTED: [i64; 10] = [
     nr::SYS_rt_sigtimedwait,
 ];
 
-/// Returns the signal mask that a call has for its duration, if it has one.
+/// Returns the temporary signal mask that a call such as `ppoll` uses until it returns, if any.
 pub(crate) fn temporary_mask(
     memory: &dyn Memory,
     number: i64,

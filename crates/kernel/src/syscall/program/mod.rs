@@ -1,5 +1,5 @@
-//! The calls that only programs can make, or that are modelled more fully for them than for
-//! closures.
+//! The calls that only separate programs can make, or that are modelled more fully for programs
+//! than for closures, which run in our own process.
 
 pub(crate) mod interrupts;
 mod memory;

@@ -144,7 +144,8 @@ impl Writer {
         }
     }
 
-    /// Gives descriptors to as many passed files as fit, and drops the message's references.
+    /// Creates descriptors for as many of the `SCM_RIGHTS` files as fit in the buffer, and releases
+    /// the message's references to all of them.
     pub(super) fn install(&mut self, call: &mut Call<'_>, files: &[FileId], cloexec: bool) {
         let fitting = (self.room - self.bytes.len()).saturating_sub(Header::SIZE) / i32::SIZE;
         let duplicate = |file: &FileId| {

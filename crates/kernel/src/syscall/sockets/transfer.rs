@@ -1,4 +1,5 @@
-//! The calls that send and receive. A closure never gets `SIGPIPE`, which Rust programs ignore.
+//! The calls that send and receive. A closure (Rust code that runs in our own process) never gets
+//! `SIGPIPE`, since Rust ignores that signal by default.
 
 use super::address::{self, Purpose};
 use super::control::{self, Writer};

@@ -18,7 +18,7 @@ pub const MAP_LEN: usize = 4 * 4096;
 #[derive(Clone, Debug)]
 pub struct At(pub Option<usize>, pub String);
 
-/// `len` bytes that start with the value `first`.
+/// A test pattern of `len` bytes, the first of which has the value `first`.
 #[derive(Clone, Copy, Debug)]
 pub struct Bytes {
     pub first: u8,

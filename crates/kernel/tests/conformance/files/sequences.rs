@@ -36,8 +36,8 @@ impl Generator {
         (0..count).map(|_| self.pick(&["a", "b", "c", "d"])).collect::<Vec<_>>().join("/")
     }
 
-    /// Returns a path that cannot leave the root. The targets of links have no dots, so each name
-    /// leads at least one level down, and there is at most one `..` after it.
+    /// Returns a path that cannot leave the root. Symbolic links never point to `.` or `..`, so
+    /// each name leads at least one level down, and the names are followed by at most one `..`.
     fn path(&mut self) -> String {
         let odd = self.one_in(8);
         self.names() + if odd { self.pick(&["/", "/.", "/..", "/../a", "//b"]) } else { "" }

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 const STEPS: usize = 60;
-/// Marks the data of an edge-triggered registration.
+/// The bit that is set in the user data of an edge-triggered epoll registration.
 const EDGE: u64 = 0x100;
 /// The number of sequences that share a simulation.
 const BATCH: u64 = 50;
@@ -26,7 +26,8 @@ enum Kind {
     Epoll,
 }
 
-/// The sets of file kinds, of which each sequence uses one. Small sets reach deeper states.
+/// The sets of file kinds. Each sequence opens files from only one set, because with fewer kinds,
+/// its calls interact more and reach deeper states.
 const THEMES: &[&[Kind]] = &[
     &[Kind::Tcp("127.0.0.1")],
     &[Kind::Tcp("127.0.0.1")],
@@ -48,7 +49,7 @@ struct File {
     kind: Kind,
     fd: Fd,
     /// Whether it is a TCP socket that has stopped listening, or whose connection has failed.
-    /// Versions of Linux disagree on whether that can be used again.
+    /// Versions of Linux disagree on whether such a socket can be used again.
     spent: Rc<Cell<bool>>,
 }
 
@@ -59,12 +60,12 @@ struct Sequence {
     epoll: Fd,
     /// Keeps UDP ports bound after a close, so that nothing is sent to another program's socket.
     reserved: Vec<Fd>,
-    /// The last duplicate's number. It only grows, because epoll would notice a reused number, and
-    /// reuse varies.
+    /// The descriptor number of the last duplicate. Each duplicate gets a higher one, because epoll
+    /// would notice a reused number, and the two kernels reuse numbers differently.
     last_duplicate: i32,
     /// The TCP sockets that have sent a FIN. The epoll event for its acknowledgement may be late.
     half_closed: Vec<u64>,
-    /// The number of Unix datagrams sent. Hosts differ in how many they queue beyond ten.
+    /// The number of Unix datagrams sent. A host may queue as few as ten, so no more are sent.
     datagrams: usize,
 }
 
@@ -78,7 +79,7 @@ fn lacks_destination(kind: Kind, fd: &Fd) -> bool {
     kind == Kind::Unix(SOCK_DGRAM) && fd.peer().is_err()
 }
 
-/// Counts a send, and returns whether it is one Unix datagram too many.
+/// Counts a send, and returns whether the sequence has now exceeded ten Unix datagrams.
 fn exceeds_queue(kind: Kind, datagrams: &mut usize) -> bool {
     *datagrams += usize::from(kind == Kind::Unix(SOCK_DGRAM));
     *datagrams > 10

@@ -139,7 +139,8 @@ fn timespec(millis: u64) -> libc::timespec {
     libc::timespec { tv_sec: (millis / 1000) as i64, tv_nsec: (millis % 1000) as i64 * 1_000_000 }
 }
 
-/// Returns the positions of the descriptors that are readable, and of those that are writable.
+/// Calls `pselect6`. Returns its count, and the indices in `fds` of the readable descriptors and of
+/// the writable ones.
 pub fn select(fds: &[&Fd], millis: u64) -> Result<(usize, [Vec<usize>; 2])> {
     let count = fds.iter().map(|fd| fd.raw() as usize + 1).max().unwrap_or(0);
     let mut read = vec![0_u64; count.div_ceil(64)];
