@@ -80,12 +80,12 @@ impl Call<'_> {
         Err(Stop::Block)
     }
 
-    /// Returns whether the deadline of an earlier attempt has passed.
+    /// Returns whether the deadline set when this call first blocked has passed.
     pub(crate) fn timed_out(&self) -> bool {
         self.remaining() == Some(0)
     }
 
-    /// Returns the nanoseconds until the deadline of an earlier attempt.
+    /// Returns the nanoseconds until the deadline set when this call first blocked.
     pub(crate) fn remaining(&self) -> Option<u64> {
         self.progress.deadline.map(|deadline| deadline.saturating_sub(self.kernel.now))
     }

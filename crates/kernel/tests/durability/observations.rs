@@ -1,5 +1,5 @@
-//! What the harness can observe about a machine's files, and how the seed affects what the machine
-//! observes.
+//! Tests how file changes are reported to the harness, and that timestamps, directory order and
+//! random devices come from the simulated clock and the seed.
 
 use super::*;
 use kernel::Activity::{Name, Sync, Write};

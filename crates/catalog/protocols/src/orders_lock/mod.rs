@@ -120,7 +120,7 @@ pub enum Msg {
 pub enum Record {
     /// A record of the lock server.
     Lock(LockRecord),
-    /// Any service: the fence of a call that changed nothing else.
+    /// Any service: an order's highest fence, logged if a call raises it but changes no data.
     Token { number: u32, fence: u64 },
     /// Service: the effect, its row and its fence; or those of a refusal.
     Did { step: Step, order: Order, fence: u64, done: bool },
