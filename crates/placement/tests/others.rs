@@ -112,7 +112,7 @@ fn hashring_repeats_nodes_among_replicas() {
 #[test]
 fn hashring_gives_one_replica_too_many() {
     let broken = quick().judge(Replicas, &Hashring::empty(1, true)).unwrap_err();
-    let expected = "2 replicas [\"n1\", \"n1\"], expected 1 distinct nodes";
+    let expected = "2 replicas gave [\"n1\", \"n1\"], expected 1 distinct nodes";
     assert!(broken.counterexample.contains(expected), "{broken}");
 }
 

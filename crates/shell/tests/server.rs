@@ -392,7 +392,7 @@ fn a_node_that_speaks_to_nobody_is_a_bug_of_its_protocol() {
         (Do::Send(3, vec![]), "n0 sends to n3, the cluster has 3 nodes"),
         (
             Do::Answer(RequestId { client: NodeId(2), call: 4 }, 1),
-            "n0 answers n2#4, which no client has asked",
+            "n0 answers n2#4, which no client has sent",
         ),
     ] {
         let net = Script::default();
