@@ -20,8 +20,8 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"timescal");
 
-/// Varies a case's times, except those that the options set. `setup` is how long the body runs
-/// before it starts its clients.
+/// Randomly varies a case's timing, except for durations that the test's options fix. `setup` is
+/// how long the test runs before it starts its clients.
 pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
     let dice = &mut Dice::new(mix(case.seed.0, KEY));
     // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets

@@ -61,8 +61,9 @@ impl Site {
     }
 }
 
-/// Returns the sites of a run in a cluster of `nodes` nodes. If no call caused an effect, only its
-/// first [`REPEATS`] repetitions are sites. That count restarts with each new call.
+/// Returns the effects at which a run can deviate, in a cluster of `nodes` nodes. A background
+/// effect, such as a heartbeat, is included only the first [`REPEATS`] times that it occurs. That
+/// count restarts with each new call.
 pub(super) fn sites(outline: &Outline, nodes: usize) -> Vec<Site> {
     use EffectKind::{Force, Persist, Reply, Send, Snapshot};
     let (mut counts, mut is_first) = (vec![0; nodes], vec![true; nodes]);

@@ -1,6 +1,6 @@
 //! Calls on a program's address space.
 
-use crate::errno::{Stop, SysResult, fail};
+use crate::errno::{Stop, SysResult};
 use crate::memory::{Addr, Mapping};
 use crate::syscall::{Call, files};
 
@@ -55,7 +55,7 @@ pub(crate) fn arch_prctl(call: &mut Call<'_>, operation: usize, argument: usize)
     const SYS_ARCH_PRCTL: i64 = 158;
     const SET_GS_TO_GET_GS: std::ops::RangeInclusive<usize> = 0x1001..=0x1004;
     if !SET_GS_TO_GET_GS.contains(&operation) {
-        return fail(libc::EINVAL);
+        return crate::errno::fail(libc::EINVAL);
     }
     call.task().real.call(SYS_ARCH_PRCTL, [operation, argument, 0, 0, 0, 0])
 }

@@ -2,7 +2,7 @@
 
 use super::signals::find_thread;
 use crate::errno::{SysResult, fail, unsupported};
-use crate::memory::{Addr, SECOND, Timeval, plain};
+use crate::memory::{Addr, Timeval, plain};
 use crate::program::signals::Info;
 use crate::program::timers::{ALARM, Timer};
 use crate::signal::MAX_SIGNAL;
@@ -40,6 +40,7 @@ fn set_alarm(call: &mut Call<'_>, setting: Setting) -> Setting {
 
 #[cfg(target_arch = "x86_64")]
 pub(crate) fn alarm(call: &mut Call<'_>, seconds: u32) -> SysResult {
+    use crate::memory::SECOND;
     let left = set_alarm(call, Setting { value: u64::from(seconds) * SECOND, interval: 0 }).value;
     Ok((left.saturating_add(SECOND / 2) / SECOND).max(u64::from(left > 0)) as usize)
 }
