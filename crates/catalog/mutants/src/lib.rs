@@ -11,6 +11,31 @@
 //! messages, records and timers. All copies of a protocol form one type, such as
 //! `two_phase_commit::Node`, which runs under the protocol's scenarios. `COPIES` lists their
 //! constructors.
+//!
+//! # Patch headers
+//!
+//! The first line is `<id>: <title>`. The id is the file's name without `.patch`, and the title is
+//! the short summary that the CLI shows. The fields below follow, and all but `also` are required.
+//! An indented line continues the previous one.
+//!
+//! | field | value |
+//! |---|---|
+//! | `schedule` | events that expose the bug; for a harmless change, `none:` and the reason |
+//! | `expected` | comma-separated failure signatures, one of which must be reported; `-` for none |
+//! | `also` | signatures of other checks that may detect the bug first |
+//! | `class` | how rare the bug is: `E`, `M`, `H`, `V` or `control` (see [`Class`]) |
+//! | `scenario` | the scenario whose campaigns must find the bug |
+//! | `source` | background notes, separated by semicolons |
+//!
+//! Headers use the terms of the protocol's module docs. In particular, to *force* a record is to
+//! write it to the log and sync it. The usual notes in `source` are:
+//!
+//! - `rule 4.1`: the broken rule, as numbered in those docs. Other rules are stated in words.
+//! - `seen in …` or `similar to …`: the same bug, or a related one, in a real system.
+//! - `compare bug D5`: a related planted bug.
+//! - `measured (2 faults)`: the fewest crashes, duplicates and timeouts with which the bug was
+//!   found, usually by a model checker. `tests/src/oracle.rs` parses this exact form.
+//! - `hit by 1 in 400 cases`: a one-off measurement. `docs/mutants.md` has the current figures.
 
 #[cfg(feature = "copies")]
 #[macro_use]
@@ -36,7 +61,7 @@ pub struct Bug {
     pub also: &'static [&'static str],
     /// How rare it is.
     pub class: Class,
-    /// Where the bug comes from: a real system, or a rule number in the protocol's module docs.
+    /// The rule that the bug breaks, and any real-world reports and measurements.
     pub source: &'static str,
 }
 

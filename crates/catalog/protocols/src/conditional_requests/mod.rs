@@ -138,7 +138,7 @@ pub enum Timer {
     Next(RequestId),
 }
 
-/// One node of a store of records behind HTTP.
+/// A node of the protocol: the origin server or an agent.
 #[derive(Debug)]
 pub enum ConditionalRequests {
     Origin(Origin),
@@ -179,7 +179,7 @@ impl Node for ConditionalRequests {
         match (self, msg) {
             (Self::Origin(origin), Msg::Request(request)) => origin.on_request(from, request, cx),
             (Self::Agent(agent), Msg::Response(response)) => agent.on_response(response, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

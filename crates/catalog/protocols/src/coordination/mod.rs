@@ -263,7 +263,7 @@ impl Node for ZooKeeper {
                 store.on_access(from, request, access, cx);
             }
             (Self::Worker(worker), msg) => worker.on_message(from, msg, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 
@@ -276,7 +276,7 @@ impl Node for ZooKeeper {
             (Self::Worker(worker), Timer::Answer) => worker.on_silence(cx),
             (Self::Worker(worker), Timer::Done(nth)) => worker.on_done(nth, cx),
             (Self::Worker(worker), Timer::Ping) => worker.on_ping_time(cx),
-            (_, _) => {} // another role's
+            (_, _) => {} // another role's record
         }
     }
 }

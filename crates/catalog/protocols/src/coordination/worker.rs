@@ -253,7 +253,7 @@ impl Worker {
                 self.finish(outcome.map_or(Ret::Undecided, Ret::Decided), cx);
                 self.next(cx);
             }
-            (_, _) => {} // a copy
+            (_, _) => {} // a duplicate
         }
     }
 

@@ -196,7 +196,7 @@ impl Node for AntiEntropy {
             Op::Write { .. } => {
                 self.write(request, Draft { op, read: Vec::new(), context: Seen::default() }, cx);
             }
-            Op::Edit { .. } if self.drafts.contains_key(&request) => {} // a copy
+            Op::Edit { .. } if self.drafts.contains_key(&request) => {} // a duplicate
             Op::Edit { key, .. } => {
                 let read = self.store.at(key).iter().map(|version| version.dot).collect();
                 let context = self.store.seen.clone();

@@ -197,8 +197,8 @@ impl Node for IdempotencyKey {
             (Self::Worker(worker), Msg::Superseded { key, fence }) => {
                 worker.on_superseded(key, fence, cx);
             }
-            (Self::Worker(_), Msg::Unavailable) => {} // it will be asked again (8.6)
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (Self::Worker(_), Msg::Unavailable) => {} // the worker retries (rule 8.6)
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

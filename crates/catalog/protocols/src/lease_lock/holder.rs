@@ -110,7 +110,7 @@ impl Holder {
                 cx.set_timer(until.saturating_sub(from), Timer::Bound(req));
                 self.read(cx);
             }
-            Some(attempt) if attempt.req == req => {} // a copy
+            Some(attempt) if attempt.req == req => {} // a duplicate
             // The attempt was abandoned or has finished, so release the grant.
             _ if req.incarnation == cx.incarnation() => {
                 cx.send(server, Msg::Release { object, fence });

@@ -256,7 +256,7 @@ impl Node for LeaseLock {
                 holder.on_refused(token, nth, cx);
             }
             (Self::Holder(holder), Msg::Stale { token, nth }) => holder.on_stale(token, nth, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -150,7 +150,7 @@ impl Store {
             cx.send(from, cell.verdict(request, token, nth));
             return;
         }
-        // ... and a copy of an older write is not applied again.
+        // ... and a duplicate of an earlier write is not applied again.
         if token == cell.maxtoken && nth <= cell.written {
             cx.send(from, cell.verdict(request, token, nth));
             return;

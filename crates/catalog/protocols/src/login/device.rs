@@ -89,7 +89,7 @@ impl Device {
         cx: &mut Context,
     ) {
         if self.end(request, cx).is_none() {
-            return; // a copy
+            return; // a duplicate
         }
         let ended = self.ended.get(&account).copied().unwrap_or(0);
         let known = self.sessions.get(&account).copied().unwrap_or(0);

@@ -80,9 +80,9 @@ pub enum Msg {
     Known { account: Account, epoch: u64 },
     /// Device to resource.
     Act { account: Account, request: RequestId, epoch: u64 },
-    /// Resource to device: it was done, in this session.
+    /// Resource to device: the action was applied in session `epoch`.
     Done { request: RequestId, epoch: u64 },
-    /// Resource to device: not in this session, a later one has acted.
+    /// Resource to device: the action was refused, because a later session has acted.
     Refused { request: RequestId, epoch: u64 },
     /// To a device: a later request from the same client has already been served.
     Stale { request: RequestId },
@@ -187,7 +187,7 @@ impl Node for Sessions {
                 device.on_refused(request, epoch, cx);
             }
             (Self::Device(device), Msg::Stale { request }) => device.on_stale(request, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

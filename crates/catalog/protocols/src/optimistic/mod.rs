@@ -337,7 +337,7 @@ impl Node for Optimistic {
                 worker.reply(attempt.operation, ret, cx); // whichever attempt it was
             }
             (Self::Worker(worker), Msg::Conflict { attempt }) => worker.on_conflict(attempt, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -52,7 +52,7 @@ impl Book {
                 self.orders.insert(order.number, (order, stage));
             }
             Record::Token { number, fence } => self.tokens.note(number, fence),
-            _ => {} // another role's
+            _ => {} // another role's record
         }
     }
 

@@ -122,9 +122,9 @@ pub enum Record {
     Lock(LockRecord),
     /// Any service: an order's highest fence, logged if a call raises it but changes no data.
     Token { number: u32, fence: u64 },
-    /// Service: the effect, its row and its fence; or those of a refusal.
+    /// Service: a step was applied if `done`, and otherwise refused.
     Did { step: Step, order: Order, fence: u64, done: bool },
-    /// Service: what was done is undone.
+    /// Service: an applied step was undone.
     Undid { step: Step, order: Order, fence: u64 },
     /// Shipping: an order has reached this stage.
     Wrote { order: Order, stage: Stage, fence: u64 },
@@ -244,7 +244,7 @@ impl Node for OrdersLock {
             (Self::Service(service), msg) => service.on_message(from, msg, cx),
             (Self::Book(book), msg) => book.on_message(from, msg, cx),
             (Self::Worker(worker), msg) => worker.on_message(msg, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 
@@ -256,7 +256,7 @@ impl Node for OrdersLock {
             (Self::Worker(worker), Timer::Resend(attempt)) => worker.on_resend(attempt, cx),
             (Self::Worker(worker), Timer::Bound(attempt)) => worker.on_bound(attempt, cx),
             (Self::Book(book), Timer::Left(number)) => book.on_left(number, cx),
-            (_, _) => {} // each sets its own
+            (_, _) => {} // a role receives only its own timers
         }
     }
 }

@@ -68,7 +68,7 @@ impl Service {
             Record::Did { step, order, fence, .. } => (step, order, fence, Row::Refused, 0),
             Record::Undid { step, order, fence } => (step, order, fence, Row::Undone, -1),
             Record::Token { number, fence } => return self.tokens.note(number, fence),
-            Record::Lock(_) | Record::Wrote { .. } => return, // another role's
+            Record::Lock(_) | Record::Wrote { .. } => return, // another role's record
         };
         self.tokens.note(order.number, fence);
         self.rows.insert((order.number, step), row);

@@ -171,7 +171,7 @@ impl Worker {
         match &mut self.attempt {
             Some(attempt) if (life, nth) == (cx.incarnation(), attempt.nth) => {
                 if attempt.phase != Phase::Acquiring {
-                    return; // a copy
+                    return; // a duplicate
                 }
                 attempt.fence = fence;
                 // The grant may have been queued or delayed until after the lease ended.
@@ -201,7 +201,7 @@ impl Worker {
                 }
             }
             Phase::Writing(written) if stage == Some(written) => {}
-            _ => return, // a copy
+            _ => return, // a duplicate
         }
         let asked = self.asked.get(&attempt.number);
         attempt.order = state.map(|(order, _)| order).or(asked.and_then(|asked| asked.order));
@@ -231,7 +231,7 @@ impl Worker {
 
     fn on_did(&mut self, step: Step, done: bool, cx: &mut Context) {
         if self.attempt.is_none_or(|attempt| attempt.phase != Phase::Doing(step)) {
-            return; // a copy
+            return; // a duplicate
         }
         match step {
             Step::Reserve if done => self.forward(Step::Charge, cx),
@@ -255,7 +255,7 @@ impl Worker {
                 Step::Charge => self.go(Phase::Undoing(Step::Reserve, cause), cx),
                 _ => self.go(Phase::Writing(Stage::Compensated { cause }), cx),
             },
-            _ => {} // a copy
+            _ => {} // a duplicate
         }
     }
 

@@ -46,7 +46,7 @@
 //! or coins. No account is overdrawn, and nothing is paid without a reservation. Once faults heal,
 //! every order ends.
 //!
-//! A saga provides no isolation (rule 11.5): an order can be refused because of another that is
+//! A saga provides no isolation: an order can be refused because of another that is
 //! later undone. A saga also cannot undo a step that has no compensation, or finish while a service
 //! is down.
 
@@ -62,7 +62,7 @@ use orchestrator::Orchestrator;
 use serde::Serialize;
 use service::Service;
 
-/// The last step that may be refused: when it is done, the order will be completed.
+/// The last step that may be refused. Once it succeeds, the order always completes.
 const PIVOT: Step = Step::Charge;
 
 /// A message between nodes.
@@ -156,7 +156,7 @@ impl Node for Saga {
             (Self::Orchestrator(orchestrator), Msg::Compensated { step, number }) => {
                 orchestrator.on_compensated(step, number, cx);
             }
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

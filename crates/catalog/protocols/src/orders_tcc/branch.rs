@@ -40,7 +40,7 @@ impl Branch {
 
     pub(super) fn on_call(&mut self, from: NodeId, call: Call, order: Order, cx: &mut Context) {
         let done = match (call, self.rows.get(&order.number)) {
-            (Call::Confirm, None) => return, // nobody decides that before it has tried
+            (Call::Confirm, None) => return, // Confirm is only sent after a successful Try
             (Call::Try, None) if !self.has_enough(&order) => false,
             (Call::Try, None) | (Call::Confirm | Call::Cancel, Some(Call::Try)) => {
                 self.force(call, order, false, cx);

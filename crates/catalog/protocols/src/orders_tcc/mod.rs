@@ -160,7 +160,7 @@ impl Node for TryConfirmCancel {
             (Self::Coordinator(coordinator), Msg::Called { call, branch, number, done }) => {
                 coordinator.on_called(call, branch, number, done, cx);
             }
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

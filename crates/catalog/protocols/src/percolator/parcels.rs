@@ -40,7 +40,7 @@ pub(super) fn report(rows: &mut Rows<'_>, key: Key, stage: Stage) -> Result<(), 
     rows.set(key, next.list())
 }
 
-/// Brings a parcel to another warehouse.
+/// Moves a parcel to another warehouse.
 pub(super) fn transfer(rows: &mut Rows<'_>, key: Key, warehouse: Key) -> Result<(), Stop> {
     let parcel = Parcel::of(key, &rows.get(key)?);
     if parcel.has_left() {

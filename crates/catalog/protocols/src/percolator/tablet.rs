@@ -101,7 +101,7 @@ impl Tablet {
                 let fate = self.on_check(lock, cx);
                 cx.send(from, Msg::Checked { lock, tx, row, fate });
             }
-            _ => {} // for another role: the cluster is set up wrong
+            _ => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -106,7 +106,7 @@ impl Worker {
                     self.begin_again(tx.operation, cx);
                 }
             }
-            _ => {} // for another role: the cluster is set up wrong
+            _ => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -124,7 +124,7 @@ impl Coordinator {
                 self.force(id, Txn { state: State::Ongoing(partitions), ..txn }, cx);
                 cx.set_timer(self.config.timeout, Timer::Timeout(id));
             }
-            State::Ongoing(_) => {}           // it has come again
+            State::Ongoing(_) => {}           // a duplicate
             State::Prepared { .. } => return, // still ending the last one; the worker retries
         }
         cx.send(from, Msg::Added { epoch });

@@ -91,7 +91,7 @@ impl Log {
                 if let Some(first) = self.producer(id).first.filter(|_| !commit) {
                     self.aborted.push(Aborted { id, first, end: offset });
                 }
-                // From here on, records of this transaction come too late.
+                // Advance the epoch, so that late records of this transaction are rejected.
                 self.producers.insert(id, Producer { epoch: epoch + 1, next: 0, first: None });
             }
         }

@@ -182,7 +182,7 @@ impl Node for PartitionedLog {
                 Msg::Marked { partition, id, epoch } => {
                     coordinator.on_marked(partition, id, epoch, cx);
                 }
-                _ => {} // for another role: the cluster is set up wrong
+                _ => {} // for another role: the cluster is misconfigured
             },
             Self::Broker(broker) => match msg {
                 Msg::Produce { partition, entry } => broker.on_produce(from, partition, entry, cx),

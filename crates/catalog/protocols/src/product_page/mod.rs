@@ -207,7 +207,7 @@ impl Node for VersionedCache {
             (Self::Front(front), Msg::Written { request, version }) => {
                 front.on_written(request, version, cx);
             }
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -274,7 +274,7 @@ impl Node for DurableQueue {
                 worker.on_deliver(receipt, stamp, letter, cx);
             }
             (Self::Worker(worker), Msg::Committed { receipt }) => worker.on_committed(receipt, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -34,9 +34,9 @@ pub struct Store {
     /// The replies to publish, in commit order.
     outbox: VecDeque<(RequestId, Stamp, Ret)>,
     pub(super) relay: Producer,
-    /// Every statement and the dead letters, in the order of commits.
+    /// All finished jobs, including dead letters, in commit order.
     kept: Vec<Kept>,
-    /// How many lines each account has.
+    /// The number of lines in each account's statement.
     lines: Map<u16, u32>,
 }
 

@@ -94,7 +94,7 @@ impl<M: Machine> Raft<M> {
         if newer || granted {
             self.follow(None, cx);
         }
-        // Forced before the answer leaves.
+        // Force the term and the vote before responding.
         if granted && (newer || self.voted_for.is_none()) {
             self.enter(term, Some(candidate), cx);
         } else if newer {

@@ -225,7 +225,7 @@ struct Peer {
     next: Index,
     /// The highest index known to match the leader's log.
     matched: Index,
-    /// The latest round that it has answered.
+    /// The latest round that the peer has answered.
     round: u64,
 }
 

@@ -16,10 +16,10 @@ impl<M: Machine> Raft<M> {
     /// Queues a query at the leader, and starts a new round.
     pub(super) fn on_query(&mut self, request: RequestId, query: M::Command, cx: &mut Cx<Self>) {
         let Role::Leader(leader) = &mut self.role else { return };
-        // The round begins after the index was taken.
+        // Only a round that starts after the query arrived can confirm leadership for it.
         leader.round += 1;
         let round = leader.round;
-        // What was committed before this term is known only once its no-op is committed.
+        // The leader's commit index may be stale until this term's no-op is committed.
         let index = self.commit.max(leader.no_op);
         leader.reads.push(Read { request, query, index, round });
         self.send_to_all(cx);

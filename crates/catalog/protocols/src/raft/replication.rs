@@ -106,7 +106,7 @@ impl<M: Machine> Raft<M> {
         let new = &entries[held..];
         if let Some((last, before)) = new.split_last() {
             self.truncate(prev.index + 1 + held as Index, cx);
-            // All are on disk before the answer leaves: the force covers those before it.
+            // Forcing the last entry syncs the earlier ones too, before the response is sent.
             before.iter().for_each(|entry| cx.persist(Record::Entry(entry.clone())));
             cx.force(Record::Entry(last.clone()));
             new.iter().for_each(|entry| self.log.push(entry.clone()));

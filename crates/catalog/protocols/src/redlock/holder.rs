@@ -132,7 +132,7 @@ impl Holder {
         if done {
             attempt.round.yes.insert(from);
         } else if !attempt.round.yes.contains(&from) {
-            attempt.round.no.insert(from); // to a copy of a Set the server says no, having said yes
+            attempt.round.no.insert(from); // a no after a yes only answers a duplicate Set
         }
         if attempt.round.yes.len() >= majority {
             self.won(cx);
@@ -147,7 +147,7 @@ impl Holder {
         let Some(attempt) = &mut self.attempt else { return };
         let until = attempt.round.began + validity;
         let token = attempt.token;
-        // Counted from when it was asked for, not from when the answers came.
+        // Validity counts from the request, so it may be over before the responses arrive.
         if from >= until {
             cx.mark("a majority came too late");
             self.lost(cx);
@@ -303,7 +303,7 @@ impl Holder {
         self.attempt.as_ref().is_some_and(|attempt| attempt.token == token)
     }
 
-    /// Whether answers to this round still count.
+    /// Returns whether answers to this round still count.
     fn is_open(&self, token: Token, round: u32) -> bool {
         let open = |a: &Attempt| a.token == token && a.round.nth == round && a.round.step.is_some();
         self.attempt.as_ref().is_some_and(open)

@@ -193,7 +193,7 @@ impl Node for Redlock {
                 holder.on_value(token, value, cx);
             }
             (Self::Holder(holder), Msg::Done { token, value }) => holder.on_done(token, value, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -198,7 +198,7 @@ impl Node for QuorumRegister {
             // A client's older requests are refused.
             cx.mark("older request refused");
         } else if running == call {
-            // A request of an operation that still runs joins it: one reply answers both.
+            // A duplicate joins the running operation: one reply answers both.
         } else if let Some(write) = recorded.filter(|write| write.request == request) {
             // A logged write resumes with its timestamp. A new one would put the old value over
             // newer ones.
@@ -206,7 +206,7 @@ impl Node for QuorumRegister {
             let cell = Cell { ts: write.ts, value: write.value };
             self.begin(request, Phase::Store { key: write.key, cell, ret: Ret::Written }, cx);
         } else {
-            // One without a record starts afresh, and ends the client's older one.
+            // Start a new operation, which replaces the client's previous one.
             self.begin(request, Phase::Query { op, answers: Vec::new() }, cx);
         }
     }
@@ -317,7 +317,7 @@ impl QuorumRegister {
         if agreed {
             self.end(request, ret, cx);
         } else {
-            // It may not be on a majority yet, and a later read must not return an older value.
+            // The value may not be on a majority yet, and no later read may return an older one.
             cx.mark("write-back");
             self.begin(request, Phase::Store { key, cell, ret }, cx);
         }

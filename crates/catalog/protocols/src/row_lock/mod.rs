@@ -128,7 +128,7 @@ pub enum Msg {
 /// A record in the store's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// A transaction: the row and the operation's answer, or neither.
+    /// A committed transaction. One record makes its row and its result atomic.
     Committed { operation: RequestId, item: Item, row: Row, ret: Ret },
 }
 
@@ -194,7 +194,7 @@ impl Node for RowLock {
                 worker.on_ran(attempt, answer, cx);
             }
             (Self::Worker(worker), Msg::Closed { attempt }) => worker.on_closed(attempt, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 
@@ -202,7 +202,7 @@ impl Node for RowLock {
         match (self, timer) {
             (Self::Worker(worker), Timer::Next(request)) => worker.on_next(request, cx),
             (Self::Store(store), Timer::Idle(conn)) => store.end(conn, cx),
-            (_, _) => {} // each sets its own
+            (_, _) => {} // a role receives only its own timers
         }
     }
 }

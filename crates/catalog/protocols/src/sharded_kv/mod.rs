@@ -211,7 +211,7 @@ impl Node for Shards {
             (Self::Router(router), Msg::Moved { range, owner }) => {
                 router.on_moved(range, owner, cx);
             }
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

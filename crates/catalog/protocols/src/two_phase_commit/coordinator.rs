@@ -168,7 +168,7 @@ impl Coordinator {
             (Msg::Vote { vote: Vote::No, .. }, Some(Phase::Voting { .. })) => {
                 self.abort(tx, Some(from), "voted No", cx);
             }
-            // All votes Yes or ReadOnly.
+            // Commit once every participant has voted Yes or ReadOnly.
             (Msg::Vote { vote, .. }, Some(Phase::Voting { parts, votes, .. }))
                 if parts.contains(&from) =>
             {

@@ -192,7 +192,7 @@ pub enum Record {
         /// The client request that the transaction executes.
         request: RequestId,
     },
-    /// Participant, lazy unless a peer is told: ABORT.
+    /// Participant: ABORT. Lazy, but forced before the abort is reported to a peer.
     Aborted { tx: TxId },
     /// Participant: a summary of the earlier log, except for prepared transactions.
     Checkpoint(Checkpoint),

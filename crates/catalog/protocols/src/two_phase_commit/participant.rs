@@ -178,7 +178,7 @@ impl Participant {
             // A late message must not restart a finished transaction.
             None if self.forgotten(tx) => return,
             None => {}
-            // Refused before, given up or aborted: a late copy must not take the locks again.
+            // Already refused, timed out or aborted: a late duplicate must not retake the locks.
             Some(State::Aborted(_)) => return cx.send(tx.coordinator, Msg::Refused { tx }),
             Some(_) => return,
         }

@@ -207,7 +207,7 @@ impl Node for Watch {
                 worker.on_replies(attempt, &replies, cx);
             }
             (Self::Worker(worker), Msg::Closed { attempt }) => worker.on_closed(attempt, cx),
-            (_, _) => {} // for another role: the cluster is set up wrong
+            (_, _) => {} // for another role: the cluster is misconfigured
         }
     }
 

@@ -29,7 +29,7 @@ struct Task {
     /// The number of conflicts so far. `unanswered` counts timeouts.
     conflicts: u32,
     unanswered: u32,
-    /// The attempt's connection, and how many pipelines have gone over it.
+    /// The attempt's connection, and the number of pipelines sent on it.
     conn: Option<(Conn, u32)>,
 }
 

@@ -327,7 +327,7 @@ impl<R: Rules> Lock<R> {
                 work.phase = Phase::Working { value };
                 cx.set_timer(self.config.work, Timer::Work(attempt));
             }
-            _ => {} // a copy
+            _ => {} // a duplicate
         }
     }
 
