@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(jump(7, 0), 0);
     }
 
-    /// "Each key jumps to the new bucket, or stays."
+    /// When a bucket is added, each key either moves to it or stays where it is.
     #[test]
     fn keys_stay_or_go_to_the_new_bucket() {
         for key in 0..500u64 {

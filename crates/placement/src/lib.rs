@@ -5,16 +5,16 @@
 //! - [`Jump`]: numbered buckets with no lookup table (Lamping and Veach 2014).
 //! - [`Bounded`]: a ring on which no node's load is much above the average (Mirrokni, Thorup and
 //!   Zadimoghaddam 2018).
-//! - [`naive`]: deliberately flawed placements: a broken ring from an article, and modulo hashing.
+//! - [`naive`]: deliberately flawed placements: a broken ring, and modulo hashing.
 //! - [`Trial`]: tests the nine properties H1 to H9 of these, or of your own [`Placement`].
 //!
 //! # Placement does not provide consistency
 //!
-//! Some articles claim that consistent hashing "keeps data consistent" or "restores consistency by
-//! re-distribution". It does neither. Two clients with different views of the membership place one
-//! key on two nodes, and both nodes serve it. A single owner requires epochs from one authority,
-//! and a handover in which the old owner stops before the new one starts. Nor does placement bound
-//! the load from a single hot key.
+//! Consistent hashing neither keeps data consistent nor restores consistency by redistributing
+//! keys. Two clients with different views of the membership place one key on two nodes, and both
+//! nodes serve it. A single owner requires epochs from one authority, and a handover in which the
+//! old owner stops before the new one starts. Nor does placement bound the load from a single hot
+//! key.
 //!
 //! ```
 //! use placement::{Placement, Rendezvous, Trial};

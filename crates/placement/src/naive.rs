@@ -1,21 +1,16 @@
-//! Deliberately flawed placements: a broken ring from an article, and the modulo hashing that
+//! Deliberately flawed placements: a ring with an exact-match lookup, and the modulo hashing that
 //! consistent hashing was designed to replace.
 
 use crate::{Claims, Hash, Name, Placement, xxh3};
 use std::collections::BTreeMap;
 
-/// A "hash ring" as listed in an article.
-///
-/// # What the article claims
-///
-/// "Consistent hashing" that keeps data consistent, and restores consistency by re-distribution.
+/// A broken hash ring that looks keys up by exact match.
 ///
 /// # What is wrong
 ///
-/// It is a table of node hashes that is searched for one *equal* to the key's hash. There is no
-/// order and no successor, and so no ring: a key has an owner only if it is a node's name. Nodes
-/// passed to the constructor are never added to the table. The article's program raises a
-/// `KeyError` on them; this version skips them.
+/// The lookup searches a table of node hashes for one *equal* to the key's hash. There is no order
+/// and no successor, and so no ring: a key has an owner only if it is a node's name. Nodes passed
+/// to the constructor are never added to the table, so they own no keys.
 #[derive(Clone, Debug, Default)]
 pub struct ArticleRing {
     nodes: Vec<Name>,

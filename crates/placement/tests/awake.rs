@@ -1,5 +1,5 @@
-//! Planted bugs: each property rejects one that no other rejects, and the ring that they are
-//! planted in holds. The numbers are rows of group M of the list of known bugs.
+//! Planted bugs. Each property catches a bug that no other property catches, and the ring passes
+//! when no bug is planted.
 
 use Property::{Balance, Edges, Load, Monotone, Moves, Replicas, Set, Weights};
 use placement::naive::Modulo;
@@ -9,28 +9,28 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, PartialEq)]
 enum Bug {
     None,
-    /// Equal points stand in the order of arrival.
+    /// Colliding points are kept in join order.
     Arrival,
-    /// M1: an equal point overwrites, and goes with either node.
+    /// A colliding point overwrites the existing one, and is removed when either node leaves.
     Overwrite,
-    /// M3: name and number of a point are joined with nothing between.
+    /// A node's name and a point's number are concatenated without a separator.
     Unseparated,
-    /// M3 and M1 at once: no narrow hash is needed for points to fall together.
+    /// Both `Unseparated` and `Overwrite`. Points then collide even with a 64-bit hash.
     UnseparatedOverwrite,
-    /// The number of a point is the seed of its name's hash, and M1.
+    /// `Overwrite`, with the point's number used as the seed for hashing the node's name.
     NumberAsSeedOverwrite,
     /// The number of points depends on the number of nodes, as when shares of a fixed total are
     /// rounded.
     PointsOfCluster,
-    /// Names are cut at 8 bytes before they are hashed.
+    /// Names are truncated to 8 bytes before they are hashed.
     CutNames,
-    /// M2: the next points, whoever's they are.
+    /// Replicas are the next points, even if several belong to one node.
     RepeatedReplicas,
-    /// M2: one more than was asked for, where there is one.
+    /// Returns one replica more than requested, if there are enough nodes.
     OneReplicaMore,
-    /// M4: no owner behind the last point.
+    /// Keys after the last point have no owner.
     NoWrap,
-    /// Everybody weighs the same.
+    /// Weights are ignored.
     NoWeights,
 }
 
@@ -80,7 +80,7 @@ impl Planted {
         }
     }
 
-    /// Where the number of points has changed for everybody.
+    /// Recomputes all points if their number depends on the cluster size.
     fn rebuild(&mut self) {
         if self.bug == Bug::PointsOfCluster {
             self.points.clear();
@@ -90,7 +90,7 @@ impl Planted {
         }
     }
 
-    /// The nodes of all points: from the key's on, and then, on a ring, from the first one.
+    /// Yields the node of each point from the key's hash onwards, wrapping around if `ring`.
     fn walk(&self, key: &[u8], ring: bool) -> impl Iterator<Item = &Name> {
         let key = (self.hash)(key, 0);
         let (before, after) = self.points.split_at(self.points.partition_point(|p| p.0 < key));
@@ -145,7 +145,7 @@ impl Placement for Planted {
     }
 }
 
-/// Bounded loads gone wrong: what is broken is `place` alone.
+/// A bounded-load placement with a bug in `place`.
 struct Full {
     bounded: Bounded,
     modulo: Modulo,
@@ -154,9 +154,9 @@ struct Full {
 
 #[derive(Clone, Copy)]
 enum FullBug {
-    /// Compares the load with the capacity after the key is in.
+    /// Allows one key more than the capacity.
     OneMore,
-    /// The walk begins at the key modulo the nodes.
+    /// The search for a node starts at the key's hash modulo the number of nodes.
     OverModulo,
 }
 
@@ -208,7 +208,8 @@ impl Placement for Full {
     }
 }
 
-/// Where a ring of 100 points over XXH3 has these keys. Of fewer another hash may say the same.
+/// Golden vectors for an XXH3 ring with 100 points per node. With fewer keys, a different hash
+/// could match by chance.
 const OWNERS: Golden = &[
     ("", "s1:1"),
     ("a", "s1:1"),
@@ -237,13 +238,13 @@ fn planted(bug: Bug) -> Vec<Property> {
     found(Planted::empty(bug, xxh3))
 }
 
-/// 20 bits, so that points fall together.
+/// Returns a 20-bit hash, so that points collide.
 fn narrow(bytes: &[u8], seed: u64) -> u64 {
     xxh3(bytes, seed) >> 44
 }
 
-/// As in another process, where a hash is keyed by what each process draws at its start. The key
-/// stands here: with some that were drawn [`Moves`] found the bug, too.
+/// Simulates a hash that each process keys randomly at startup. The key is fixed here, because with
+/// some random keys [`Moves`] caught the bug too.
 fn of_another_process(bytes: &[u8], seed: u64) -> u64 {
     xxh3(bytes, seed ^ 0x5eed)
 }
@@ -261,7 +262,7 @@ fn set_alone_finds_points_in_order_of_arrival() {
 }
 
 #[test]
-fn m1_an_equal_point_overwrites() {
+fn an_equal_point_overwrites() {
     assert_eq!(found_by(&[], Planted::empty(Bug::Overwrite, narrow)), [Set, Monotone]);
     assert_eq!(planted(Bug::Overwrite), [], "64 bits hide it");
     assert_eq!(planted(Bug::UnseparatedOverwrite), [Set, Monotone, Property::Golden]);
@@ -284,13 +285,13 @@ fn moves_alone_finds_bounded_loads_over_modulo() {
 }
 
 #[test]
-fn m2_replicas_alone_finds_repeated_nodes_and_one_too_many() {
+fn replicas_alone_finds_repeated_nodes_and_one_too_many() {
     assert_eq!(planted(Bug::RepeatedReplicas), [Replicas]);
     assert_eq!(planted(Bug::OneReplicaMore), [Replicas]);
 }
 
 #[test]
-fn m4_edges_alone_finds_no_wrap_around() {
+fn edges_alone_finds_no_wrap_around() {
     assert_eq!(planted(Bug::NoWrap), [Edges]);
 }
 
@@ -305,7 +306,7 @@ fn load_alone_finds_one_key_too_many() {
 }
 
 #[test]
-fn golden_vectors_alone_find_m3_and_a_hash_of_this_process() {
+fn golden_vectors_alone_find_a_missing_separator_and_a_hash_of_this_process() {
     assert_eq!(planted(Bug::Unseparated), [Property::Golden]);
     assert_eq!(found(Planted::empty(Bug::None, of_another_process)), [Property::Golden]);
 }

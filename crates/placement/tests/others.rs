@@ -1,5 +1,5 @@
-//! Placements from the registry, at the versions of the lock file, under the same trial. Each test
-//! names what is broken.
+//! Runs the property tests on third-party crates, at the versions in `Cargo.lock`. Test names state
+//! the findings.
 
 use Property::{Edges, Monotone, Moves, Replicas, Set};
 use consistent_hash::{Node, RingHash, StaticHashRing};
@@ -11,7 +11,7 @@ use std::hash::{BuildHasher, Hash, Hasher};
 
 const POINTS: u32 = 100;
 
-/// Half the keys and fewer rounds than a trial has by itself: enough for what is shown here.
+/// Returns a trial with half the default keys and fewer rounds, which is enough for these tests.
 fn quick() -> Trial {
     Trial { keys: 10_000, rounds: 8, ..Trial::default() }
 }
@@ -23,7 +23,7 @@ fn broken(violations: &[Violation]) -> Vec<Property> {
     violations.iter().map(|violation| violation.property).collect()
 }
 
-/// 20 bits of a hash, so that points fall together.
+/// A 20-bit hash, so that points collide.
 #[derive(Clone, Copy)]
 struct Narrow;
 
@@ -50,7 +50,7 @@ impl BuildHasher for Narrow {
 struct Hashring<S> {
     ring: HashRing<(Name, u32), S>,
     points: u32,
-    /// Whether a node that is here is kept from being added again.
+    /// Whether to skip adding a node that is already present.
     once: bool,
     nodes: Vec<Name>,
 }
@@ -82,7 +82,7 @@ impl<S: BuildHasher + Clone> Placement for Hashring<S> {
         self.ring.get(&key).map(|(node, _)| node.clone())
     }
 
-    /// "The node responsible for the key along with the next replicas": one and the others.
+    /// Requests `count - 1` replicas, because `hashring` returns the owner in addition to them.
     fn replicas(&self, key: &[u8], count: usize) -> Vec<Name> {
         let Some(others) = count.checked_sub(1) else { return Vec::new() };
         let points = self.ring.get_with_replicas(&key, others).unwrap_or_default();
@@ -94,8 +94,8 @@ impl<S: BuildHasher + Clone> Placement for Hashring<S> {
     }
 }
 
-/// Replicas are the next *points*: with virtual nodes, made as its documentation makes them, one
-/// node is there twice.
+/// Replicas are the next *points*, so a node can appear twice when virtual nodes are set up as the
+/// crate's documentation shows.
 #[test]
 fn hashring_repeats_nodes_among_replicas() {
     let violations = quick().violations(Hashring::empty(POINTS, true));
@@ -107,8 +107,8 @@ fn hashring_repeats_nodes_among_replicas() {
     assert!((50..200).contains(&twice), "{twice} of 1000, about one of ten nodes");
 }
 
-/// Also with one point a node: who asks for one replica more than there are nodes gets them all,
-/// and the first one again.
+/// Even with one point per node, requesting one more replica than there are nodes returns the first
+/// node twice.
 #[test]
 fn hashring_gives_one_replica_too_many() {
     let broken = quick().judge(Replicas, &Hashring::empty(1, true)).unwrap_err();
@@ -123,7 +123,7 @@ fn hashring_counts_a_node_twice() {
     assert_eq!(broken(&violations), [Set, Replicas]);
 }
 
-/// M1: equal points stand in the order of arrival, and the removal of one may take the other.
+/// Colliding points are kept in join order, and removing one may remove the other instead.
 #[test]
 fn hashring_does_not_order_equal_points() {
     let empty = || Hashring {
@@ -183,7 +183,7 @@ impl<H: RingHash + Copy> Placement for ConsistentHash<H> {
     }
 }
 
-/// Counts the words of the machine's own width that were hashed.
+/// Counts the `usize` values that are hashed.
 #[derive(Default)]
 struct Words(Cell<u32>);
 
@@ -208,8 +208,8 @@ impl RingHash for &Words {
     }
 }
 
-/// H9, which golden vectors of one kind of machine cannot show: each point's number is hashed as a
-/// `usize`, in the machine's width and order, so that a machine of 32 bits has another ring.
+/// Each point's number is hashed as a native-endian `usize`, so a 32-bit machine builds a different
+/// ring. This violates H9, but golden vectors cannot show it on a single architecture.
 #[test]
 fn consistent_hash_hashes_the_machines_words() {
     let words = Words::default();
@@ -266,8 +266,8 @@ impl Placement for Jumpch {
     }
 }
 
-/// It panics where there is no bucket. As buckets of which only the last one leaves, it holds
-/// otherwise, and puts each key where the paper does.
+/// `jumpch` panics if there are no buckets. Otherwise it matches the paper's algorithm, and passes
+/// as long as only the last bucket is removed.
 #[test]
 fn jumpch_has_no_answer_without_buckets() {
     let violations = quick().violations(Jumpch::empty(false));
@@ -280,7 +280,8 @@ fn jumpch_has_no_answer_without_buckets() {
     }
 }
 
-/// As nodes that come and go it renumbers the others. That is the paper's limit, not this crate's.
+/// Adding or removing an arbitrary node renumbers the others. This is a limit of the algorithm, not
+/// a bug in `jumpch`.
 #[test]
 fn jumpch_is_not_for_nodes_that_leave() {
     let violations = quick().violations(Jumpch::empty(true));

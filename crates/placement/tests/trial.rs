@@ -1,11 +1,11 @@
-//! The four placements hold, the exhibits do not.
+//! The four correct placements pass the property tests, and the naive ones fail.
 
 use placement::naive::{ArticleRing, Modulo};
 use placement::{Bounded, Claims, Jump, Name, Placement, Property, Rendezvous, Ring, Trial, xxh3};
 
-/// Keys with their owners on a ring of 100 points, by rendezvous and by jump: from a program of
-/// thirty lines in another language, over the reference implementation of XXH3. The last key stands
-/// behind the ring's last point.
+/// Keys and their owners under ring (100 points per node), rendezvous and jump hashing. They were
+/// computed by a short program in another language, using the reference implementation of XXH3. The
+/// last key hashes past the ring's last point.
 const OWNERS: [(&str, [&str; 3]); 7] = [
     ("", ["s1:1", "s1:1", "ann"]),
     ("a", ["s1:1", "s1:11", "bob"]),
@@ -30,7 +30,7 @@ static RING: [(&str, &str); OWNERS.len()] = golden(0);
 static RENDEZVOUS: [(&str, &str); OWNERS.len()] = golden(1);
 static JUMP: [(&str, &str); OWNERS.len()] = golden(2);
 
-/// Half the keys and fewer rounds than a trial has by itself: enough for what is shown here.
+/// Returns a trial with half the default keys and fewer rounds, which is enough for these tests.
 fn quick() -> Trial {
     Trial { keys: 10_000, rounds: 8, ..Trial::default() }
 }
@@ -76,7 +76,7 @@ fn rings_of_other_sizes_hold() {
 }
 
 #[test]
-fn the_articles_ring_is_broken() {
+fn the_exact_match_ring_is_broken() {
     let found = quick().violations(ArticleRing::default);
     let [edges] = &found[..] else { panic!("{found:?}") };
     assert_eq!(
@@ -86,9 +86,9 @@ fn the_articles_ring_is_broken() {
     );
 }
 
-/// "Constructor nodes raise KeyError; every other key maps to None."
+/// A key has an owner only if it is the name of a node that was added with `join`.
 #[test]
-fn the_articles_ring_knows_only_names() {
+fn the_exact_match_ring_knows_only_names() {
     let mut ring = ArticleRing::new(["ann".into()]);
     ring.join("bob", 1);
     let found = ["ann", "bob", "a key"].map(|key| ring.owner(key.as_bytes()));
@@ -104,8 +104,7 @@ fn modulo_moves_ten_keys_of_eleven() {
     assert!(figure.seen > 8.9 && figure.bound < 1.1, "{moves}");
 }
 
-/// Who claims more than the paper is found out: each claim that a placement waives is waived for a
-/// reason.
+/// A placement with extra claims, used to show that it really lacks the properties it waives.
 struct Boast<P>(P, fn(&mut Claims));
 
 impl<P: Placement> Placement for Boast<P> {

@@ -68,7 +68,7 @@ pub fn moves<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<(), 
     }
     moved.sort_unstable_by(|a, b| b.cmp(a));
     let beyond = moved.len() as f64 / 100.0;
-    let beyond = beyond + 3.0 * beyond.sqrt(); // so many of a sample may lie beyond it by chance
+    let beyond = beyond + 3.0 * beyond.sqrt(); // allow for sampling noise in the percentile
     let Some((changed, node)) = moved.get(beyond as usize) else { return Ok(()) };
     let seen = *changed as f64 / trial.keys as f64;
     let spread = spread(&claims, NODES, trial.keys);
@@ -94,7 +94,7 @@ pub fn weights<P: Placement>(trial: &Trial, empty: &impl Fn() -> P) -> Result<()
         for (node, weight) in members.iter().zip(weights) {
             let share = trial.keys as f64 * f64::from(weight) / f64::from(all);
             let load = loads.get(node).copied().unwrap_or_default() as f64;
-            let seen = (load / share).max(share / load); // too little is wrong, too
+            let seen = (load / share).max(share / load); // underload counts too
             hold(Property::Weights, Figure { seen, bound }, || {
                 format!(
                     "the factor by which the load of {node} misses its weight, {weight} of {all}"
