@@ -39,7 +39,7 @@ pub(crate) fn check(
     arguments: &Against,
     assumed: Vec<String>,
 ) -> Result<(Checked, Opinion), Refused> {
-    let format = arguments.format.map_or_else(|| sniffed(&file, &text), Ok)?;
+    let format = arguments.format.map_or_else(|| detect_format(&file, &text), Ok)?;
     let (flag, judge) = against(arguments, Some(format)).map_err(|refused| {
         let named = arguments.is_named() || arguments.isolation.is_some();
         if named { refused } else { unnamed(format, &text).unwrap_or(refused) }
@@ -138,7 +138,7 @@ fn initial(
 }
 
 /// Detects the format from the first operation.
-fn sniffed(name: &str, text: &str) -> Result<Format, Refused> {
+fn detect_format(name: &str, text: &str) -> Result<Format, Refused> {
     let formats =
         Format::ALL.map(|format| format!("\n  {:<13}{}", format.name(), format.example()));
     Format::sniff(text).ok_or_else(|| match text.trim() {

@@ -300,7 +300,7 @@ impl Judge {
         let lines = records.map_while(|line| line.map_err(|misread| wrong = Some(misread)).ok());
         let lines = Lines::Read(lines.collect());
         // If two lines are invalid, report the earlier one.
-        let opinion = noted(lines, |source| (self.judge)(terms, source))?;
+        let opinion = with_assumptions(lines, |source| (self.judge)(terms, source))?;
         wrong.map_or(Ok(opinion), Err)
     }
 
@@ -316,7 +316,7 @@ impl Judge {
         format: Format,
         text: impl Into<Cow<'a, str>>,
     ) -> Result<Opinion, Misread> {
-        noted(Lines::Text(format, text.into()), |source| (self.judge)(terms, source))
+        with_assumptions(Lines::Text(format, text.into()), |source| (self.judge)(terms, source))
     }
 
     /// Checks the lines of `source`, and adds any assumptions that it makes to
@@ -377,7 +377,9 @@ pub fn bank<'a>(
     format: Format,
     text: impl Into<Cow<'a, str>>,
 ) -> Result<Opinion, Misread> {
-    noted(Lines::Text(format, text.into()), |source| counters::bank(terms, source, bank, accounts))
+    with_assumptions(Lines::Text(format, text.into()), |source| {
+        counters::bank(terms, source, bank, accounts)
+    })
 }
 
 /// Checks list or register transactions against a single guarantee instead of a full isolation
@@ -394,11 +396,11 @@ pub fn guarantee<'a>(
 ) -> Result<Opinion, Misread> {
     let criterion = Criterion::Guarantee(guarantee);
     let judge = |source: Source<'_>| txn.isolation(criterion, &Scalar::Nil, source);
-    noted(Lines::Text(format, text.into()), judge)
+    with_assumptions(Lines::Text(format, text.into()), judge)
 }
 
 /// Runs `judge`, and appends the assumptions that it made to the `method` text of its result.
-fn noted(
+fn with_assumptions(
     lines: Lines<'_>,
     judge: impl FnOnce(Source<'_>) -> Result<Opinion, Misread>,
 ) -> Result<Opinion, Misread> {

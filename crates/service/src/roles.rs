@@ -26,12 +26,12 @@ pub const ARGUMENTS: &str = "TRIBUNAL_ARGUMENTS";
 pub const BEFORE: usize = 8;
 
 /// The time limit for a whole campaign, which is effectively none.
-const PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
+const CAMPAIGN_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A campaign's result, as its process reports it to the test.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Told {
+pub struct TestResult {
     /// Whether the test passes.
     pub passes: bool,
     /// The report to print.
@@ -108,14 +108,14 @@ pub fn role(program: &Path, name: &str, role: &str) -> process::Command {
 ///
 /// # Errors
 /// If that process cannot be started, or does not report a result.
-pub fn trial(name: &str, manifest: &str) -> Result<Told, String> {
+pub fn trial(name: &str, manifest: &str) -> Result<TestResult, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let wrong = |why: String| format!("{} is no trial: {why}", program.display());
     let mut command = role(&program, name, TRIAL);
     command.current_dir(manifest).stderr(Stdio::inherit());
     let mut trial = Worker::start(&mut command).map_err(|error| wrong(error.to_string()))?;
     trial.greet(TRIAL, false, BEFORE).map_err(wrong)?;
-    trial.receive(PATIENCE).map_err(|silence| match silence {
+    trial.receive(CAMPAIGN_TIMEOUT).map_err(|silence| match silence {
         Silence::Ended(how) => {
             wrong(format!("the process ended before it reported an outcome ({how})"))
         }

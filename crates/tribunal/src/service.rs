@@ -57,7 +57,7 @@ use crate::explored::{Again, Explored, Show, root, trial};
 use crate::overrides::has_time_budget;
 use explorer::{Broken, Budget, Expected, Narrow, SeedToken, repro};
 use service::roles::{
-    self, ARGUMENTS, CASE, COMMAND, DEBUG, ROLE, TRIAL, Told, exit, open, within,
+    self, ARGUMENTS, CASE, COMMAND, DEBUG, ROLE, TRIAL, TestResult, exit, open, within,
 };
 use service::{Limits, report};
 use std::future::Future;
@@ -166,8 +166,8 @@ where
     }
     let checked = service::supported().and_then(|()| service::kinds(test.faults));
     checked.map_err(|why| format!("{}: {why}", test.name))?;
-    let told = run(test, &body);
-    if told.passes { Ok(told.text) } else { Err(told.text) }
+    let result = run(test, &body);
+    if result.passes { Ok(result.text) } else { Err(result.text) }
 }
 
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
@@ -175,22 +175,22 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-fn run<F, Fut>(test: &Test, body: &F) -> Told
+fn run<F, Fut>(test: &Test, body: &F) -> TestResult
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
     match variable(ROLE).as_deref() {
-        Some(CASE) => exit(ended(service::answer(body))),
-        Some(TRIAL) => exit(ended(open(TRIAL).and_then(|mut host| {
-            let told = catch_unwind(AssertUnwindSafe(|| told(test, body)));
-            host.send(&told.map_err(|_| Error::other("a panic, see above"))?)
+        Some(CASE) => exit(exit_code(service::answer(body))),
+        Some(TRIAL) => exit(exit_code(open(TRIAL).and_then(|mut host| {
+            let result = catch_unwind(AssertUnwindSafe(|| run_campaign(test, body)));
+            host.send(&result.map_err(|_| Error::other("a panic, see above"))?)
         }))),
         Some(COMMAND) => exit(command(test, &body)),
         Some(DEBUG) => exit(debug(body)),
         _ => roles::trial(test.name, test.manifest).unwrap_or_else(|why| {
             let text = format!("{}: {why}", test.name);
-            Told { passes: false, text }
+            TestResult { passes: false, text }
         }),
     }
 }
@@ -214,7 +214,7 @@ where
 }
 
 /// Converts a role's result to an exit code. The parent process reports any error.
-fn ended(result: std::io::Result<()>) -> i32 {
+fn exit_code(result: std::io::Result<()>) -> i32 {
     i32::from(result.is_err())
 }
 
@@ -224,7 +224,7 @@ where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    let done = declared(test, body, false).and_then(|(service, engine)| {
+    let done = declare(test, body, false).and_then(|(service, engine)| {
         let text = variable(ARGUMENTS).unwrap_or_default();
         let command = roles::Command::take(&text).map_err(|error| error.to_string())?;
         let words = command.words.into_iter().map(Into::into);
@@ -240,7 +240,7 @@ where
 }
 
 /// Returns the service that a test declares, and the engine for its cases.
-fn declared<F, Fut>(
+fn declare<F, Fut>(
     test: &Test,
     body: &F,
     loud: bool,
@@ -259,24 +259,24 @@ where
     Ok((service, engine))
 }
 
-fn told<F, Fut>(test: &Test, body: &F) -> Told
+fn run_campaign<F, Fut>(test: &Test, body: &F) -> TestResult
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    match explored(test, body) {
-        Err(text) => Told { passes: false, text },
-        Ok(explored) => judged(test, &explored),
+    match explore(test, body) {
+        Err(text) => TestResult { passes: false, text },
+        Ok(explored) => conclude(test, &explored),
     }
 }
 
-fn explored<F, Fut>(test: &Test, body: &F) -> Result<Explored, String>
+fn explore<F, Fut>(test: &Test, body: &F) -> Result<Explored, String>
 where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
     let only = variable("TRIBUNAL_SEED").map(|seed| seed.parse::<SeedToken>()).transpose()?;
-    let (service, engine) = declared(test, body, only.is_some())?;
+    let (service, engine) = declare(test, body, only.is_some())?;
     let narrow = Narrow { engine: Some(engine), ..Narrow::default() };
     // In a nightly search, a common failure must not hide the rarer ones.
     let first = test.violated || !has_time_budget();
@@ -296,7 +296,7 @@ where
 }
 
 /// Formats a campaign's report, and decides whether the test passes.
-fn judged(test: &Test, explored: &Explored) -> Told {
+fn conclude(test: &Test, explored: &Explored) -> TestResult {
     let report = &explored.report;
     let mut lines = Vec::new();
     let passes = if let Some(first) = explored.contradicted.first() {
@@ -319,11 +319,11 @@ fn judged(test: &Test, explored: &Explored) -> Told {
         report.is_expected()
     };
     lines.extend(explored.exhibit.as_ref().and_then(report::note));
-    lines.push(tried(explored));
+    lines.push(summary(explored));
     lines.extend(report::coverage(report));
     lines.extend(report::limits(report));
     let text = lines.join("\n");
-    Told { passes, text }
+    TestResult { passes, text }
 }
 
 fn why_broken(broken: &Broken) -> String {
@@ -339,7 +339,7 @@ fn why_broken(broken: &Broken) -> String {
 }
 
 /// Formats the number of cases, and how often each kind of fault hit a call.
-fn tried(explored: &Explored) -> String {
+fn summary(explored: &Explored) -> String {
     let report = &explored.report;
     let faults = report
         .faults

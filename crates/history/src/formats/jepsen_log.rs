@@ -103,7 +103,7 @@ impl Log {
         let wrong = || unexpected(&payload, expected);
         let (name, rest) = word(payload).ok_or_else(wrong)?;
         let (kind, rest) = word(rest).ok_or_else(wrong)?;
-        let kind = Kind::spelled(kind).ok_or_else(wrong)?;
+        let kind = Kind::parse_lenient(kind).ok_or_else(wrong)?;
         let process = Value::Text(Cow::Borrowed(name.trim_start_matches(':').trim_matches('"')));
         let process = Process::of(process).filter(|_| name != "nil").unwrap_or(Process::Unnamed);
         let process = self.processes.identify(process, Some(kind));
@@ -191,7 +191,7 @@ fn payload<'a>(line: &'a str, named: &BTreeSet<String>) -> Option<&'a str> {
         // Without its colon, `info` is more likely the level of a message.
         let is_column = tabbed && logger.is_empty() && process.parse::<u16>().is_ok();
         let kind = if current.starts_with(':') {
-            Kind::spelled(current)
+            Kind::parse_lenient(current)
         } else {
             Kind::of(current).filter(|_| is_column)
         };

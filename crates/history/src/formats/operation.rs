@@ -156,7 +156,7 @@ impl Interpreter {
             process => Process::of(process).unwrap_or(Process::Unnamed),
         };
         let written_kind = self.names.take(fields, Role::Type)?;
-        let kind = written_kind.word().and_then(Kind::spelled);
+        let kind = written_kind.word().and_then(Kind::parse_lenient);
         let f = self.names.take(fields, Role::Function)?;
         let process = self.processes.identify(process, kind);
         if !process.is_client() {
@@ -366,7 +366,7 @@ fn check_outcome(kind: Kind, fields: &mut Fields<'_>) -> Result<(), Problem> {
     fields.others.retain(|field| {
         let agrees = match field.role {
             Role::Type | Role::Result => {
-                field.value.word().and_then(Kind::spelled).map(|other| other == kind)
+                field.value.word().and_then(Kind::parse_lenient).map(|other| other == kind)
             }
             Role::Success => boolean(&field.value).map(|success| success == (kind == Kind::Ok)),
             _ => None,

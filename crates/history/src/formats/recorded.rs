@@ -123,7 +123,7 @@ impl Kind {
     }
 
     /// Like [`Kind::of`], but also accepts spellings such as `:ok` and `OK`.
-    pub(crate) fn spelled(name: &str) -> Option<Self> {
+    pub(crate) fn parse_lenient(name: &str) -> Option<Self> {
         Self::of(name).or_else(|| {
             let name = name.trim().trim_start_matches(':');
             let names = ["invoke", "ok", "fail", "info"];

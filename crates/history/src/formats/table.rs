@@ -98,7 +98,7 @@ impl<'a> Table<'a> {
         let table = Self::find(text).ok_or_else(|| wrong(1, text.lines().next().unwrap_or("")))?;
         let is_row = |(_, line): &(usize, &str)| {
             let cells = || line.split(char::from(table.separator));
-            cells().count() > 2 && cells().any(|cell| Kind::spelled(name(cell)).is_some())
+            cells().count() > 2 && cells().any(|cell| Kind::parse_lenient(name(cell)).is_some())
         };
         match (1..).zip(table.above.lines()).find(is_row) {
             Some((line, row)) => Err(wrong(line, row)),
@@ -128,7 +128,7 @@ impl<'a> Table<'a> {
         let cell = |role| self.cell(row, role);
         let is_needed = |column: &&Column<'_>| match column.role {
             Role::Type | Role::Function | Role::Process | Role::Key | Role::Time => true,
-            Role::Value | Role::Argument | Role::Result => Kind::spelled(cell(Role::Type))
+            Role::Value | Role::Argument | Role::Result => Kind::parse_lenient(cell(Role::Type))
                 .is_none_or(|kind| {
                     let other = if kind == Kind::Ok { Role::Argument } else { Role::Result };
                     column.role != other && needs_value(kind, cell(Role::Function))
@@ -148,7 +148,7 @@ impl<'a> Table<'a> {
     fn map(&self, row: &StringRecord, cells: &Cells) -> Result<Value<'a>, Problem> {
         self.check_length(row)?;
         let has_no_argument = || {
-            Kind::spelled(self.cell(row, Role::Type)) == Some(Kind::Invoke)
+            Kind::parse_lenient(self.cell(row, Role::Type)) == Some(Kind::Invoke)
                 && !needs_value(Kind::Invoke, self.cell(row, Role::Function))
         };
         let mut map = Vec::with_capacity(self.columns.len());

@@ -24,7 +24,7 @@ pub(super) enum Due {
     /// A fault starts or ends.
     Act(Act),
     /// Cuts the power of a node after its sync has failed. Holds the fault's index.
-    Doubt(usize),
+    LoseFailedSync(usize),
     /// The deadline of the run.
     End,
 }
@@ -32,7 +32,7 @@ pub(super) enum Due {
 /// An action on a machine. It is deferred until the run's state is unlocked, because the machine's
 /// threads also lock that state.
 #[derive(Clone, Debug)]
-pub(super) enum Deed {
+pub(super) enum MachineAction {
     Boot(NodeId),
     Crash(kernel::Id),
     Terminate { node: NodeId, grace: Duration },
@@ -46,25 +46,25 @@ pub(super) fn drive(stage: &SharedRun) {
         let next = stage.state().agenda.first_key_value().map(|((at, _), _)| *at);
         let Some(at) = next else { return };
         let stop = kernel::next_stop(at).map(|fault| Due::Act(Act::Strike(fault)));
-        let deeds = {
+        let deferred = {
             let mut state = stage.state();
             let Some(due) = stop.or_else(|| Some(state.agenda.pop_first()?.1)) else { return };
             match due {
                 Due::Act(due) => act(&mut *state, due),
-                Due::Doubt(fault) => state.doubt(fault),
+                Due::LoseFailedSync(fault) => state.lose_failed_sync(fault),
                 Due::End => state.reach_end(),
             }
-            std::mem::take(&mut state.deeds)
+            std::mem::take(&mut state.deferred)
         };
-        for deed in deeds {
-            match deed {
-                Deed::Boot(node) => {
+        for action in deferred {
+            match action {
+                MachineAction::Boot(node) => {
                     stage.boot(node);
-                    stage.state().stir();
+                    stage.state().notify();
                 }
-                Deed::Crash(machine) => control::crash(machine),
-                Deed::Terminate { node, grace } => stage.terminate(node, grace),
-                Deed::LosePower { node, machine, cause, loss } => {
+                MachineAction::Crash(machine) => control::crash(machine),
+                MachineAction::Terminate { node, grace } => stage.terminate(node, grace),
+                MachineAction::LosePower { node, machine, cause, loss } => {
                     let writes = control::lose_power(machine, &loss);
                     stage.state().note_losses(node, cause, writes);
                 }
@@ -171,11 +171,11 @@ impl State {
         if let Some(failing) = machine.host.failing.take() {
             control::fail_sync(machine.id);
             let at = kernel::now().saturating_add(nanos(failing.down));
-            self.schedule(at, Due::Doubt(failing.fault));
+            self.schedule(at, Due::LoseFailedSync(failing.fault));
         }
     }
 
-    fn doubt(&mut self, index: usize) {
+    fn lose_failed_sync(&mut self, index: usize) {
         let Kind::FailedSync { node, .. } = self.plan.fault(index).kind else { return };
         if !control::has_failed(self.machines[node.index()].id) {
             return;
@@ -219,7 +219,7 @@ impl Cluster for State {
     }
 
     fn boot(&mut self, node: NodeId) {
-        self.deeds.push(Deed::Boot(node));
+        self.deferred.push(MachineAction::Boot(node));
     }
 
     fn kill(&mut self, node: NodeId, origin: OriginId) {
@@ -227,13 +227,17 @@ impl Cluster for State {
         let machine = &mut self.machines[node.index()];
         machine.up = false;
         let grace = machine.grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
-        let deed = match (machine.id, machine.power.take()) {
-            (id, None) => grace.map_or(Deed::Crash(id), |grace| Deed::Terminate { node, grace }),
-            (machine, Some(usual)) => {
-                Deed::LosePower { node, machine, cause, loss: self.loss(node, cause, usual) }
-            }
+        let action = match (machine.id, machine.power.take()) {
+            (id, None) => grace
+                .map_or(MachineAction::Crash(id), |grace| MachineAction::Terminate { node, grace }),
+            (machine, Some(usual)) => MachineAction::LosePower {
+                node,
+                machine,
+                cause,
+                loss: self.loss(node, cause, usual),
+            },
         };
-        self.deeds.push(deed);
+        self.deferred.push(action);
     }
 
     /// Only records that the node loses power. The kernel discards the unsynced data later, when
@@ -291,7 +295,7 @@ impl Cluster for State {
         self.machines.iter().for_each(|machine| control::repair_disk(machine.id));
         let text = || "all faults end".to_owned();
         self.note(Happening::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
-        self.stir();
+        self.notify();
         self.heal_origin
     }
 

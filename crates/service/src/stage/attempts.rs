@@ -199,7 +199,7 @@ impl SharedRun {
             let stage = self.clone();
             kernel::start(kernel::Id(0), move || {
                 kernel::sleep_until(at);
-                stage.state().stir();
+                stage.state().notify();
             });
         }
         repeats

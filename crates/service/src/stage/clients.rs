@@ -26,7 +26,7 @@ impl SharedRun {
             state.workload = Some(workload);
             state.last_call = kernel::now();
             // This run only collects what the test's body declares, and the clients come last.
-            state.stir();
+            state.notify();
             let clients = state.case.as_ref().map(|case| case.clients.count);
             state.working = clients.unwrap_or(1).into();
             clients.unwrap_or(0)
@@ -35,7 +35,7 @@ impl SharedRun {
             let machine = self.state().clients[usize::from(client)];
             let stage = self.clone();
             kernel::start(machine, move || {
-                _ = block_on(&mut Builder::new_current_thread(), stage.ask_all(client));
+                _ = block_on(&mut Builder::new_current_thread(), stage.run_client(client));
             });
         }
         self.until(|state| state.working == 0).await;
@@ -43,7 +43,7 @@ impl SharedRun {
     }
 
     /// Makes one client's calls, in order.
-    async fn ask_all(self, id: u16) {
+    async fn run_client(self, id: u16) {
         let (calls, give_up, workload) = {
             let state = self.state();
             let (Some(case), Some(workload)) = (&state.case, &state.workload) else { return };
@@ -76,7 +76,7 @@ impl SharedRun {
         stragglers.join().await;
         let mut state = self.state();
         state.working -= 1;
-        state.stir();
+        state.notify();
     }
 
     /// Returns how long after the start of this call its client crashes, if it does.

@@ -90,7 +90,7 @@ impl SharedRun {
         control::crash(machine);
         if stopping.restart {
             self.boot(id);
-            self.state().stir();
+            self.state().notify();
         }
     }
 }

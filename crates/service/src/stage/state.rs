@@ -1,6 +1,6 @@
 //! The state of a run: its case, its machines and its events.
 
-use super::adversary::{Deed, Due};
+use super::adversary::{Due, MachineAction};
 use super::block_on;
 use super::disks::LostEvent;
 use super::programs::{Stopping, describe_exit};
@@ -29,7 +29,7 @@ use world::{Happening, Origin};
 /// The port that every node listens on.
 const PORT: u16 = 7000;
 /// The delay before an exited process is restarted, in nanoseconds.
-const AGAIN: u64 = 100_000_000;
+const RESTART_DELAY: u64 = 100_000_000;
 
 /// How long [`SharedRun::healed`] waits for a process to recover from a fault and listen again, in
 /// nanoseconds.
@@ -90,7 +90,7 @@ pub(super) struct State {
     pub(super) overtime: Option<u32>,
     pub(super) agenda: BTreeMap<(u64, u64), Due>,
     pub(super) scheduled: u64,
-    pub(super) deeds: Vec<Deed>,
+    pub(super) deferred: Vec<MachineAction>,
     pub(super) plan: Plan,
     pub(super) origins: Origins,
     pub(super) heal_origin: OriginId,
@@ -156,7 +156,7 @@ impl SharedRun {
             next_process: case.map_or(0, |case| case.clients.count.into()),
             agenda: BTreeMap::new(),
             scheduled: 0,
-            deeds: Vec::new(),
+            deferred: Vec::new(),
             plan,
             origins,
             heal_origin,
@@ -298,10 +298,10 @@ impl SharedRun {
         drop(state);
         let stage = self.clone();
         kernel::start(kernel::Id(0), move || {
-            kernel::sleep_until(kernel::now() + AGAIN);
+            kernel::sleep_until(kernel::now() + RESTART_DELAY);
             if stage.state().machines[id.index()].host.token == token {
                 stage.boot(id);
-                stage.state().stir();
+                stage.state().notify();
             }
         });
         // On one of the node's own threads, this does not return.
@@ -407,7 +407,7 @@ impl State {
     }
 
     /// Wakes every task that waits for the state to change.
-    pub(super) fn stir(&mut self) {
+    pub(super) fn notify(&mut self) {
         // Prevent preemption: a preempted thread could be killed before it has woken every task.
         kernel::uninterrupted(|| self.waiting.drain(..).for_each(Waker::wake));
     }
@@ -415,7 +415,7 @@ impl State {
     /// Records a violation that the engine has found, unless there already is one.
     pub(super) fn found(&mut self, verdict: Verdict) {
         self.wrong.get_or_insert(verdict);
-        self.stir();
+        self.notify();
     }
 
     /// Returns a client's machine id.

@@ -13,7 +13,7 @@ use std::path::Path;
 use world::{Happening, Origin, TraceEvent};
 
 /// A trace event without its payload.
-struct Noted {
+struct EventHeader {
     at: u64,
     what: Happening,
     node: NodeId,
@@ -32,7 +32,7 @@ impl State {
         text: impl FnOnce() -> String,
     ) {
         self.catch_up();
-        self.add(Noted { at: kernel::now(), what, node, origin, peer: None }, about, text);
+        self.add(EventHeader { at: kernel::now(), what, node, origin, peer: None }, about, text);
     }
 
     /// Moves the kernel's pending records into the trace.
@@ -70,8 +70,8 @@ impl State {
                 }
                 _ => {}
             }
-            let noted = Noted { at, what, node, origin: None, peer };
-            self.add(noted, &(&text, payload), || text.clone());
+            let header = EventHeader { at, what, node, origin: None, peer };
+            self.add(header, &(&text, payload), || text.clone());
             let last = self.trace.events.as_mut().and_then(|events| events.last_mut());
             if let (Activity::Output, Some(event)) = (activity, last) {
                 event.set_log(text);
@@ -94,8 +94,8 @@ impl State {
         events
     }
 
-    fn add(&mut self, noted: Noted, about: &impl Hash, text: impl FnOnce() -> String) {
-        let Noted { at, what, node, origin, peer } = noted;
+    fn add(&mut self, header: EventHeader, about: &impl Hash, text: impl FnOnce() -> String) {
+        let EventHeader { at, what, node, origin, peer } = header;
         self.steps += 1;
         self.trace.hash(at, what, node, about);
         let digest = self.trace.digest.value();

@@ -10,7 +10,7 @@ mod record;
 mod values;
 
 use crate::Sweep;
-use protocol::{Outcome, Reply, Request};
+use protocol::{Reply, Request, StepResult};
 use std::io;
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
@@ -28,8 +28,8 @@ pub(crate) fn serve(sweep: &Sweep) -> io::Result<()> {
         }
         let status = status.to_string();
         let outcome = match FAULT_SIGNALS.iter().find(|signal| status.contains(*signal)) {
-            Some(signal) => Outcome::Killed((*signal).to_owned()),
-            None => Outcome::Unknown(format!("the store's process died ({status})")),
+            Some(signal) => StepResult::Killed((*signal).to_owned()),
+            None => StepResult::Unknown(format!("the store's process died ({status})")),
         };
         protocol::send(test, &Reply::only(outcome), &[])?;
     }
@@ -43,6 +43,6 @@ fn answer(sweep: &Sweep, test: &UnixStream) -> io::Result<()> {
             let (reply, images) = ends::reply(&request, &recording);
             protocol::send(test, &reply, &images)
         }
-        Err(halt) => protocol::send(test, &Reply::only(Outcome::Unknown(halt.to_string())), &[]),
+        Err(halt) => protocol::send(test, &Reply::only(StepResult::Unknown(halt.to_string())), &[]),
     }
 }

@@ -41,7 +41,7 @@ pub(crate) enum Want {
 
 /// How a step has ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) enum Outcome {
+pub(crate) enum StepResult {
     Ok,
     Read(State),
     /// The store returned bytes that were never written.
@@ -73,7 +73,7 @@ pub(crate) struct Reply {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Step {
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: StepResult,
     /// Its calls on the disk.
     pub(crate) calls: Vec<Syscall>,
     /// The number of its changes to the disk.
@@ -129,7 +129,7 @@ pub(crate) struct Write {
 
 impl Reply {
     /// Returns the reply for a process that could not report its steps.
-    pub(crate) fn only(outcome: Outcome) -> Self {
+    pub(crate) fn only(outcome: StepResult) -> Self {
         Self { steps: vec![Step { outcome, calls: Vec::new(), changes: 0 }], ..Self::default() }
     }
 }

@@ -1,7 +1,7 @@
 //! Simulates one process of a store, and records its disk after every change.
 
 use super::case::{Op, Process};
-use super::protocol::{Outcome, Request, Want};
+use super::protocol::{Request, StepResult, Want};
 use super::values::{identify, value};
 use crate::Sweep;
 use crate::adapter::{Open, Result, Subject};
@@ -35,7 +35,7 @@ pub(super) struct Recording {
 
 /// A step that has ended.
 pub(super) struct Recorded {
-    pub(super) outcome: Outcome,
+    pub(super) outcome: StepResult,
     pub(super) at: u64,
     pub(super) history: DiskHistory,
     /// The disk afterwards.
@@ -87,7 +87,7 @@ pub(super) fn record(
         && let Some(steps) = recording.steps.get_mut(..=step)
         && steps.iter().all(|step| step.history.error.is_none())
     {
-        steps[step].outcome = Outcome::Panic(location, text);
+        steps[step].outcome = StepResult::Panic(location, text);
         recording.steps.truncate(step + 1);
     }
     Ok(recording)
@@ -117,17 +117,17 @@ fn supervise(machine: Id, wants_stacks: bool) {
         let before = std::mem::replace(&mut steps, with_recording(|it| it.steps.len()));
         periods = if steps == before { periods + 1 } else { 0 };
         if periods == HANG_PERIODS {
-            end_step(Outcome::Hang);
+            end_step(StepResult::Hang);
             let stacks = if wants_stacks { kernel::thread_dump() } else { String::new() };
             return with_recording(|it| it.stacks = stacks);
         }
     }
     if !with_recording(|it| it.is_complete) {
-        end_step(Outcome::Exit);
+        end_step(StepResult::Exit);
     }
 }
 
-fn end_step(outcome: Outcome) {
+fn end_step(outcome: StepResult) {
     control::disarm();
     let Some((history, disk)) = control::disk_history() else { return };
     let at = kernel::now();
@@ -147,15 +147,15 @@ fn drive(open: Open, directory: &Path, process: &Process, machine: Id) {
             Some(op) => perform(op, &mut store),
         }));
         let outcome = match result {
-            Ok(result) => result.unwrap_or_else(|error| Outcome::Error(error.to_string())),
+            Ok(result) => result.unwrap_or_else(|error| StepResult::Error(error.to_string())),
             Err(_) => {
                 let (_, location, text) = with_recording(|it| it.panic.clone()).unwrap_or_default();
-                Outcome::Panic(location, text)
+                StepResult::Panic(location, text)
             }
         };
         let is_fatal = match outcome {
-            Outcome::Error(_) => step == 0,
-            Outcome::Panic(..) => true,
+            StepResult::Error(_) => step == 0,
+            StepResult::Panic(..) => true,
             _ => false,
         };
         end_step(outcome);
@@ -167,7 +167,7 @@ fn drive(open: Open, directory: &Path, process: &Process, machine: Id) {
     std::mem::forget(store);
 }
 
-fn perform(op: &Op, slot: &mut Option<Box<dyn Subject>>) -> Result<Outcome> {
+fn perform(op: &Op, slot: &mut Option<Box<dyn Subject>>) -> Result<StepResult> {
     let store = slot.as_mut().ok_or("the store is closed")?;
     match op {
         Op::Apply { batch, entries } => {
@@ -180,5 +180,5 @@ fn perform(op: &Op, slot: &mut Option<Box<dyn Subject>>) -> Result<Outcome> {
         Op::Idle => std::thread::sleep(Duration::from_secs(1)),
         Op::Close => slot.take().map_or(Ok(()), Subject::close)?,
     }
-    Ok(Outcome::Ok)
+    Ok(StepResult::Ok)
 }

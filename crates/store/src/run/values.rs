@@ -1,7 +1,7 @@
 //! The values that workloads write. Each names its batch and key, and does not compress.
 
 use super::case::key_name;
-use super::protocol::{Outcome, State};
+use super::protocol::{State, StepResult};
 use crate::adapter::{KEYS, Stored};
 use crate::options::MIN_VALUE;
 use node::mix;
@@ -21,7 +21,7 @@ pub(super) fn value(batch: u32, key: u8, size: u32) -> Vec<u8> {
 }
 
 /// Identifies what a store has returned.
-pub(super) fn identify(all: &[Stored]) -> Outcome {
+pub(super) fn identify(all: &[Stored]) -> StepResult {
     let mut state = State::new();
     for (index, (key, bytes)) in all.iter().enumerate() {
         match origin(bytes).filter(|(written, _)| key.is_none_or(|key| key == *written)) {
@@ -30,13 +30,13 @@ pub(super) fn identify(all: &[Stored]) -> Outcome {
                 let place =
                     key.map_or(format!("entry {index}"), |it| format!("key {}", key_name(it)));
                 let len = bytes.len();
-                return Outcome::Corrupt(format!(
+                return StepResult::Corrupt(format!(
                     "reads {len} bytes as {place}, which no batch wrote"
                 ));
             }
         }
     }
-    Outcome::Read(state)
+    StepResult::Read(state)
 }
 
 /// Returns the key and batch of an intact value.
@@ -53,11 +53,11 @@ mod tests {
     #[test]
     fn only_an_intact_value_under_its_own_key_is_identified() {
         let whole = value(7, 2, 100);
-        assert_eq!(identify(&[(Some(2), whole.clone())]), Outcome::Read(vec![(2, 7)]));
+        assert_eq!(identify(&[(Some(2), whole.clone())]), StepResult::Read(vec![(2, 7)]));
         let mut flipped = whole.clone();
         flipped[99] ^= 1;
         for stored in [(Some(3), whole.clone()), (None, whole[..99].to_vec()), (None, flipped)] {
-            assert!(matches!(identify(&[stored]), Outcome::Corrupt(_)));
+            assert!(matches!(identify(&[stored]), StepResult::Corrupt(_)));
         }
     }
 }

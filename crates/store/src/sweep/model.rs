@@ -1,7 +1,7 @@
 //! What a correct store may contain, and the failures of one that does not.
 
 use crate::run::case::{Op, Process, key_name};
-use crate::run::protocol::{Outcome, Reply, State};
+use crate::run::protocol::{Reply, State, StepResult};
 use explorer::signature::mask;
 use std::collections::BTreeSet;
 
@@ -53,22 +53,23 @@ impl Model {
         for (step, result) in reply.steps.iter().enumerate().take(count) {
             let (op, outcome) = (process.op(step), &result.outcome);
             let after = self.begin(op);
-            let is_whole_run = matches!(outcome, Outcome::Killed(_) | Outcome::Unknown(_));
+            let is_whole_run = matches!(outcome, StepResult::Killed(_) | StepResult::Unknown(_));
             if is_cut && step + 1 == count && !is_whole_run {
                 break;
             }
             let may_fail = first_error.is_some_and(|first| first <= step);
             match (op, outcome) {
-                (Some(Op::Apply { .. }), Outcome::Ok) => self.current = after,
-                (Some(Op::Sync), Outcome::Ok) => {
+                (Some(Op::Apply { .. }), StepResult::Ok) => self.current = after,
+                (Some(Op::Sync), StepResult::Ok) => {
                     (self.allowed, self.has_synced) = (self.current.clone(), true);
                 }
-                (None, Outcome::Read(state)) if self.allowed.contains(state) => {
+                (None, StepResult::Read(state)) if self.allowed.contains(state) => {
                     self.current = BTreeSet::from([state.clone()]);
                 }
-                (Some(_), Outcome::Read(state)) if self.current.contains(state) => {}
-                (_, Outcome::Ok) => {}
-                (_, Outcome::Error(_) | Outcome::Panic(..) | Outcome::Exit) if may_fail => {}
+                (Some(_), StepResult::Read(state)) if self.current.contains(state) => {}
+                (_, StepResult::Ok) => {}
+                (_, StepResult::Error(_) | StepResult::Panic(..) | StepResult::Exit)
+                    if may_fail => {}
                 _ => return Err(self.failure((!is_whole_run).then_some(step), op, outcome)),
             }
         }
@@ -96,10 +97,10 @@ impl Model {
         after
     }
 
-    fn failure(&self, step: Option<usize>, op: Option<&Op>, outcome: &Outcome) -> Failure {
+    fn failure(&self, step: Option<usize>, op: Option<&Op>, outcome: &StepResult) -> Failure {
         let message = describe(outcome);
         let (class, detail) = match outcome {
-            Outcome::Read(state) => {
+            StepResult::Read(state) => {
                 let (class, expected) = match op {
                     Some(_) => ("wrong read", &self.current),
                     None if self.past.contains(state) => ("lost write", &self.allowed),
@@ -110,20 +111,22 @@ impl Model {
                 let message = format!("{message}, expected {}", shown.join(" or "));
                 return Failure { step, class, detail: String::new(), message };
             }
-            Outcome::Corrupt(_) => {
+            StepResult::Corrupt(_) => {
                 return Failure { step, class: "corrupt value", detail: String::new(), message };
             }
-            Outcome::Unknown(why) => {
+            StepResult::Unknown(why) => {
                 return Failure { step, class: UNKNOWN, detail: mask(why), message };
             }
-            Outcome::Error(error) => ("operation fails", mask(error)),
-            Outcome::Panic(location, text) => {
+            StepResult::Error(error) => ("operation fails", mask(error)),
+            StepResult::Panic(location, text) => {
                 let file = location.split(':').next().unwrap_or_default();
                 ("panic", format!("panic in {file}: {}", mask(text)))
             }
-            Outcome::Killed(signal) => ("process dies", signal.clone()),
-            Outcome::Hang => ("hang", if op.is_none() { message.clone() } else { String::new() }),
-            Outcome::Exit | Outcome::Ok => ("process dies", message.clone()),
+            StepResult::Killed(signal) => ("process dies", signal.clone()),
+            StepResult::Hang => {
+                ("hang", if op.is_none() { message.clone() } else { String::new() })
+            }
+            StepResult::Exit | StepResult::Ok => ("process dies", message.clone()),
         };
         let opening = if self.has_synced { "cannot open" } else { "cannot create" };
         Failure { step, class: if step == Some(0) { opening } else { class }, detail, message }
@@ -131,16 +134,16 @@ impl Model {
 }
 
 /// Describes how a step has ended.
-pub(super) fn describe(outcome: &Outcome) -> String {
+pub(super) fn describe(outcome: &StepResult) -> String {
     match outcome {
-        Outcome::Ok => "ok".to_owned(),
-        Outcome::Read(state) => format!("reads {}", show(state)),
-        Outcome::Corrupt(text) | Outcome::Unknown(text) => text.clone(),
-        Outcome::Error(error) => format!("fails: {error}"),
-        Outcome::Panic(location, text) => format!("panics at {location}: {text}"),
-        Outcome::Exit => "exits".to_owned(),
-        Outcome::Hang => "hangs".to_owned(),
-        Outcome::Killed(signal) => format!("is killed by {signal}"),
+        StepResult::Ok => "ok".to_owned(),
+        StepResult::Read(state) => format!("reads {}", show(state)),
+        StepResult::Corrupt(text) | StepResult::Unknown(text) => text.clone(),
+        StepResult::Error(error) => format!("fails: {error}"),
+        StepResult::Panic(location, text) => format!("panics at {location}: {text}"),
+        StepResult::Exit => "exits".to_owned(),
+        StepResult::Hang => "hangs".to_owned(),
+        StepResult::Killed(signal) => format!("is killed by {signal}"),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The fork servers that run a store's processes, and the threads that keep them busy.
 
-use crate::run::protocol::{self, Outcome, Reply, Request};
+use crate::run::protocol::{self, Reply, Request, StepResult};
 use kernel::Image;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -63,7 +63,7 @@ impl Pool {
         });
         result.unwrap_or_else(|error| {
             let why = format!("the test program did not run the store's process: {error}");
-            (Reply::only(Outcome::Unknown(why)), Vec::new())
+            (Reply::only(StepResult::Unknown(why)), Vec::new())
         })
     }
 

@@ -5,7 +5,7 @@ use super::replay::{CHUNK, Finding, Ran, Start};
 use super::workload::probe;
 use crate::Sweep;
 use crate::run::case::{Case, End, Op, PlacedError, Process};
-use crate::run::protocol::{Outcome, Reply, Want};
+use crate::run::protocol::{Reply, StepResult, Want};
 use kernel::spread;
 use std::collections::{BTreeMap, BTreeSet};
 use world::parts::IoError;
@@ -164,7 +164,8 @@ impl<'a> Search<'a> {
     fn run_recovery(&self, start: &Start) -> Recovery {
         let probe = probe(self.sweep, start.case.processes.len());
         let ran = start.run(self.pool, &probe, Want::Last);
-        let is_fine = |outcome: &Outcome| matches!(outcome, Outcome::Ok | Outcome::Read(_));
+        let is_fine =
+            |outcome: &StepResult| matches!(outcome, StepResult::Ok | StepResult::Read(_));
         let ending =
             ran.reply.ends.last().filter(|_| ran.reply.steps.iter().all(|it| is_fine(&it.outcome)));
         let second = ending.map(|ending| {
@@ -255,10 +256,10 @@ impl<'a> Search<'a> {
     fn note_reaction(&mut self, process: &Process, reply: &Reply) {
         let is_short = process.error.is_some_and(|it| it.error == IoError::Short);
         let reaction = reply.steps.iter().find_map(|step| match &step.outcome {
-            Outcome::Error(_) if is_short => {
+            StepResult::Error(_) if is_short => {
                 Some(("short reads or writes made it fail", &step.outcome))
             }
-            Outcome::Panic(..) | Outcome::Exit => {
+            StepResult::Panic(..) | StepResult::Exit => {
                 Some(("I/O errors ended its process", &step.outcome))
             }
             _ => None,

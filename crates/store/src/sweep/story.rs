@@ -4,7 +4,7 @@ use super::model::describe;
 use super::pool::Pool;
 use super::replay::Start;
 use crate::run::case::{Case, Op, Process};
-use crate::run::protocol::{Change, ChangeKind, Outcome, Reply, Want, Write};
+use crate::run::protocol::{Change, ChangeKind, Reply, StepResult, Want, Write};
 use kernel::Image;
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -122,7 +122,7 @@ impl Story {
                     push(*at, what, calls, text.clone());
                 }
                 now = reply.story.steps.get(step).map_or(now, |(end, _)| *end);
-                let is_ok = matches!(outcome, Some(Outcome::Ok | Outcome::Read(_)));
+                let is_ok = matches!(outcome, Some(StepResult::Ok | StepResult::Read(_)));
                 let text = outcome.map_or("interrupted".to_owned(), describe);
                 push(now, if is_ok { Happening::Ok } else { Happening::Info }, calls, text);
             }
@@ -144,7 +144,7 @@ impl Story {
 fn steps<'a>(
     process: &'a Process,
     reply: &'a Reply,
-) -> impl Iterator<Item = (usize, Option<&'a Outcome>, &'a [Change])> {
+) -> impl Iterator<Item = (usize, Option<&'a StepResult>, &'a [Change])> {
     let cut = process.end.as_ref().filter(|end| end.changes.is_some()).map(|end| end.step);
     reply.steps.iter().enumerate().map(move |(step, result)| {
         let changes = reply.story.steps.get(step).map_or(&[][..], |(_, changes)| changes);

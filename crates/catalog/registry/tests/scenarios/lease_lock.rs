@@ -127,7 +127,7 @@ fn a_late_release_deletes_the_next_holders_key() {
 }
 
 #[test]
-fn the_articles_locks_are_found_and_made_small() {
+fn naive_locks_are_found_and_shrunk() {
     let lost = ["lock / lost update"];
     breaks(&unfenced(), 100, &lost, (3, 1));
     breaks(&redis(), 100, &lost, (3, 1));

@@ -141,7 +141,7 @@ fn two_false_suspicions_split_it_and_no_crash() {
 }
 
 #[test]
-fn every_article_shows_its_errors_within_300_seeds() {
+fn every_naive_version_fails_within_300_seeds() {
     let its = ["commit / AC1 agreement", "commit / AC2 validity", "commit / AC3 stability"];
     breaks(&version_a(), 300, &its, (4, 3));
     breaks(&version_b(), 300, &["commit / AC3 stability", "progress / in doubt"], (4, 3));
