@@ -83,15 +83,7 @@ pub(super) fn export(story: &Story, directory: &Path) -> Result<String, String> 
     {
         return Err(format!("{shown} already exists: expected a new or empty directory"));
     }
-    let existed = directory.is_dir();
     let written = fs::create_dir_all(directory).and_then(|()| story.image.export(directory));
-    written.map_err(|error| {
-        // The directory was empty, and half an image would mislead.
-        let _removed = fs::remove_dir_all(directory);
-        if existed {
-            let _restored = fs::create_dir(directory);
-        }
-        format!("{shown}: {error}")
-    })?;
-    Ok(format!("{shown} has the files that the case's last process started with"))
+    written.map_err(|error| format!("{shown}: {error}"))?;
+    Ok(format!("wrote the files that the case's last process started with to {shown}"))
 }

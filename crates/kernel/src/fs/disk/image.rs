@@ -56,23 +56,34 @@ impl Image {
     /// Writes the image into an existing directory on the real file system.
     ///
     /// # Errors
-    /// If a file exists already, or cannot be written.
+    /// If a file exists already, or cannot be written. The files written so far are then removed,
+    /// because half an image would mislead.
     pub fn export(&self, root: &Path) -> io::Result<()> {
-        let mut paths: Vec<PathBuf> = Vec::new();
+        let mut created = Vec::new();
+        self.create_entries(root, &mut created).inspect_err(|_| {
+            for path in created.iter().rev() {
+                let _removed = fs::remove_file(path).or_else(|_| fs::remove_dir(path));
+            }
+        })
+    }
+
+    /// Creates each entry below `root`, and adds its path to `created` as soon as it exists.
+    fn create_entries(&self, root: &Path, created: &mut Vec<PathBuf>) -> io::Result<()> {
         for Entry { parent, name, mode, content } in &self.entries {
-            let path = parent.map_or(root, |parent| &paths[parent]).join(OsStr::from_bytes(name));
+            let path = parent.map_or(root, |parent| &created[parent]).join(OsStr::from_bytes(name));
+            let mut data = None;
             match content {
                 Content::Directory => fs::create_dir(&path)?,
                 Content::Symlink(target) => symlink(OsStr::from_bytes(target), &path)?,
-                Content::HardLink(first) => fs::hard_link(&paths[*first], &path)?,
-                Content::File(pages) => {
-                    let file = fs::File::create_new(&path)?;
-                    file.set_len(pages.len())?;
-                    pages.stored().try_for_each(|(at, bytes)| file.write_all_at(bytes, at))?;
-                    file.set_permissions(fs::Permissions::from_mode(mode & 0o777))?;
-                }
+                Content::HardLink(first) => fs::hard_link(&created[*first], &path)?,
+                Content::File(pages) => data = Some((fs::File::create_new(&path)?, pages)),
             }
-            paths.push(path);
+            created.push(path);
+            if let Some((file, pages)) = data {
+                file.set_len(pages.len())?;
+                pages.stored().try_for_each(|(at, bytes)| file.write_all_at(bytes, at))?;
+                file.set_permissions(fs::Permissions::from_mode(mode & 0o777))?;
+            }
         }
         Ok(())
     }
@@ -188,5 +199,29 @@ impl Kernel {
             self.change_names(Id::TEST, Change::create(slot, inode));
             inodes.push(inode);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_export_removes_only_its_own_files() -> io::Result<()> {
+        let entry =
+            |parent, name: &str, content| Entry { parent, name: name.into(), mode: 0o644, content };
+        let entries = vec![
+            entry(None, "logs", Content::Directory),
+            entry(Some(0), "first", Content::File(Arc::default())),
+            entry(None, "taken", Content::File(Arc::default())),
+        ];
+        let root = tempfile::tempdir()?;
+        fs::write(root.path().join("taken"), "the user's")?;
+
+        let error = Image { entries }.export(root.path()).expect_err("the last name is taken");
+        assert_eq!(error.kind(), io::ErrorKind::AlreadyExists);
+        assert_eq!(root.path().read_dir()?.count(), 1);
+        assert_eq!(fs::read_to_string(root.path().join("taken"))?, "the user's");
+        Ok(())
     }
 }
