@@ -108,6 +108,30 @@ fn an_exhibit_is_caught_and_saved() {
     assert!(text.contains("engine = \"real\""), "{text}");
 }
 
+/// The engine forwards every message, so stopping it starves the cluster as a loaded host would. The
+/// protocol here never finishes, but a correct one could look the same.
+#[test]
+fn an_overloaded_host_is_not_blamed_on_the_protocol() {
+    let dir = scratch_dir("real-overloaded");
+    let mut command = tribunal(&["explore", "naive::two_phase_commit_d", "--engine", "real"]);
+    command
+        .args(["--faults", "none", "--seeds", "4", "--json"])
+        .current_dir(&dir)
+        .env("TMPDIR", &dir);
+    let mut engine = command.stdout(Stdio::piped()).spawn().expect("it starts");
+    while engine.try_wait().expect("a status").is_none() {
+        for (signal, millis) in [("-STOP", 300), ("-CONT", 50)] {
+            let pid = engine.id().to_string();
+            Command::new("kill").args([signal, &pid]).status().expect("kill runs");
+            std::thread::sleep(std::time::Duration::from_millis(millis));
+        }
+    }
+    let output = engine.wait_with_output().expect("it has ended");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(2), "{report}");
+    assert!(report.contains("the host was overloaded"), "{report}");
+}
+
 #[test]
 fn processes_end_with_their_engine_however_that_ends() {
     let dir = scratch_dir("real-killed");

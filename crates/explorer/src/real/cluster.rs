@@ -21,7 +21,7 @@ use world::{CaseOf, Happening, Kind, Place};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long a process may take to stop gracefully.
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A scheduled action.
 #[derive(Clone, Copy, Debug)]
@@ -345,9 +345,7 @@ impl<'a, N: Node> Cluster<'a, N> {
                 match process.ended() {
                     Some(status) => break status,
                     None if self.links.clock.now() >= end => {
-                        return Err(RunError::Violation(format!(
-                            "{node} does not stop on SIGTERM"
-                        )));
+                        return Err(RunError::StopTimeout(node));
                     }
                     None => tokio::time::sleep(Duration::from_millis(5)).await,
                 }

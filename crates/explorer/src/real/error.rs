@@ -99,6 +99,8 @@ pub enum Error {
 pub(crate) enum RunError {
     /// A process misbehaved, which is a violation.
     Violation(String),
+    /// A process did not stop in time, which is a violation unless the host was overloaded.
+    StopTimeout(NodeId),
     /// The host failed, so the verdict is unknown.
     Broken(String),
 }

@@ -33,7 +33,7 @@
 //!
 //! Runs are not repeatable, so there is no digest, no second run to compare, and no shrinking. A
 //! run ends when nothing has happened for a while and no timer is set. Deadlines are extended to
-//! allow for a busy machine.
+//! allow for a busy machine. On an overloaded one, a failure after the heal is unknown (`load`).
 
 mod ask;
 mod clients;
@@ -46,6 +46,7 @@ mod error;
 mod join;
 mod journal;
 mod links;
+mod load;
 mod process;
 mod proxy;
 mod replay;

@@ -2,11 +2,12 @@
 
 use super::clients::{Caller, Moments};
 use super::clock::RunClock;
-use super::cluster::Cluster;
+use super::cluster::{Cluster, STOP_TIMEOUT};
 use super::deployment::{Deployment, DeploymentOf};
 use super::error::RunError;
 use super::journal::{self, nanos};
 use super::links::Links;
+use super::load::{self, GRACE, Stall};
 use super::proxy::Proxy;
 use super::replay::{Mismatch, Moment, Replayer};
 use crate::generate::time_to_end;
@@ -20,7 +21,6 @@ use shell::Clock as _;
 use shell::log::{LOG, format};
 use std::borrow::Cow;
 use std::cell::RefCell;
-use std::convert::identity;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
@@ -31,10 +31,6 @@ use world::{CaseOf, FaultKind, Faults, Mutant, Place, Scene as _, Seed};
 
 /// How long the cluster must be idle before the run may end.
 const QUIET: Duration = Duration::from_millis(200);
-
-/// Extra time allowed for each message and sync on a busy machine. A scenario's time bounds are
-/// checked with this allowance.
-const GRACE: Duration = Duration::from_millis(200);
 
 /// Counts of the faults that had an effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -56,6 +52,8 @@ struct RawRun<N: Node> {
     logs: Vec<Option<Vec<N::Record>>>,
     /// The start of the case, on the run's clock.
     zero: Duration,
+    /// When the processes were asked to stop.
+    stopped: Duration,
 }
 
 /// Runs a case with processes of `program` in `folder`, and checks it.
@@ -66,16 +64,28 @@ pub(crate) fn run<S: Scenario>(
     recording: bool,
 ) -> (Outcome, Record, Tally) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let (clock, mut stalls) = (RunClock::begin(), Vec::new());
     let raw = match runtime {
-        Ok(runtime) => {
-            LocalSet::new().block_on(&runtime, execute::<S::Node>(case, program, folder))
-        }
+        Ok(runtime) => LocalSet::new().block_on(&runtime, async {
+            tokio::select! {
+                biased;
+                never = load::watch_engine(clock, &mut stalls) => match never {},
+                raw = execute::<S::Node>(case, program, folder, clock) => raw,
+            }
+        }),
         Err(error) => Err(error.into()),
     };
     match raw {
-        Ok(raw) => judge(scenario, case, raw, recording),
+        Ok(raw) => judge(scenario, case, raw, &stalls, recording),
         Err(RunError::Violation(what)) => {
             (Outcome::violated("process", "died", what), Record::default(), Tally::default())
+        }
+        Err(RunError::StopTimeout(node)) => {
+            let message = format!("{node} does not stop on SIGTERM");
+            let mut outcome = Outcome::violated("process", "died", message);
+            let waited = nanos(clock.now().saturating_sub(STOP_TIMEOUT))..nanos(clock.now());
+            outcome.verdict = load::discount::<S::Node>(outcome.verdict, waited, &stalls, &[]);
+            (outcome, Record::default(), Tally::default())
         }
         Err(RunError::Broken(what)) => {
             (Outcome::unknown(what), Record::default(), Tally::default())
@@ -87,8 +97,8 @@ async fn execute<N: Node>(
     case: &CaseOf<N>,
     program: &Path,
     folder: &Path,
+    clock: RunClock,
 ) -> Result<RawRun<N>, RunError> {
-    let clock = RunClock::begin();
     let servers = case.nodes.len() as u16;
     let links = Links::new(&case.network, case.seed.0, servers, clock);
     let moments: Moments<N> = RefCell::new(Vec::new());
@@ -113,6 +123,7 @@ async fn execute<N: Node>(
     };
     let mut cluster = all(injected, callers).await?;
     wait_until_idle(case, &mut cluster, &links, &moments, zero).await?;
+    let stopped = clock.now();
     cluster.stop_all().await?;
     let mut logs = Vec::new();
     for (node, deployment) in (0..).map(NodeId).zip(&deployments) {
@@ -120,7 +131,7 @@ async fn execute<N: Node>(
     }
     let injected = std::mem::take(&mut cluster.injected);
     let timeline = timeline(&cluster, servers, &moments)?;
-    Ok(RawRun { moments: timeline, links: links.clone(), injected, logs, zero })
+    Ok(RawRun { moments: timeline, links: links.clone(), injected, logs, zero, stopped })
 }
 
 /// Runs the faults and all clients to completion. Aborts immediately if fault injection fails.
@@ -270,11 +281,14 @@ fn judge<S: Scenario>(
     scenario: &S,
     case: &CaseFor<S>,
     raw: RawRun<S::Node>,
+    engine_stalls: &[Stall],
     recording: bool,
 ) -> (Outcome, Record, Tally) {
-    let RawRun { moments, links, injected, logs, zero } = raw;
+    let RawRun { moments, links, injected, logs, zero, stopped } = raw;
     let as_run = as_executed(case, &moments, zero);
     let mut replayer = Replayer::new(&as_run, recording);
+    let healed = nanos(as_run.heal_at);
+    let discount = |verdict, at| load::discount(verdict, healed..at, engine_stalls, &moments);
     let judged = catch(|| {
         let mut invariant = scenario.invariant();
         for (at, moment) in &moments {
@@ -283,15 +297,15 @@ fn judge<S: Scenario>(
             }
             let verdict = invariant(&replayer);
             if verdict.is_violated() {
-                return (verdict, Vec::new());
+                return (discount(verdict, *at), Vec::new());
             }
         }
-        conclude(
-            scenario,
-            &Run { case: &as_run, scene: &replayer },
-            check_logs(&replayer, &logs),
-            identity,
-        )
+        let verdict = check_logs(&replayer, &logs);
+        if verdict.is_violated() {
+            return (verdict, Vec::new());
+        }
+        let run = Run { case: &as_run, scene: &replayer };
+        conclude(scenario, &run, verdict, |verdict| discount(verdict, nanos(stopped)))
     });
     let (verdict, samples) = judged.unwrap_or_else(|panic| (panic.verdict(None), Vec::new()));
     let (effective, tally) = effects(case, &links, &replayer);
