@@ -7,6 +7,7 @@ use std::fmt;
 /// The result of checking a property.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[must_use = "a verdict that is dropped cannot fail a test"]
 pub enum Verdict {
     /// The property holds.
     Holds,
@@ -76,13 +77,11 @@ impl Verdict {
 
     /// Returns the worse of two verdicts: `Violated` is worse than `Unknown`, which is worse than
     /// `Holds`. On a tie, returns `self`.
-    #[must_use]
     pub fn and(self, other: Self) -> Self {
         if other.badness() > self.badness() { other } else { self }
     }
 
     /// Like [`Verdict::and`], but evaluates `other` only if `self` is not a violation.
-    #[must_use]
     #[inline(always)]
     pub fn and_then(self, other: impl FnOnce() -> Self) -> Self {
         if self.is_violated() {

@@ -190,7 +190,7 @@ reports!(a_limit_that_the_test_sets_is_enforced,
 
 reports!(a_body_that_polls_forever_is_stuck, {seeds: 1}, {},
     async |trial: Trial| {
-        once(trial, async || ()).await;
+        _ = once(trial, async || ()).await;
         loop {
             sleep(Duration::from_secs(1)).await;
         }
@@ -199,7 +199,7 @@ reports!(a_body_that_polls_forever_is_stuck, {seeds: 1}, {},
 
 reports!(a_panic_of_the_harness_is_unknown, {seeds: 1}, {},
     async |trial: Trial| {
-        once(trial.clone(), async || ()).await;
+        _ = once(trial.clone(), async || ()).await;
         let _too_late = trial.node("second");
         Verdict::Holds
     },
