@@ -169,11 +169,14 @@ fn explain(write: &Unsynced, later: &[&CrashPoint]) -> Write {
         None => (Vec::new(), "its sync failed, and the page was not written again".to_owned()),
         Some(change) => {
             let sync = later.iter().find(|point| point.is_sync && !point.disk.is_unsynced(change));
-            let sync = sync.map_or("the sync is missing: none follows".to_owned(), |sync| {
-                let site = call_site(sync.change, FRAMES).join(" ← ");
-                let at = if site.is_empty() { "" } else { " at " };
-                format!("the sync is late: {} follows{at}{site}", sync.label)
-            });
+            let sync = sync.map_or(
+                "the sync is missing: no later sync covers this change".to_owned(),
+                |sync| {
+                    let site = call_site(sync.change, FRAMES).join(" ← ");
+                    let at = if site.is_empty() { "" } else { " at " };
+                    format!("the sync is late: {} follows{at}{site}", sync.label)
+                },
+            );
             (call_site(change, FRAMES), sync)
         }
     };

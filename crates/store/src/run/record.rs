@@ -153,6 +153,10 @@ fn drive(open: Open, directory: &Path, process: &Process, machine: Id) {
                 StepResult::Panic(location, text)
             }
         };
+        let outcome = match (process.op(step), outcome) {
+            (Some(Op::Sync), StepResult::Ok) => check_directory(directory),
+            (_, outcome) => outcome,
+        };
         let is_fatal = match outcome {
             StepResult::Error(_) => step == 0,
             StepResult::Panic(..) => true,
@@ -165,6 +169,19 @@ fn drive(open: Open, directory: &Path, process: &Process, machine: Id) {
     }
     // As in a crash, no destructor runs.
     std::mem::forget(store);
+}
+
+/// Checks that the store uses its directory. Files elsewhere are not passed to the next process,
+/// so a correct store would seem to lose its data.
+fn check_directory(directory: &Path) -> StepResult {
+    let is_empty = || directory.read_dir().is_ok_and(|mut entries| entries.next().is_none());
+    match control::stray_writes().first() {
+        Some((_, path)) if is_empty() => StepResult::Unknown(format!(
+            "the store wrote {path:?}, but nothing in the directory that `open` was given: only \
+             that directory is kept across restarts"
+        )),
+        _ => StepResult::Ok,
+    }
 }
 
 fn perform(op: &Op, slot: &mut Option<Box<dyn Subject>>) -> Result<StepResult> {

@@ -147,8 +147,8 @@ pub(super) fn describe(outcome: &StepResult) -> String {
     }
 }
 
-/// Formats a state, such as `[a from batch 1, c from batch 2]`.
+/// Formats a state, such as `[key a from batch 1, key c from batch 2]`.
 fn show(state: &State) -> String {
-    let item = |(key, batch): &(u8, u32)| format!("{} from batch {batch}", key_name(*key));
+    let item = |(key, batch): &(u8, u32)| format!("key {} from batch {batch}", key_name(*key));
     format!("[{}]", state.iter().map(item).collect::<Vec<_>>().join(", "))
 }

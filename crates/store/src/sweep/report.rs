@@ -8,7 +8,7 @@ use explorer::story::plural;
 const NOT_EXERCISED: [&str; 3] = [
     "concurrent callers: one thread uses the store, and its own threads run in one order",
     "unsynced data that outlives a restart: a new process finds all its files durable",
-    "data corruption, and errors in mapped reads: the disk returns what was written",
+    "data corruption, and I/O errors in mapped reads, `stat` and directory listings",
 ];
 
 /// Returns the lines that end every report.

@@ -28,6 +28,22 @@ reports!(
     ["no failure matches \"lost write\""]
 );
 
+/// Ignores the directory that it is given.
+struct Elsewhere;
+
+impl Way for Elsewhere {
+    fn save(_: &Path, _: &Path, bytes: &[u8]) -> io::Result<()> {
+        Right::save(Path::new("/tmp/data"), Path::new("/tmp/new"), bytes)
+    }
+}
+
+reports!(
+    a_store_outside_its_directory_is_unknown,
+    false,
+    sweep::<Elsewhere>(),
+    ["UNKNOWN", "the store wrote \"/tmp/data\", but nothing in the directory"]
+);
+
 /// Has a bug unless the variable `FIXED` is set.
 struct Fixable;
 
