@@ -50,10 +50,7 @@ impl Watch<'_> {
         for finding in found.iter().skip(reported) {
             let (name, seed, anomaly) =
                 (&self.scenario, self.drafts.token(finding), &finding.anomaly);
-            let saved = match self.drafts.save(finding) {
-                Ok(path) => format!("saved {}, not shrunk yet", path.display()),
-                Err(error) => error.to_string(),
-            };
+            let saved = self.drafts.save_and_describe(finding);
             self.print(&format!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
         }
         found.len()

@@ -184,7 +184,7 @@ fn no_place<M: Model>(
     let since = ended_by.as_ref().filter(|_| is_sure).map_or(String::new(), |end| {
         let Told { op, actor, call, ret, .. } = end;
         let answer = ret.as_deref().unwrap_or("nothing");
-        format!(", since {op} by {actor} (call {call}) had returned {answer}")
+        format!("; {op} by {actor} (call {call}) had already returned {answer}")
     });
     let message = format!(
         "{op} by {actor} (call {call}) returned {answer}, but while it ran the state could only \

@@ -39,6 +39,9 @@ pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> 
                 None => {
                     format!("a total of {seen} was observed, but the initial value is {initial}")
                 }
+                Some(last) if last.seen == seen => {
+                    format!("two additions both returned the previous total {seen}")
+                }
                 Some(last) => format!(
                     "a total of {seen} was observed, but an addition raised the counter to \
                      {total} from {}",

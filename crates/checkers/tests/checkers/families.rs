@@ -415,7 +415,7 @@ fn golden() -> Vec<(&'static str, Vec<Step>, &'static str)> {
             "linearizable",
             vec![Read { client: 2, version: 0 }],
             "not linearizable: Read by client 2 (call 2) returned Value(0), but while it ran the \
-             state could only be 1, since Write(1) by client 1 (call 1) had returned Done",
+             state could only be 1; Write(1) by client 1 (call 1) had already returned Done",
         ),
         (
             "isolation",

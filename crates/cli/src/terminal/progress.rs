@@ -94,10 +94,7 @@ fn announce(
     let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     for finding in found.iter().skip(announced) {
         let (seed, anomaly) = (drafts.token(finding), &finding.anomaly);
-        let saved = match drafts.save(finding) {
-            Ok(path) => format!("saved    {}, not shrunk yet", path.display()),
-            Err(error) => format!("unsaved  {error}"),
-        };
+        let saved = drafts.save_and_describe(finding);
         bar.suspend(|| note!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
     }
     found.len()

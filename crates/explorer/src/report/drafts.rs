@@ -77,6 +77,17 @@ impl Drafts {
         Ok(kept)
     }
 
+    /// Saves a finding like [`Drafts::save`], and returns a line that says where it is.
+    pub fn save_and_describe(&self, finding: &Finding) -> String {
+        match self.save(finding) {
+            Ok(path) if self.saved().values().any(|draft| *draft == path) => {
+                format!("saved    {}, not shrunk yet", path.display())
+            }
+            Ok(path) => format!("known    {} has the same signature", path.display()),
+            Err(error) => format!("unsaved  {error}"),
+        }
+    }
+
     /// Replaces the draft by the shrunk case. Without a draft, works like [`repro::keep`].
     ///
     /// # Errors

@@ -44,9 +44,10 @@ impl Sources {
         let last = scenario.rsplit("::").next().unwrap_or(scenario);
         let whole = [format!("\"{last}\""), format!("\"{scenario}\""), format!("fn {last}(")];
         // A macro can define a test from its name.
+        let is_in_name = |c: char| c.is_alphanumeric() || c == '_';
         let is_word = |(at, _): (usize, &str)| {
             let (before, after) = (self.0[..at].trim_end(), &self.0[at + last.len()..]);
-            before.ends_with(['(', '{', '[', ',']) && after.starts_with([',', ')', ':', ' '])
+            before.ends_with(['(', '{', '[', ',', ';']) && !after.starts_with(is_in_name)
         };
         if last != scenario && self.0.match_indices(last).any(is_word) {
             return true;
@@ -90,7 +91,8 @@ pub fn describe(path: &Path, scenario: &str) -> String {
 #[test]
 fn names_are_found_in_literals_format_strings_and_tests() {
     let sources = Sources(
-        r#""cas_paxos" "bank_{mode}" "{}_slow" "raft" fn no_loss( sound!(by_macro, violated("cas""#
+        r#""cas_paxos" "bank_{mode}" "{}_slow" "raft" fn no_loss( sound!(by_macro, violated("cas"
+           all! { first; second }"#
             .to_owned(),
     );
     for name in [
@@ -100,10 +102,12 @@ fn names_are_found_in_literals_format_strings_and_tests() {
         "raft_progress",
         "trial::no_loss",
         "trial::by_macro",
+        "trial::first",
+        "trial::second",
     ] {
         assert!(sources.name(name), "{name}");
     }
-    for name in ["caspaxos", "paxos", "cas", "bank", "trial::loss"] {
+    for name in ["caspaxos", "paxos", "cas", "bank", "trial::loss", "trial::by"] {
         assert!(!sources.name(name), "{name}");
     }
 }

@@ -22,6 +22,7 @@ impl Write {
     /// Returns a description for reports, such as `9 bytes at 4096`.
     pub(super) fn describe(&self) -> String {
         match self {
+            Self::Data { offset, bytes } if bytes.len() == 1 => format!("1 byte at {offset}"),
             Self::Data { offset, bytes } => format!("{} bytes at {offset}", bytes.len()),
             Self::Length(len) => format!("the length {len}"),
             Self::Hole(hole) => format!("{} zeros at {}", hole.end - hole.start, hole.start),

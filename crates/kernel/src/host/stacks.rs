@@ -257,8 +257,8 @@ pub fn source_lines(package: &Path) -> BTreeMap<u64, String> {
 
 /// Returns up to `depth` of the program's stack frames, innermost first, for the call that made a
 /// disk change in the last simulation. Each is a source line such as `redb-4.1.0/src/db.rs:73`, or
-/// a function name if there is no debug information. This needs
-/// [`Config::backtraces`](crate::Config::backtraces).
+/// a function name if there is no debug information. If all are in dependencies, the package's own
+/// innermost line follows. This needs [`Config::backtraces`](crate::Config::backtraces).
 pub fn call_site(change: u64, depth: usize) -> Vec<String> {
     const WRAPPERS: [&str; 5] =
         ["std::", "rustix::", "store::run::", "store::adapter::", "store::options::"];
@@ -274,14 +274,22 @@ pub fn call_site(change: u64, depth: usize) -> Vec<String> {
         match source {
             // The C library's functions are defined in this crate, and have no path.
             None if !name.contains("::") => None,
-            None => (!WRAPPERS.iter().any(|it| name.starts_with(it))).then_some(function),
-            Some((file, line)) => Some(format!("{}:{line}", program_file(&package, &file)?)),
+            None => (!WRAPPERS.iter().any(|it| name.starts_with(it))).then_some((function, false)),
+            Some((file, line)) => {
+                let text = format!("{}:{line}", program_file(&package, &file)?);
+                Some((text, file.starts_with(&package)))
+            }
         }
     });
-    let mut lines: Vec<_> = lines.take(2 * depth).collect();
-    lines.dedup();
-    lines.truncate(depth);
-    lines
+    select_frames(lines.collect(), depth)
+}
+
+/// Keeps the first `depth` distinct frames, and the first one that is flagged as the package's own.
+fn select_frames(mut frames: Vec<(String, bool)>, depth: usize) -> Vec<String> {
+    frames.dedup();
+    let own = frames.iter().position(|(_, is_own)| *is_own);
+    let kept = frames.into_iter().enumerate().filter(|(at, _)| *at < depth || Some(*at) == own);
+    kept.map(|(_, (text, _))| text).collect()
 }
 
 /// Returns a source file's path from its package root, or `None` for std and the harness.
@@ -307,6 +315,14 @@ fn own_line(package: &Path, file: &Path, line: u32) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_call_site_reaches_the_package_through_its_dependencies() {
+        let frames = ["dep:1", "dep:1", "dep:2", "dep:3", "own:4", "own:5"];
+        let frames = frames.map(|frame| (frame.to_owned(), frame.starts_with("own")));
+        assert_eq!(select_frames(frames.to_vec(), 2), ["dep:1", "dep:2", "own:4"]);
+        assert_eq!(select_frames(frames[4..].to_vec(), 1), ["own:4"]);
+    }
 
     #[test]
     fn only_lines_of_the_package_are_its_own() {

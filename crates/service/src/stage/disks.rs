@@ -94,7 +94,7 @@ impl State {
             }
             let Some(change) = write.change else { continue };
             event.text += if write.is_syncing { " · sync unfinished" } else { " · not synced" };
-            if with_sources && let [line] = &kernel::call_site(change, 1)[..] {
+            if with_sources && let Some(line) = kernel::call_site(change, 1).last() {
                 event.text += &format!(" · {line}");
             }
         }

@@ -88,7 +88,7 @@ fn three_pages(file: &Path) -> io::Result<u32> {
 
 reports!(a_power_loss_shrinks_to_one_lost_write, {faults: "power_loss", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, three_pages),
-    ["lost #0 n · 1 bytes at 0 · rule page-order · ", "(kept #1 n", "(kept #2 n"]);
+    ["lost #0 n · 1 byte at 0 · rule page-order · ", "(kept #1 n", "(kept #2 n"]);
 
 /// Appends a byte, and trusts that a file has no zeros that it did not write.
 fn append(file: &Path) -> io::Result<u32> {

@@ -65,7 +65,8 @@ fn gaps(kept: &[bool]) -> Vec<Range<usize>> {
 /// Summarizes hidden lines: how many there are, and which messages, records or timers they name.
 pub(super) fn summarize(hidden: &[Line]) -> String {
     let mut names: Vec<&str> = Vec::new();
-    for line in hidden.iter().filter(|line| !line.about.is_empty()) {
+    // A service's events start with free text, such as "8 bytes", and not with a type's name.
+    for line in hidden.iter().filter(|line| line.about.starts_with(char::is_uppercase)) {
         if !names.contains(&&*line.about) {
             names.push(&line.about);
         }
