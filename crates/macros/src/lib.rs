@@ -25,6 +25,7 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 ///   some cases)
 /// - `finish_timeout = "1h"`: how long the body may run after the faults and the calls have ended
 ///   (default: 15 minutes)
+/// - `startup_time = "10s"`: how long calls and `heal` wait for a node that is slow to start
 /// - `marks = ["recovered"]`: the marks that some case must reach
 /// - `allow_caught_panics = true`: accept a panic that the service survives
 /// - `posix = true`: power losses may also reorder appends and directory operations
@@ -57,10 +58,10 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
 }
 
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, shrink, fault_period, \
-                     call_timeout, finish_timeout, marks, allow_caught_panics, posix, io_errors, \
-                     flavor or features";
+                     call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
+                     posix, io_errors, flavor or features";
 const SWITCHES: [&str; 3] = ["allow_caught_panics", "posix", "io_errors"];
-const TIMES: [&str; 3] = ["fault_period", "call_timeout", "finish_timeout"];
+const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
 
 struct Arguments {
     seeds: u64,
@@ -94,7 +95,10 @@ impl Default for Arguments {
 impl Arguments {
     fn take(&mut self, meta: &ParseNestedMeta<'_>) -> Result<(), Error> {
         let number = || meta.value()?.parse::<LitInt>();
-        let text = || Ok::<_, Error>(meta.value()?.parse::<LitStr>()?.value());
+        let string = |example: &str| {
+            let message = format!("expected a string, such as {example:?}");
+            meta.value()?.parse::<LitStr>().map_err(|error| Error::new(error.span(), message))
+        };
         if meta.path.is_ident("seeds") {
             self.seeds = number()?.base10_parse()?;
         } else if meta.path.is_ident("calls") {
@@ -102,19 +106,19 @@ impl Arguments {
         } else if meta.path.is_ident("deadline_s") {
             self.deadline_s = number()?.base10_parse()?;
         } else if meta.path.is_ident("faults") {
-            self.faults = text()?;
+            self.faults = string("crash,cut")?.value();
         } else if meta.path.is_ident("features") {
-            self.features = text()?;
+            self.features = string("a,b")?.value();
         } else if meta.path.is_ident("shrink") {
             self.shrink = meta.value()?.parse::<LitBool>()?.value;
         } else if meta.path.is_ident("expected") {
-            self.violated = match text()?.as_str() {
+            self.violated = match string("violated")?.value().as_str() {
                 "violated" => true,
                 "holds" => false,
                 _ => return Err(meta.error("expected \"holds\" or \"violated\"")),
             };
         } else if TIMES.iter().any(|name| meta.path.is_ident(name)) {
-            let (field, nanos) = (&meta.path, nanos(&meta.value()?.parse()?)?);
+            let (field, nanos) = (&meta.path, nanos(&string("5s")?)?);
             let time = quote!(::core::time::Duration::from_nanos(#nanos));
             self.options.extend(quote!(options.#field = ::core::option::Option::Some(#time);));
         } else if meta.path.is_ident("marks") {
@@ -124,7 +128,7 @@ impl Arguments {
             let (field, value) = (&meta.path, meta.value()?.parse::<LitBool>()?);
             self.options.extend(quote!(options.#field = #value;));
         } else if meta.path.is_ident("flavor") {
-            let multi_thread = match text()?.as_str() {
+            let multi_thread = match string("multi_thread")?.value().as_str() {
                 "multi_thread" => true,
                 "current_thread" => false,
                 _ => return Err(meta.error("expected \"current_thread\" or \"multi_thread\"")),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Further settings of a trial. `#[tribunal::test]` has an option for each.
 ///
-/// A time that is `None` varies from case to case.
+/// A time that is `None` has its default, which may vary from case to case.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
@@ -15,6 +15,9 @@ pub struct Options {
     pub call_timeout: Option<Duration>,
     /// How long the test's body may run after the faults and the calls have ended.
     pub finish_timeout: Option<Duration>,
+    /// The longest time that a node needs to start and respond. Calls wait this long for the first
+    /// start and after the heal. If `None`, they do not wait, and `Trial::heal` allows a second.
+    pub startup_time: Option<Duration>,
     /// Whether to tolerate a panic that does not end a node's future, a client's future or the
     /// body.
     pub allow_caught_panics: bool,

@@ -24,6 +24,17 @@ pub(crate) const IO_ERROR: &str = "$I/O error";
 /// injected error.
 const IO_ERROR_CASES: u64 = 100;
 
+/// The internal marks that record that clients made calls, or that the service responded, both
+/// before and after a restart.
+pub(crate) const CALLS_AROUND_RESTART: &str = "$calls around a restart";
+pub(crate) const RESPONSES_AROUND_RESTART: &str = "$responses around a restart";
+/// Of this many cases with calls around a restart, at least one must have responses around it.
+const CASES_PER_TESTED_RESTART: u64 = 20;
+
+/// The internal marks that a report does not list.
+const HIDDEN: [&str; 5] =
+    [DISK_WRITE, PROGRAM, CLOSURE, CALLS_AROUND_RESTART, RESPONSES_AROUND_RESTART];
+
 /// The maximum number of paths in a warning.
 const MAX_PATHS: usize = 5;
 /// The kinds of faults that can lose or refuse a write.
@@ -65,6 +76,7 @@ pub fn vacuous(report: &Report) -> Vec<String> {
             ));
         }
     }
+    reasons.extend(untested_restarts(report));
     if options::current().io_errors
         && report.cases >= IO_ERROR_CASES
         && !report.marks.contains_key(IO_ERROR)
@@ -87,6 +99,28 @@ pub fn vacuous(report: &Report) -> Vec<String> {
     reasons
 }
 
+/// Returns a reason if the service almost never responded both before and after a restart.
+fn untested_restarts(report: &Report) -> Option<String> {
+    let cases = |mark| report.marks.get(mark).copied().unwrap_or(0);
+    let (called, responded) = (cases(CALLS_AROUND_RESTART), cases(RESPONSES_AROUND_RESTART));
+    (responded < called / CASES_PER_TESTED_RESTART).then(|| {
+        format!(
+            "vacuous: the service responded both before and after a restart in {responded} of \
+             {called} cases, so lost data would go unnoticed. If it is slow to start, set \
+             `startup_time`. Otherwise check that clients reconnect, and that a restarted node \
+             does not wait for a stale lock file or a lock in a static"
+        )
+    })
+}
+
+/// Adds advice to the reason why no operation succeeded, if the clients could not connect.
+pub fn explain_refused(reason: &mut String) {
+    if reason.contains("Connection refused") {
+        *reason += ". A server must listen on its machine's address and port, not on 127.0.0.1. \
+                    If it is slow to start, set `startup_time`";
+    }
+}
+
 /// Returns report lines that say in how many cases each mark was reached, and in how many each
 /// `buggify` site fired.
 pub fn coverage(report: &Report) -> Vec<String> {
@@ -95,7 +129,7 @@ pub fn coverage(report: &Report) -> Vec<String> {
         match label.strip_prefix(BUGGIFY) {
             Some(site) => sites.push(format!("{site:?} {cases}")),
             None if label == IO_ERROR => marks.push(format!("an I/O error {cases}")),
-            None if [DISK_WRITE, PROGRAM, CLOSURE].contains(&&**label) => {}
+            None if HIDDEN.contains(&&**label) => {}
             None if label.starts_with(STRAY_WRITE) => {}
             None => marks.push(format!("{label:?} {cases}")),
         }
@@ -115,7 +149,8 @@ pub(crate) fn stray_warning<'a>(paths: impl Iterator<Item = &'a str>) -> Option<
     })
 }
 
-fn stray_writes(report: &Report) -> Option<String> {
+/// Returns a warning if nodes changed paths outside their disks in some case.
+pub fn stray_writes(report: &Report) -> Option<String> {
     stray_warning(report.marks.keys().filter_map(|label| label.strip_prefix(STRAY_WRITE)))
 }
 
@@ -144,8 +179,12 @@ pub fn note(exhibit: &Exhibit) -> Option<String> {
         false if boots.len() > 1 => ("several nodes ran", "they shared all statics"),
         false => return None,
     };
+    let suspect = match &*exhibit.anomaly.checker {
+        "progress" => "A static async mutex, semaphore or channel can then hang a correct service",
+        _ => "A global lock, cache, thread pool or logger can then fail in a correct service",
+    };
     Some(format!(
-        "  note     {cause}, and {effect}. If the service has a global lock, thread pool or \
-         logger, the failure may come from this limit of closures: `machine.run` has none"
+        "  note     {cause}, and {effect}. {suspect}. To rule that out, start the service's \
+         binary with `machine.run`"
     ))
 }

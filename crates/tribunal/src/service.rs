@@ -61,7 +61,7 @@ use service::roles::{
 };
 use service::{Limits, report};
 use std::future::Future;
-use std::io::Error;
+use std::io::{Error, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
@@ -292,6 +292,7 @@ where
         let reasons = report::vacuous(&explored.report);
         explored.report.vacuous.splice(..0, reasons);
     }
+    explored.report.vacuous.iter_mut().for_each(report::explain_refused);
     Ok(explored)
 }
 
@@ -322,6 +323,10 @@ fn conclude(test: &Test, explored: &Explored) -> TestResult {
     lines.push(summary(explored));
     lines.extend(report::coverage(report));
     lines.extend(report::limits(report));
+    if let Some(warning) = report::stray_writes(report).filter(|_| passes && !test.violated) {
+        // The test harness hides the report of a test that passes, and `eprintln!` too.
+        let _shown = writeln!(std::io::stderr(), "warning: {}: nodes wrote {warning}", test.name);
+    }
     let text = lines.join("\n");
     TestResult { passes, text }
 }
@@ -348,9 +353,9 @@ fn summary(explored: &Explored) -> String {
     let faults: Vec<String> = faults.collect();
     let (begun, ok) = report.operations;
     format!(
-        "  tried    {} cases, {ok} of {begun} operations ok · faults that hit a call / drawn \
-         (cases): {}",
-        report.cases,
+        "  tried    {}, {ok} of {begun} operations ok · cases in which each fault hit a \
+         call: {}",
+        explorer::story::plural(report.cases as usize, "case"),
         if faults.is_empty() { "no fault".to_owned() } else { faults.join(", ") },
     )
 }

@@ -26,6 +26,8 @@ mod green;
 mod limits;
 #[path = "service/probes.rs"]
 mod probes;
+#[path = "service/restarts.rs"]
+mod restarts;
 #[path = "service/schedules.rs"]
 mod schedules;
 #[path = "service/syscalls.rs"]
@@ -252,7 +254,7 @@ fn a_node_that_ends_is_a_finding() {
     fn life() -> Wrong {
         Box::pin(async { Err("enough".to_owned()) })
     }
-    let found = "VIOLATED   ended: wrong ends by itself: \"enough\"";
+    let found = "VIOLATED   ended: wrong exited unexpectedly: \"enough\"";
     wrong("service::a_node_that_ends_is_a_finding", life, found);
 }
 

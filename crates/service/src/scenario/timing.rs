@@ -15,7 +15,7 @@ pub(super) const FAULT_PERIOD: Duration = Duration::from_secs(2);
 /// How long a client usually waits for an answer.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the body may run after the faults and the calls have ended.
-const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+pub(crate) const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"timescal");
@@ -42,7 +42,11 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
     if options.call_timeout.is_none() {
         case.clients.give_up *= pick(dice, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
     }
-    case.end_at = case.heal_at + setup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
+    // A node that is down until the heal must have time to start before the last calls.
+    let (startup, heal_at) = (options.startup_time.unwrap_or_default(), case.heal_at);
+    case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += startup);
+    let setup = setup.max(startup);
+    case.end_at = case.heal_at + setup + startup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
     // In three quarters of the cases, calls and faults wait until the setup is done. In the rest,
     // faults can also hit the service's startup.
     if dice.below(4) > 0 {

@@ -182,6 +182,8 @@ impl State {
         }
         self.plan.effective(index);
         if !self.healed && self.is_up(node) {
+            let text = || "power loss after the failed sync".to_owned();
+            self.note(Happening::Fault, node, None, &index, text);
             self.machines[node.index()].power = Some(Loss::Everything);
             world::parts::stop(self, node, index);
             world::parts::boot_later(self, node, Duration::ZERO);

@@ -125,6 +125,7 @@ impl SharedRun {
         let mut next = process;
         if matches!(what, What::Ok(_)) {
             state.operations.1 += 1;
+            state.restarts.record_success(number);
         } else {
             *state.errors.entry(text.clone()).or_default() += 1;
         }

@@ -34,7 +34,7 @@ impl State {
         };
         Verdict::Unknown(format!(
             "the harness shares statics between machines and across crashes, and {cause}, or \
-             start the service's binary with `machine.run` (the case ended with {anomaly})"
+             start the service's binary with `machine.run` (the failure was `{anomaly}`)"
         ))
     }
 

@@ -9,6 +9,7 @@
 //! - `programs`: unmodified executables as nodes
 //! - `schedule`: preemptions
 //! - `limits`: shared statics, and writes outside the disks
+//! - `restarts`: whether the service responded around a restart
 //! - `panics`: the panic hook
 //! - `probes`: `mark` and `buggify`
 //! - `logs`: the service's own `tracing` events
@@ -25,6 +26,7 @@ mod logs;
 mod panics;
 mod probes;
 mod programs;
+mod restarts;
 mod run;
 mod schedule;
 mod state;

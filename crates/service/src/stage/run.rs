@@ -117,6 +117,7 @@ where
 fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
     state.mark_stray_writes();
+    state.marks.extend(state.restarts.marks(state.operations.0));
     state.preemptions = control::preemptions();
     for machine in &state.machines {
         state.plan.count(control::disk_effects(machine.id));

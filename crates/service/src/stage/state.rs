@@ -4,9 +4,10 @@ use super::adversary::{Due, MachineAction};
 use super::block_on;
 use super::disks::LostEvent;
 use super::programs::{Stopping, describe_exit};
+use super::restarts::Restarts;
 use crate::options;
 use crate::report::{AS_PROGRAM, CLOSURE, PROGRAM};
-use crate::scenario::timing::recovery_time;
+use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role};
 use crate::trial::{Life, Lines, Workload};
 use checkers::Verdict;
@@ -31,9 +32,9 @@ const PORT: u16 = 7000;
 /// The delay before an exited process is restarted, in nanoseconds.
 const RESTART_DELAY: u64 = 100_000_000;
 
-/// How long [`SharedRun::healed`] waits for a process to recover from a fault and listen again, in
-/// nanoseconds.
-const STARTUP_TIME: u64 = 1_000_000_000;
+/// How long [`SharedRun::healed`] waits by default for a process to recover from a fault and listen
+/// again.
+const STARTUP_TIME: Duration = Duration::from_secs(1);
 
 /// The code that a node runs: a closure or a program.
 #[derive(Clone)]
@@ -83,6 +84,7 @@ pub(super) struct State {
     /// When a call last started or ended. Before the first call, when the clients started.
     pub(super) last_call: u64,
     pub(super) next_process: u32,
+    pub(super) restarts: Restarts,
     /// How often each mark was reached.
     pub(super) marks: BTreeMap<String, u32>,
     /// How many times the test's body has woken up since it exceeded the default time limit. `None`
@@ -151,6 +153,7 @@ impl SharedRun {
             errors: BTreeMap::new(),
             open: 0,
             last_call: 0,
+            restarts: Restarts::default(),
             marks: BTreeMap::new(),
             overtime: None,
             next_process: case.map_or(0, |case| case.clients.count.into()),
@@ -230,7 +233,7 @@ impl SharedRun {
             machine.host.start();
             machine.host.busy = busy;
             machine.incarnation += 1;
-            if machine.incarnation > 1 {
+            if machine.incarnation > 1 || options::current().startup_time.is_some() {
                 machine.allow_startup();
             }
             let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
@@ -245,6 +248,10 @@ impl SharedRun {
             let text = format!("incarnation {incarnation}{suffix}");
             state.note(Happening::Boot, id, Some(origin), &incarnation, || text);
             *state.marks.entry(kind.to_owned()).or_default() += 1;
+            if incarnation > 1 {
+                let begun = state.operations.0;
+                state.restarts.record_restart(begun);
+            }
             (machine, code)
         };
         match (code, self.clone()) {
@@ -287,10 +294,10 @@ impl SharedRun {
         let machine = state.machines[id.index()].id;
         let name = role(&state.names, id);
         if !control::was_refused(machine) {
-            let text = format!("{name} ends by itself: {why}");
+            let text = format!("{name} exited unexpectedly: {why}");
             return state.found(Verdict::violated("service", "ended", text));
         }
-        let text = format!("ends by itself: {why}");
+        let text = format!("exits: {why}");
         state.note(Happening::Mark, id, None, &text, || text.clone());
         state.machines[id.index()].up = false;
         state.machines[id.index()].host.token += 1;
@@ -321,6 +328,14 @@ impl SharedRun {
     }
 
     pub(crate) async fn healed(&self) {
+        if self.state().case.is_none() {
+            // The run that collects declarations has no heal. It ends when the clients start, which
+            // a concurrent future may still do.
+            tokio::time::sleep(FINISH_TIMEOUT).await;
+            let why = "the test's body waits for `heal` before it starts its clients, so no fault \
+                       could hit a call: call `clients` first";
+            self.state().found(Verdict::Unknown(why.into()));
+        }
         self.until(|state| state.healed && state.machines.iter().all(Machine::is_started)).await;
         let recovered = self.state().case.as_ref().map(|case| case.heal_at + recovery_time(case));
         let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();
@@ -352,7 +367,8 @@ impl SharedRun {
 impl Machine {
     /// Gives the process time to start or recover before the trial counts as healed.
     pub(super) fn allow_startup(&mut self) {
-        self.ready_at = kernel::now() + STARTUP_TIME;
+        self.ready_at =
+            kernel::now() + nanos(options::current().startup_time.unwrap_or(STARTUP_TIME));
     }
 
     /// Returns whether the process is running, or the machine has no code to run.

@@ -38,6 +38,9 @@ impl State {
     /// Moves the kernel's pending records into the trace.
     pub(super) fn catch_up(&mut self) {
         for Record { at, machine, activity, peer, text, payload, number } in control::records() {
+            if activity == Activity::Send && peer == Some(kernel::Id(0)) {
+                self.restarts.record_response_to_body();
+            }
             let column = |id| self.column(id);
             let (node, peer) = (column(machine), peer.and_then(column));
             let what = match activity {

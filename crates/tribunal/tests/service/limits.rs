@@ -78,3 +78,30 @@ reports!(heal_waits_for_a_restarted_node_to_listen, {seeds: 20, faults: "crash"}
         }
     },
     ["HOLDS"]);
+
+#[test]
+fn a_passing_test_shows_its_stray_writes() {
+    let output = std::process::Command::new(std::env::current_exe().expect("a path"))
+        .args(["limits::other_stray_writes_are_a_warning", "--exact"])
+        .output()
+        .expect("the test runs");
+    let shown = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && shown.contains("nodes wrote outside"), "{shown}");
+}
+
+reports!(heal_before_the_clients_is_explained, {seeds: 1}, {},
+    async |trial: Trial| {
+        trial.node("server").serve(count);
+        trial.heal().await;
+        trial.clients(1, asks, counted).await;
+        Verdict::Holds
+    },
+    ["call `clients` first"]);
+
+reports!(a_server_on_loopback_is_explained, {seeds: 4}, {},
+    async |trial: Trial| {
+        trial.node("server").serve(|address| count(([127, 0, 0, 1], address.port()).into()));
+        trial.clients(1, asks, counted).await;
+        Verdict::Holds
+    },
+    ["UNKNOWN   vacuous: no operation succeeded", "not on 127.0.0.1"]);

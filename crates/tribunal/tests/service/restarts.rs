@@ -1,0 +1,104 @@
+//! A trial does not pass merely because its service is silent after a restart.
+
+use super::green::reports;
+use super::{asks, count, counted};
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::future::pending;
+use std::sync::Mutex;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+use tribunal::prelude::{Outcome, Verdict};
+use tribunal::{Client, Failure, Machine, Trial};
+
+const UNTESTED: &str = "UNKNOWN   vacuous: the service responded both before and after a restart";
+
+/// Checks that no number is returned twice. `count` breaks that whenever it restarts.
+async fn numbers_are_unique(trial: Trial) -> Verdict {
+    let history = trial.clients(2, asks, counted).await;
+    let mut seen = BTreeSet::new();
+    for operation in history.operations() {
+        if let Outcome::Ok(number) = operation.outcome
+            && !seen.insert(*number)
+        {
+            return Verdict::violated("test", "repeated", format!("{number} is returned twice"));
+        }
+    }
+    Verdict::Holds
+}
+
+fn start_slowly(trial: &Trial) -> Machine {
+    let machine = trial.node("server");
+    machine.serve(async |address| {
+        sleep(Duration::from_secs(8)).await;
+        count(address).await
+    });
+    machine
+}
+
+async fn expect_response(machine: &Machine) {
+    let mut stream = TcpStream::connect(machine.address()).await.expect("it listens");
+    stream.write_u8(0).await.expect("it reads");
+    stream.read_u32().await.expect("it responds");
+}
+
+reports!(a_slow_start_is_unknown, {seeds: 200, faults: "crash"}, {},
+    async |trial: Trial| {
+        start_slowly(&trial);
+        numbers_are_unique(trial).await
+    },
+    [UNTESTED, "`startup_time`"]);
+
+#[tribunal::test(seeds = 40, faults = "crash", startup_time = "9s", expected = "violated")]
+async fn startup_time_exposes_a_bug_behind_a_slow_start(trial: Trial) -> Verdict {
+    start_slowly(&trial);
+    numbers_are_unique(trial).await
+}
+
+#[tribunal::test(seeds = 100, faults = "crash,pause,rate", startup_time = "9s")]
+async fn heal_waits_for_the_startup_time(trial: Trial) {
+    let machine = start_slowly(&trial);
+    trial.clients(2, asks, counted).await;
+    trial.heal().await;
+    expect_response(&machine).await;
+}
+
+reports!(a_stale_lock_file_is_unknown, {seeds: 150, faults: "crash"}, {},
+    async |trial: Trial| {
+        let machine = trial.node("server");
+        let lock = machine.folder().join("lock");
+        machine.serve(move |address| {
+            let is_locked = File::create_new(&lock).is_err();
+            async move { if is_locked { pending().await } else { count(address).await } }
+        });
+        numbers_are_unique(trial).await
+    },
+    [UNTESTED]);
+
+reports!(a_static_lock_is_unknown, {seeds: 150, faults: "crash"}, {},
+    async |trial: Trial| {
+        static LOCK: Mutex<()> = Mutex::new(());
+        trial.node("server").serve(async |address| {
+            let _held = LOCK.lock();
+            count(address).await
+        });
+        numbers_are_unique(trial).await
+    },
+    [UNTESTED]);
+
+/// Only the first call can succeed, but the body sees the restarted service.
+#[tribunal::test(seeds = 150, faults = "crash")]
+async fn a_request_from_the_body_tests_the_restart(trial: Trial) {
+    static HAS_CALLED: Mutex<bool> = Mutex::new(false);
+    let machine = trial.node("server");
+    machine.serve(count);
+    let call_once = async |client: Client, op| {
+        let has_called = std::mem::replace(&mut *HAS_CALLED.lock().expect("a flag"), true);
+        if has_called { Err(Failure::Fail("closed".into())) } else { counted(client, op).await }
+    };
+    trial.clients(1, asks, call_once).await;
+    trial.heal().await;
+    expect_response(&machine).await;
+}
