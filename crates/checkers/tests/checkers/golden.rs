@@ -48,8 +48,8 @@ where
     };
     let anomaly = verdict.anomaly().unwrap_or_else(|| panic!("{verdict}\n{drawing}"));
     let expected = format!("{claim}, but while it ran the state could only be {states}");
-    // Since when it could not be is told behind that.
-    let message = anomaly.message.split(", since ").next();
+    // The rest names the earlier operation that rules out the result.
+    let message = anomaly.message.split("; ").next();
     assert_eq!(message, Some(&*expected), "{drawing}");
     assert_eq!(anomaly.signature(), "linearizable / not linearizable");
 }
