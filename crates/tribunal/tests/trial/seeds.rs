@@ -3,6 +3,7 @@
 use super::{Keeps, folder, forgetful, panic_of};
 use std::path::Path;
 use std::process::Command;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tribunal::explorer::{AnyScenario, Progress, Strategy as Search, repro};
 use tribunal::prelude::*;
@@ -87,6 +88,9 @@ fn child() {
 
 const CHILD: &str = "seeds::the_printed_command_fails_the_same_way_in_one_run";
 
+/// Serializes the tests that call `run_child`, because every child writes the same page.
+static PAGE: Mutex<()> = Mutex::new(());
+
 fn run_child(variables: &[(&str, &str)]) -> String {
     let mut child = Command::new(std::env::current_exe().expect("this test"));
     child.args([CHILD, "--exact", "--nocapture"]).env_remove("RUST_LOG");
@@ -103,6 +107,7 @@ fn the_printed_command_fails_the_same_way_in_one_run() {
     if std::env::var_os("TRIAL_CHILD").is_some() {
         return child();
     }
+    let _page = PAGE.lock();
     let found = run_child(&[]);
     let command = line(&found, "  rerun    ");
     assert!(
@@ -143,6 +148,7 @@ fn a_single_seed_saves_its_case_outside_the_source_tree() {
 
 #[test]
 fn log_lines_appear_with_node_and_time_and_change_nothing() {
+    let _page = PAGE.lock();
     let (plain, logged) = (run_child(&[]), run_child(&[("RUST_LOG", "info")]));
     let logs: Vec<&str> = logged.lines().filter(|line| line.contains(" │ ")).collect();
     assert_eq!(logs.len(), 2, "{logged}");
