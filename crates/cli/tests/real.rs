@@ -108,8 +108,8 @@ fn an_exhibit_is_caught_and_saved() {
     assert!(text.contains("engine = \"real\""), "{text}");
 }
 
-/// The engine forwards every message, so stopping it starves the cluster as a loaded host would. The
-/// protocol here never finishes, but a correct one could look the same.
+/// The engine forwards every message, so stopping it starves the cluster as a loaded host would.
+/// The protocol here never finishes, but a correct one could look the same.
 #[test]
 fn an_overloaded_host_is_not_blamed_on_the_protocol() {
     let dir = scratch_dir("real-overloaded");

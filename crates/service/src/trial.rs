@@ -255,8 +255,8 @@ impl Trial {
     }
 
     /// Waits until all faults have ended: links work, crashed nodes have restarted, and paused ones
-    /// have resumed. A node that was just disturbed gets a second, or the trial's `startup_time`, to
-    /// recover and listen.
+    /// have resumed. A node that was just disturbed gets a second, or the trial's `startup_time`,
+    /// to recover and listen.
     ///
     /// If the faults lasted longer than two seconds, this also waits for their duration minus two
     /// seconds, because retransmissions and retries may have backed off for that long.
