@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Published crates on trial: builds the gallery of examples/crates and runs the campaigns of its
-# gallery.tsv. Each bug must be found and shrunk, and each good version must hold. Then it writes the
-# table of docs/found.md. The smallest case of each bug is kept in its package.
+# Tests published crates: builds examples/crates and runs the campaigns in its gallery.tsv. Each bug
+# must be found and shrunk, and each fixed version must hold. Then writes the table in docs/found.md.
+# The smallest case of each bug is kept in its package.
 #
 #   ci/crates.sh [--replay | --resume] [PATTERN]
 #
 #   --replay  no campaigns: only build, replay the kept cases, and repeat new bugs without Tribunal
 #   --resume  take the results in target/gallery/results, and run only the campaigns that have none
-#   PATTERN   only packages whose name has this in it
+#   PATTERN   only packages whose name contains this
 #
 # With --replay or a pattern, the table is left as it is.
-# Ends 0 when each verdict is the expected one · 1 when one is not · 70 when a tool broke.
+# Exit codes: 0 every verdict is as expected · 1 one is not · 70 a tool failed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CI="${CI:-true}"
@@ -35,7 +35,7 @@ complain() {
 
 is_program() { grep -q '^\[\[bin\]\]' "$gallery/$1/Cargo.toml"; }
 
-# The same versions of what tribunal needs, so that it is built once for all packages.
+# Pins Tribunal's dependencies, so that it is built once for all packages.
 lock() { [ -f "$gallery/$1/Cargo.lock" ] || cp Cargo.lock "$gallery/$1/Cargo.lock"; }
 
 # CRATE-VERSION-patched gets a copy of the published sources, with the changes of its fix.sed.
@@ -57,14 +57,14 @@ build() {
   (cd "$gallery/$1" && cargo "${verb[@]}" --quiet) || exit 70
 }
 
-# The command line of a package: over the scenarios of its program, or the service of its test.
+# Runs Tribunal's command line in a package: through its binary, or through its service test.
 tribunal() (
   cd "$gallery/$1"
   is_program "$1" && exec cargo run --quiet -- "${@:2}"
   [ "$2" = explore ] && set -- "$@" --engine service
   # shellcheck disable=SC2016 # a variable of jq
   call='{words: ["tribunal", $ARGS.positional[]], here: "."}'
-  # It answers where its input comes from.
+  # In this role the test binary writes its output to descriptor 0.
   TRIBUNAL_ROLE=command TRIBUNAL_ARGUMENTS=$(jq -cn "$call" --args -- "${@:2}") \
     cargo test --quiet -- --nocapture 0>&1
 )
@@ -133,7 +133,7 @@ must_be_found() {
 must_replay() {
   fails_as_saved "$package" "$kept" || complain "$kept does not fail as it was saved"
   holds_later "$kept" || complain "$kept does not hold on $good"
-  # A new finding that does not show without the harness is a false alarm.
+  # A new finding must also reproduce without Tribunal.
   if is_unfixed; then
     lock "${package%-assertions}"
     (cd "$gallery/${package%-assertions}" && cargo test --quiet --test by_hand >"$out.by_hand.txt") ||

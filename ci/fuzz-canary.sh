@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the fuzz target `case`: with a bug planted in every protocol, it must find one in a minute.
 #
-#   ci/fuzz-canary.sh [SECONDS]     60 unless said; building is not counted
+#   ci/fuzz-canary.sh [SECONDS]     the time to fuzz, excluding the build (default: 60)
 #
 # Exit codes: 0 the bug was found and its repro replays · 1 it was not · 64 wrong command line · 70
 # the target does not build.

@@ -1,23 +1,22 @@
 #!/usr/bin/env bash
-# A night's search: campaigns with fresh seeds over every scenario, then the fuzz targets.
+# The nightly search: campaigns with new seeds for every scenario, then the fuzz targets.
 #
 #   ci/nightly.sh --minutes M [--campaign C] [--out DIR]
 #
-#   --minutes M    how long to search, whole minutes; building is not counted
-#   --campaign C   a name for the streams of seeds; the same name gives the same cases again
-#                  (default: today's date and time, which nobody has tried before)
-#   --out DIR      what it leaves: report.md, every run's output, and the failing cases
-#                  (default: target/nightly/C); it must not hold an earlier night
+#   --minutes M    the time to search, in whole minutes, excluding builds
+#   --campaign C   the name from which seeds are derived; the same name gives the same cases
+#                  (default: the current date and time)
+#   --out DIR      the directory for report.md, logs and failing cases
+#                  (default: target/nightly/C); it must not contain an earlier report
 #
-# The fuzzers' corpora grow in target/fuzz-corpus, from one night to the next.
+# The fuzz corpora are kept between runs, in target/fuzz-corpus.
 #
-# Ends 0 when all that was found was expected · 1 when something was found · 2 when nothing was
-# found and some campaign proved nothing · 64 on a wrong command line · 70 when a tool broke · 74
-# when DIR cannot be written. A find wins over a broken tool: the report names both.
+# Exit codes: 0 no unexpected failure · 1 a failure was found · 2 a campaign was inconclusive · 64
+# usage error · 70 a tool failed · 74 DIR is not writable. 1 takes precedence over 70, and 70 over 2.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 70
 
-# Finds go below target/ and into DIR: the tree stays as it was checked out.
+# Saves failing cases below target/ instead of in the source tree.
 export CI="${CI:-true}"
 
 usage() {
@@ -42,14 +41,14 @@ done
 campaign=${campaign:-night-$(date -u +%Y%m%d-%H%M%S)}
 [[ $campaign =~ ^[A-Za-z0-9._-]+$ ]] || usage "--campaign takes letters, digits, '.', '_' and '-', not '$campaign'"
 out=${out:-target/nightly/$campaign}
-[ ! -e "$out/report.md" ] || usage "$out holds the report of an earlier night"
+[ ! -e "$out/report.md" ] || usage "$out already contains a report"
 command -v jq >/dev/null || { echo 'nightly: needs jq to read the results' >&2 && exit 70; }
 mkdir -p "$out/repros" "$out/fuzz" || exit 74
 
 found=() searched=() fuzzed=() vacuous=() broken=() skipped=() # sentences of the report; `found` are rows of its table
 
-# What one campaign's JSON lines say of violations that nobody expected: the rows of the table, and
-# with `saved` the files of the shrunk cases. A line that was cut off in the middle is skipped.
+# Prints a campaign's unexpected violations from its JSON lines: as table rows, or with `saved` as the
+# paths of their repros. Truncated lines are skipped.
 unexpected() {
   jq -nrR --arg what "$1" --arg again "${3:-}" --arg kept "$out/repros/" '
     def text: gsub("[[:cntrl:]]"; " ") | gsub("(?<c>[^[:alnum:] ])"; "&#\(.c | explode[0]);");
@@ -68,23 +67,22 @@ unexpected() {
       end' "$2"
 }
 
-# How much a campaign has tried.
+# Prints a campaign's number of cases and scenarios.
 tally() {
   jq -nRr '[inputs | fromjson? | select(.kind == "report")]
     | "\(map(.cases) | add // 0) cases of \(length) scenarios, strategy \(.[0].strategy)"' "$1" || echo nothing
 }
 
-# One campaign over every scenario, or over those that are named, on the heap engine or on another
-# one. Without a name `explore` ends 0 when each verdict is the expected one, so the exhibits, which
-# must fail, raise no alarm. Its budget is for each scenario.
+# Runs one campaign on an engine, over all scenarios or the named ones. The budget is per scenario.
+# Without names, `explore` exits with 0 if every verdict is as expected, so exhibits may fail.
 campaign_of() {
   local name=$1 each=$2 engine=$3 results=$out/$1.jsonl log=$out/$1.log known=${#found[@]} code stream rows
   shift 3
-  # The binary wants a number: a hash of the name.
+  # `--campaign` takes a number, so hash the name.
   stream=0x$(printf '%s' "$name" | sha256sum | cut -c 1-16)
-  printf '== campaign %s (%s) on %s, %s s a scenario\n' "$name" "$stream" "$engine" "$each"
-  # An interrupted campaign reports what it has; one that ignores even that has hung. Shrinking
-  # comes after the budget, hence the margin.
+  printf '== campaign %s (%s) on %s, %s s per scenario\n' "$name" "$stream" "$engine" "$each"
+  # SIGINT makes a campaign report its results; if it ignores that, it has hung. The margin allows
+  # for shrinking, which the budget does not include.
   timeout --signal=INT --kill-after=60 "$((each * scenarios * 2 + 300))" \
     target/campaign/tribunal explore "$@" --engine "$engine" --budget "${each}s" \
     --campaign "$stream" --json --out "$results" >"$log" 2>&1
@@ -101,21 +99,20 @@ campaign_of() {
     0) ;;
     1) [ "${#found[@]}" -gt "$known" ] ||
       found+=("| see \`$name.log\` | | | exit 1 without a violation in its results | \`cargo run --release -- explore --engine $engine --campaign $stream --budget ${each}s\` |") ;;
-    2) vacuous+=("campaign \`$name\`: something was unknown or vacuous: see \`$name.jsonl\`") ;;
-    124 | 137) broken+=("campaign \`$name\` did not end: see \`$name.log\`") ;;
-    *) broken+=("campaign \`$name\` ended $code: see \`$name.log\`") ;;
+    2) vacuous+=("campaign \`$name\`: a verdict is unknown: see \`$name.jsonl\`") ;;
+    124 | 137) broken+=("campaign \`$name\` timed out: see \`$name.log\`") ;;
+    *) broken+=("campaign \`$name\` exited with code $code: see \`$name.log\`") ;;
   esac
 }
 
-# Campaigns until `search` seconds are over, in slices of ten minutes at most: one that breaks does
-# not take the night with it, but a tool that breaks three times is broken. Of four slices the third
-# is the madsim engine's and the fourth the real one's, with what must hold: not every exhibit is
-# found there in so short a time.
+# Runs campaigns for `search` seconds, in slices of at most ten minutes so that a tool failure loses
+# little. Stops after three such failures. Of every four slices, one uses `madsim` and one `real`.
+# Those run only correct scenarios, because they are too slow to catch every exhibit.
 campaigns() {
   local end=$((SECONDS + search)) slice each
   target/campaign/tribunal list >"$out/list.txt" 2>&1 ||
     broken+=("\`tribunal list\` ended $?: see \`list.txt\`")
-  # Exhibits end at their first violation and take next to nothing.
+  # Exhibits stop at their first violation, so they take almost no time.
   mapfile -t holding < <(awk '/^$/ { exit } $2 == "holds" { print $1 }' "$out/list.txt")
   scenarios=${#holding[@]}
   [ "$scenarios" -gt 0 ] || scenarios=1
@@ -131,20 +128,20 @@ campaigns() {
   done
 }
 
-# One fuzz target, without the address sanitizer: there is no unsafe code here to watch, and it costs
-# two thirds of the runs. libFuzzer's exit code does not tell a find from a failure to start; what it
-# leaves behind does.
+# Runs one fuzz target. AddressSanitizer is off: the targets run no unsafe code of ours, and it makes
+# them three times as slow. libFuzzer's exit code is the same for a finding and a failed start, so
+# its artifacts are used to tell them apart.
 fuzz() {
   local target=$1 seconds=$2 log=$out/fuzz/$1.log code input finds
   local corpora=("target/fuzz-corpus/$target") # new inputs go to the first, not into the tree
   [ ! -d "fuzz/corpus/$target" ] || corpora+=("fuzz/corpus/$target")
   printf '== fuzz %s, %s s\n' "$target" "$seconds"
   mkdir -p "$out/fuzz/$target" "${corpora[0]}"
-  # The timeout for one input includes the minute that shrinking a find of `case` may take.
+  # The timeout for one input allows a minute for shrinking.
   FUZZ_REPROS=$out/repros cargo +nightly fuzz run --sanitizer none "$target" "${corpora[@]}" -- \
     -max_total_time="$seconds" -timeout=180 -artifact_prefix="$out/fuzz/$target/" >"$log" 2>&1
   code=$?
-  fuzzed+=("\`$target\`: $(grep -E '^Done [0-9]+ runs' "$log" || echo "ended before its time")")
+  fuzzed+=("\`$target\`: $(grep -E '^Done [0-9]+ runs' "$log" || echo "stopped early")")
   [ $code -ne 0 ] || return 0
   finds=0
   for input in "$out/fuzz/$target"/*; do
@@ -152,7 +149,7 @@ fuzz() {
     finds=$((finds + 1))
     found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo +nightly fuzz run --sanitizer none $target $input\` |")
   done
-  [ $finds -gt 0 ] || broken+=("fuzz target \`$target\` ended $code and left no input: see \`fuzz/$target.log\`")
+  [ $finds -gt 0 ] || broken+=("fuzz target \`$target\` exited with code $code and left no input: see \`fuzz/$target.log\`")
 }
 
 # Says what is being built and where its log is, because each build takes minutes.
@@ -163,7 +160,7 @@ build() {
   "$@" >"$log" 2>&1
 }
 
-# Whether the fuzz targets can be built here; installs the one tool that cargo can install.
+# Builds the fuzz targets if the toolchain allows it, and installs cargo-fuzz if necessary.
 fuzz_ready() {
   if [ ! -f fuzz/Cargo.toml ]; then
     skipped+=("fuzzing: there is no fuzz/Cargo.toml") && return 1
@@ -186,20 +183,20 @@ section() {
 }
 
 report() {
-  printf '# Night %s\n\n%s minutes on commit %s, from %s.\n' "$campaign" "$minutes" \
+  printf '# Nightly search %s\n\n%s minutes on commit %s, from %s.\n' "$campaign" "$minutes" \
     "$(git rev-parse HEAD 2>/dev/null || echo unknown)" "$began"
-  printf '\n## Found\n\n'
+  printf '\n## Failures\n\n'
   if [ ${#found[@]} -eq 0 ]; then
-    echo 'Nothing that was not expected.'
+    echo 'No unexpected failures.'
   else
-    printf '| scenario | seed | digest | signature | again |\n|---|---|---|---|---|\n'
+    printf '| scenario | seed | digest | signature | rerun |\n|---|---|---|---|---|\n'
     printf '%s\n' "${found[@]}"
   fi
   mapfile -t cases < <(find "$out/repros" -type f -name '*.toml' | sort)
   cases=("${cases[@]/#/\`cargo run --release -- replay }")
-  section 'Cases saved' "${cases[@]/%/\`}"
-  section 'Proved nothing' "${vacuous[@]}"
-  section 'Broke' "${broken[@]}"
+  section 'Saved cases' "${cases[@]/%/\`}"
+  section 'Inconclusive' "${vacuous[@]}"
+  section 'Tool errors' "${broken[@]}"
   section 'Skipped' "${skipped[@]}"
   section 'Searched' "${searched[@]}" "${fuzzed[@]}"
 }
