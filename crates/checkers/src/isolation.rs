@@ -21,7 +21,7 @@
 //! # use history::{Actor, Event, History, What};
 //! # let actor = Actor::Client(0);
 //! # let line = |op, what| Event { at: 0, op, actor, process: op, call: op, what };
-//! // Both read that nobody is on call, and both go on.
+//! // Both read that nobody is on call, and both go on call.
 //! let alice = vec![ListOp::Read("bob", Some(vec![])), ListOp::Append("alice", 1)];
 //! let bob = vec![ListOp::Read("alice", Some(vec![])), ListOp::Append("bob", 2)];
 //! let history: ListHistory<&str, u32> = History { events: vec![

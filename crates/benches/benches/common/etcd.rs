@@ -11,7 +11,7 @@ type Log = History<RegisterOp<Option<u64>>, RegisterRet<Option<u64>>>;
 
 /// All logs in the folder that `HISTORIES` names, or beside this project.
 pub fn all() -> Measured {
-    #[expect(clippy::disallowed_methods, reason = "a bench is told where its files are")]
+    #[expect(clippy::disallowed_methods, reason = "the environment locates the data")]
     let root = std::env::var("HISTORIES").map_or_else(
         |_| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/histories")),
         PathBuf::from,

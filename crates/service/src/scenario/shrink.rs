@@ -5,7 +5,7 @@ use super::config::{Choices, Config, Firing, LostWrite, Preemption};
 use explorer::scenario::ConfigShrinker;
 use world::{Happening, Origin, TraceEvent};
 
-/// A choice, with the index of its machine.
+/// A machine's index, and one of its nondeterministic choices, such as a preemption.
 type Placed<T> = (usize, T);
 
 /// Simplifies the choices of a failing case.

@@ -222,7 +222,7 @@ impl LoginLock {
             Op::Act(account) => {
                 let session = self.sessions.get(&account);
                 if session.is_none_or(|(held, until)| *held != epoch || now >= *until) {
-                    self.tasks.remove(&request); // what became of it, nobody knows
+                    self.tasks.remove(&request); // its outcome is unknown
                     return;
                 }
                 cx.send(self.config.resource, Msg::Act { account, request, epoch });
