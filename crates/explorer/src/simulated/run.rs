@@ -124,7 +124,7 @@ fn run_once<S: Scenario>(
 pub fn serve<N: Node>(case: &CaseOf<N>) -> u64 {
     let runtime = Runtime::with_seed_and_config(case.seed.0, config(&case.network));
     let sim = Sim::<N>::new(case, false, runtime.handle().clone());
-    play(&runtime, &sim, NO_TASKS, |_| Verdict::Holds);
+    _ = play(&runtime, &sim, NO_TASKS, |_| Verdict::Holds);
     sim.borrow().env.deliveries
 }
 
@@ -140,7 +140,7 @@ pub fn carry<N: Node, F: Future<Output = ()> + 'static>(
     // Mark the machines as up, so that the engine does not start nodes on them.
     sim.borrow_mut().machines.iter_mut().for_each(|machine| machine.up = true);
     let tasks = machines.map(|me| task(me, Wire { sim: sim.clone(), me, tcp: None })).collect();
-    play(&runtime, &sim, tasks, |_| Verdict::Holds);
+    _ = play(&runtime, &sim, tasks, |_| Verdict::Holds);
     sim.borrow().env.deliveries
 }
 
