@@ -47,6 +47,7 @@ pub(crate) fn report_json(report: &Report) -> Value {
         "bound": report.bound(),
         "metrics": metrics_json(report),
         "undecided": report.unknown,
+        "undecided_reason": report.reason,
         "vacuous": report.vacuous,
         "broken": report.broken.as_ref().map(ToString::to_string),
         "interrupted": report.interrupted,
