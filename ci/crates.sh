@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests published crates: builds examples/crates and runs the campaigns in its gallery.tsv. Each bug
-# must be found and shrunk, and each fixed version must hold. Then writes the table in docs/found.md.
-# The smallest case of each bug is kept in its package.
+# must be found and shrunk, and each fixed version must hold. Then writes the table in
+# docs/appendix/crate-bugs.md. The smallest case of each bug is kept in its package.
 #
 #   ci/crates.sh [--replay | --resume] [PATTERN]
 #
@@ -23,7 +23,7 @@ campaigns=true resume=false
 pattern=${1:-}
 gallery=$PWD/examples/crates
 results=$PWD/target/gallery/results
-page=docs/found.md
+page=docs/appendix/crate-bugs.md
 list=$(grep -v '^#' "$gallery/gallery.tsv")
 mkdir -p "$results"
 
@@ -169,7 +169,7 @@ while IFS=$'\t' read -r -u 3 package scenario cases expected enough good what; d
   must_replay
   [[ -n $found && -f $kept ]] || continue
   row="| [$crate](https://crates.io/crates/$crate) | ${package#"$crate"-} | $what"
-  rows+=("$row | 1 of $((cases / found)) | [$(size "$kept")](..${kept#"$PWD"}) | $(evidence) |")
+  rows+=("$row | 1 of $((cases / found)) | [$(size "$kept")](../..${kept#"$PWD"}) | $(evidence) |")
 done 3<<<"$list"
 [ $ran = 1 ] || complain "no package has '$pattern' in its name"
 

@@ -52,7 +52,7 @@ step cargo test -p protocols
 step cargo test -p mutants
 step cargo doc -p tribunal --no-deps --open
 
-# Shards in parallel: the command from docs/ci.md, with fewer cases.
+# Shards in parallel: the command from docs/guides/ci.md, with fewer cases.
 mkdir "$room/bin"
 ln -s "$tribunal" "$room/bin/tribunal"
 (
@@ -98,7 +98,7 @@ export CARGO_TARGET_DIR=$room/target
 (cd examples/own-service-axum && step cargo test lost_update -- --nocapture)
 (cd examples/payments && step cargo test check_then_act -- --nocapture)
 
-# Published crates: docs/found.md, then docs/your-crate.md with the manifest from that page.
+# Published crates: the results page, then the guide with its own manifest.
 (
   cd examples/crates/omnipaxos-0.2.3
   finds cargo run -- explore omnipaxos --seeds 2000
@@ -106,7 +106,7 @@ export CARGO_TARGET_DIR=$room/target
 )
 git clone --quiet . "$room/tribunal"
 mkdir "$room/on-trial"
-sed -n '/^# Cargo.toml$/,/^tribunal = /p' docs/your-crate.md >"$room/on-trial/Cargo.toml"
+sed -n '/^# Cargo.toml$/,/^tribunal = /p' docs/guides/published-crates.md >"$room/on-trial/Cargo.toml"
 (
   cd "$room/on-trial"
   mkdir src && cp ../tribunal/examples/crates/yrs.rs src/main.rs

@@ -14,7 +14,7 @@ cargo test -p cli --features real --test real --test members --test engines --te
 cargo test -p explorer --features real
 cargo test -p shell --features tls --test tls
 
-# Installs the madsim worker as docs/engines.md says.
+# Installs the madsim worker as docs/reference/engines.md says.
 room=$(mktemp -d)
 trap 'rm -rf "$room"' EXIT
 CARGO_TARGET_DIR=$PWD/target/madsim

@@ -1,5 +1,17 @@
-//! Says which check finds each planted bug, and how small its case gets. `docs/mutants.md` explains
-//! the columns.
+//! Shows which check finds each planted bug, and how small its case gets. Fails if a bug is found too
+//! rarely, or by the wrong check. Arguments select classes or ids, as in `-- E A10`.
+//!
+//! The columns are:
+//!
+//! - `1 in`: cases per failure.
+//! - `found`: campaigns in which the expected check detected the bug first, plus those in which a
+//!   check under the patch's `also` did. Classes E and M need 29 of 30, and H needs 1 of 3.
+//! - `by`: each campaign's first signature, in brackets if the patch does not list it.
+//! - `alone`: the only checker that detects the bug, if there is just one.
+//! - `repro`: operations and faults in the shrunk case.
+//! - `faults`: that case's crashes, duplicates and timeouts, beside those of the patch's schedule,
+//!   which is usually the shortest that an explicit-state model checker found. Fewer can suffice if
+//!   a check sees more than the model, or if a lost message triggers the bug.
 //!
 //! `cargo run --release -p tests --features copies --example mutants`. With classes or ids behind
 //! it (`-- E A14`) it measures only those.

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const PAGE: &str = include_str!("../../../docs/first-bug.md");
+const PAGE: &str = include_str!("../../../docs/tutorials/first-bug.md");
 const README: &str = include_str!("../../../README.md");
 
 /// The README's Rust example must match a test file exactly, so that `cargo test` compiles and runs
@@ -97,8 +97,10 @@ fn cargo_run_starts_tribunal() {
 fn documents() -> Vec<(PathBuf, String)> {
     let root = root();
     let pages = ["README.md", "CONTRIBUTING.md", "ARCHITECTURE.md"].map(|name| root.join(name));
-    let docs = fs::read_dir(root.join("docs")).expect("documents");
-    let docs = docs.map(|entry| entry.expect("a document").path());
+    let mut docs = Vec::new();
+    names::walk(&root.join("docs"), &mut docs);
+    docs.sort();
+    let docs = docs.into_iter().map(PathBuf::from);
     let examples = fs::read_dir(root.join("examples")).expect("examples");
     let examples = examples.map(|entry| entry.expect("an example").path().join("README.md"));
     let examples = examples.filter(|path| path.exists());

@@ -35,11 +35,12 @@ fn start(program: &Path, out: &Path, time: &str) -> Child {
 fn the_page_shows_the_example() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &str| fs::read_to_string(here.join(path)).expect("a text");
-    let (page, example) = (read("../../docs/servers.md"), read("examples/own_server/main.rs"));
+    let page = read("../../docs/guides/servers.md");
+    let example = read("examples/own_server/main.rs");
     let (begin, end) = ("/// How the server is started", "\nfn main()");
     let begin = example.find(begin).expect("the service");
     let end = example.find(end).expect("what comes behind it");
-    assert!(page.contains(example[begin..end].trim_end()), "docs/servers.md has another one");
+    assert!(page.contains(example[begin..end].trim_end()), "the guide quotes other code");
 }
 
 /// What it says, and its exit code.

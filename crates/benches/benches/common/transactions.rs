@@ -31,7 +31,7 @@ pub struct Line {
     pub mops: Vec<Mop>,
 }
 
-/// As [`run_with`], with the keys of the table in `docs/checkers.md`.
+/// As [`run_with`], with the keys of the table in `docs/results.md`.
 pub fn run(transactions: u32) -> (Vec<Line>, BTreeMap<u64, Vec<u64>>) {
     run_with(transactions, KEYS, WRITES_A_KEY)
 }

@@ -35,7 +35,8 @@
 //! - `compare bug D5`: a related planted bug.
 //! - `measured (2 faults)`: the fewest crashes, duplicates and timeouts with which the bug was
 //!   found, usually by a model checker. `tests/src/oracle.rs` parses this exact form.
-//! - `hit by 1 in 400 cases`: a one-off measurement. `docs/mutants.md` has the current figures.
+//! - `hit by 1 in 400 cases`: a one-off measurement. `docs/appendix/planted-bugs.md` has the
+//!   current figures.
 
 #[cfg(feature = "copies")]
 #[macro_use]

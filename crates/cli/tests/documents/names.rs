@@ -24,7 +24,9 @@ fn leads_somewhere(page: &Path, link: &str) -> bool {
 
 #[test]
 fn every_link_leads_somewhere() {
-    assert!(!leads_somewhere(&root().join("README.md"), "docs/commands.md#no-such-heading"));
+    let readme = root().join("README.md");
+    assert!(leads_somewhere(&readme, "docs/reference/commands.md#exit-codes"));
+    assert!(!leads_somewhere(&readme, "docs/reference/commands.md#no-such-heading"));
     let mut wrong = Vec::new();
     for (path, text) in documents() {
         let links = prose(&text).flat_map(|part| part.split("](").skip(1));
@@ -54,7 +56,7 @@ const ELSEWHERE: &[&str] = &[
 const ENDINGS: [&str; 9] = [".rs", ".md", ".toml", ".sh", ".yml", ".yaml", ".tsv", ".ts", ".patch"];
 
 /// Every file and directory below this one, except generated ones.
-fn walk(dir: &Path, all: &mut Vec<String>) {
+pub(crate) fn walk(dir: &Path, all: &mut Vec<String>) {
     for entry in fs::read_dir(dir).expect("a directory").flatten() {
         let path = entry.path();
         let generated = ["target", ".git", "node_modules"].iter().any(|name| path.ends_with(name));

@@ -12,8 +12,8 @@
 //! message or record, a [`Journal`] turns synchronous storage calls into effects, and [`progress`]
 //! computes how long a check must wait.
 //!
-//! `examples/crates` has adapters for published crates, and `docs/your-crate.md` shows how one is
-//! made.
+//! `examples/crates` has adapters for published crates, and `docs/guides/published-crates.md` shows
+//! how to write one.
 
 pub mod document;
 mod journal;
