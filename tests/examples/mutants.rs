@@ -1,5 +1,5 @@
-//! Shows which check finds each planted bug, and how small its case gets. Fails if a bug is found too
-//! rarely, or by the wrong check. Arguments select classes or ids, as in `-- E A10`.
+//! Shows which check finds each planted bug, and how small its case gets. Fails if a bug is found
+//! too rarely, or by the wrong check. Arguments select classes or ids, as in `-- E A10`.
 //!
 //! The columns are:
 //!
