@@ -13,7 +13,7 @@ concurrency:
 
 env:
   CARGO_TERM_COLOR: always
-  # One compiler for every run, so that a new lint of tomorrow's does not turn today's commit red.
+  # Pinned, so that a new lint cannot fail an old commit.
   TOOLCHAIN: 1.95.0
 
 jobs:
@@ -22,7 +22,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -31,15 +31,15 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
           rustup default "$TOOLCHAIN"
-      - name: The gate
+      - name: Run lints and tests
         run: .ci/run
 
   platforms:
-    name: macOS, arm64 Linux and Windows compile
+    name: type-check on macOS, arm64 Linux and Windows
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -48,15 +48,15 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Type-check for each
+      - name: Type-check each target
         run: ci/platforms.sh --install
 
   engines:
-    name: madsim and processes
+    name: madsim and real engines
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -65,7 +65,7 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
           rustup default "$TOOLCHAIN"
-      - name: Every scenario on every engine
+      - name: Run every scenario on every engine
         run: ci/engines.sh
 
   mutants:
@@ -73,7 +73,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -82,7 +82,7 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Each is found by those who must find it
+      - name: Check that each planted bug is found
         run: ci/mutants.sh
 
   observe:
@@ -90,7 +90,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -99,7 +99,7 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
           rustup default "$TOOLCHAIN"
-      - name: Install the servers, and put them on trial
+      - name: Install and test the servers
         run: ci/observe.sh --install
 
   programs:
@@ -107,7 +107,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -120,11 +120,11 @@ jobs:
         run: ci/programs.sh --install
 
   packages:
-    name: packages as users make them
+    name: templates and examples
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -133,15 +133,15 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
           rustup default "$TOOLCHAIN"
-      - name: Build and test them
+      - name: Build and test the packages
         run: ci/packages.sh
 
   kernel:
-    name: the kernel against others' tests
+    name: third-party tests on the simulated kernel
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -150,17 +150,17 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy
           rustup default "$TOOLCHAIN"
-      - name: Run tokio's tests in a trial
+      - name: Run tokio's tests in simulation
         run: ci/tokio.sh
-      - name: Run the shared trials
+      - name: Test services that use published crates
         run: ci/like-linux.sh
 
   stateright:
-    name: the sweep against stateright
+    name: comparison with stateright
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -169,7 +169,7 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Search for one bug with both
+      - name: Search for the same bug with both tools
         run: ci/stateright.sh
 
   stores:
@@ -177,7 +177,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -188,15 +188,15 @@ jobs:
           rustup default "$TOOLCHAIN"
       - name: Install strace
         run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends strace
-      - name: Sweep them
+      - name: Run the crash sweeps
         run: ci/stores.sh
 
   crates:
-    name: published crates on trial
+    name: published crates
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -205,16 +205,16 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Every adapter builds, and its smallest case replays
+      - name: Build the adapters and replay their saved cases
         working-directory: examples/crates
         run: cargo test
 
   documents:
-    name: commands of the documents
+    name: documentation
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -223,15 +223,15 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Run them as they stand there
+      - name: Run the documented commands
         run: ci/documents.sh --install
 
   page:
-    name: the page of a failure
+    name: failure page
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -241,15 +241,15 @@ jobs:
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
           command -v google-chrome || { sudo apt-get update && sudo apt-get install --yes chromium; }
-      - name: Build it and open it
+      - name: Build and test the page
         run: ci/page.sh
 
   oldest:
-    name: the oldest compiler that we promise
+    name: minimum supported Rust version
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -265,7 +265,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -274,11 +274,11 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Licences and advisories
+      - name: Check licences and advisories
         run: |
           cargo install cargo-deny --locked --version 0.20.2
           cargo deny --locked check
-      - name: Workflows
+      - name: Lint the workflows
         run: |
           pipx install check-jsonschema==0.39.0
           pipx install zizmor==1.32.0

@@ -28,7 +28,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 355
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -51,7 +51,7 @@ jobs:
           MINUTES: ${{ inputs.minutes || '120' }}
           CAMPAIGN: ${{ inputs.campaign || format('night-{0}-{1}', github.run_id, github.run_attempt) }}
         run: ci/nightly.sh --minutes "$MINUTES" --campaign "$CAMPAIGN" --out target/night
-      - name: Whether the fuzzer sees a planted bug
+      - name: Check that the fuzzer finds a planted bug
         if: success() || failure()
         timeout-minutes: 40
         run: ci/fuzz-canary.sh
@@ -61,12 +61,12 @@ jobs:
           if [ -f target/night/report.md ]; then
             cat target/night/report.md >> "$GITHUB_STEP_SUMMARY"
           fi
-      - name: Keep the report and the failing cases
+      - name: Upload the report and the failing cases
         if: always()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: night-${{ github.run_id }}-${{ github.run_attempt }}
-          # The second directory has the finds of a campaign that did not end.
+          # The second directory has the findings of an interrupted campaign.
           path: |
             target/night
             target/tribunal/repros
@@ -86,7 +86,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
       issues: write # one for each new signature
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -103,11 +103,11 @@ jobs:
         run: python3 examples/workflows/file_issues.py findings/night/repros
 
   power:
-    name: the search against random cases
+    name: search benchmark
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -116,15 +116,15 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Measure the tuning half
+      - name: Compare with random cases on the tuning set
         run: ci/search.sh tuning
 
   crates:
-    name: published crates on trial
+    name: published crates
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:
-      contents: read # to check the sources out
+      contents: read # for the checkout
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -133,5 +133,5 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-      - name: Known bugs are found, good versions hold
+      - name: Check that known bugs are found and fixed versions hold
         run: ci/crates.sh

@@ -1,33 +1,33 @@
-//! What a client asks, and what it may say of the answers.
+//! The requests that a client sends, and the outcomes that it derives from the responses.
 
 #[path = "common/script.rs"]
 mod script;
 
 use node::{Answer, NodeId};
-use script::{Do, Jumping, Puppet, Said, Script, answer};
+use script::{Do, Frame, Puppet, Script, VirtualClock, answer};
 use shell::{Backoff, Client, Outcome, Policy, Resend};
 use std::time::Duration;
 
 const MS: fn(u64) -> Duration = Duration::from_millis;
 
-fn client(net: &Script, resend: Resend) -> Client<Puppet, Script, Jumping> {
+fn client(net: &Script, resend: Resend) -> Client<Puppet, Script, VirtualClock> {
     let policy = Policy { give_up: MS(1000), resend, deduplicated: false };
     Client::new(NodeId(5), 3, policy, net.clone(), net.clock.clone(), 1)
 }
 
-fn call(net: &Script, mut client: Client<Puppet, Script, Jumping>) -> (Outcome<u8>, u64) {
+fn call(net: &Script, mut client: Client<Puppet, Script, VirtualClock>) -> (Outcome<u8>, u64) {
     let outcome = net.clock.run(client.call(7, NodeId(1), &vec![Do::Reply(1)]));
     (outcome, shell::Clock::now(&net.clock).as_millis() as u64)
 }
 
-/// When it asked whom.
+/// Returns the time and the receiver of each request.
 fn asked(net: &Script) -> Vec<(u64, u16)> {
-    let request = Said::Request { call: 7, op: vec![Do::Reply(1)] };
-    let said = net.said().into_iter().map(|(at, to, said)| {
-        assert_eq!(said, request, "the same request over all attempts");
+    let request = Frame::Request { call: 7, op: vec![Do::Reply(1)] };
+    let frames = net.sent_frames().into_iter().map(|(at, to, frame)| {
+        assert_eq!(frame, request, "the same request over all attempts");
         (at, to)
     });
-    said.collect()
+    frames.collect()
 }
 
 fn fail() -> Answer<u8> {
@@ -35,11 +35,11 @@ fn fail() -> Answer<u8> {
 }
 
 #[test]
-fn an_answer_ends_a_call_and_that_to_another_does_not() {
+fn only_its_own_response_ends_a_call() {
     let net = Script::default();
     net.arrive(3, 1, answer(6, Answer::Ok(9), 1, 0));
     net.arrive(4, 1, b"garbage".as_slice());
-    net.tell(5, 1, &[]);
+    net.message(5, 1, &[]);
     net.arrive(6, 1, answer(7, Answer::Ok(4), 1, 1));
     assert_eq!(call(&net, client(&net, Resend::Never)), (Outcome::Ok(4), 6));
     assert_eq!(asked(&net), [(0, 1)]);
@@ -47,14 +47,14 @@ fn an_answer_ends_a_call_and_that_to_another_does_not() {
 }
 
 #[test]
-fn without_an_answer_nothing_is_known() {
+fn a_timeout_has_an_unknown_outcome() {
     let net = Script::default();
     assert_eq!(call(&net, client(&net, Resend::Never)), (Outcome::Info, 1000));
     assert_eq!(asked(&net), [(0, 1)]);
 }
 
 #[test]
-fn it_asks_again_when_an_engine_says() {
+fn resends_at_the_given_times() {
     let net = Script::default();
     let resend = Resend::At(vec![MS(300), MS(100), MS(100), MS(2000)]);
     assert_eq!(call(&net, client(&net, resend)).0, Outcome::Info);
@@ -62,7 +62,7 @@ fn it_asks_again_when_an_engine_says() {
 }
 
 #[test]
-fn it_asks_again_after_growing_pauses() {
+fn resends_with_backoff() {
     let net = Script::default();
     let backoff = Backoff { first: MS(40), most: MS(200) };
     assert_eq!(call(&net, client(&net, Resend::After(backoff))).0, Outcome::Info);
@@ -75,7 +75,7 @@ fn it_asks_again_after_growing_pauses() {
 }
 
 #[test]
-fn a_fail_is_believed_when_every_copy_has_been_answered() {
+fn a_failure_is_final_only_if_no_attempt_is_pending() {
     let fails = |resend: &[u64], answers: &[(u64, u32, u32)]| {
         let net = Script::default();
         for (at, life, nth) in answers {
@@ -86,7 +86,7 @@ fn a_fail_is_believed_when_every_copy_has_been_answered() {
     };
     let (yes, unknown) = (Outcome::Fail("no".into()), Outcome::Info);
     assert_eq!(fails(&[], &[(5, 1, 0)]), yes);
-    // Another copy is under way.
+    // Another attempt is in flight.
     assert_eq!(fails(&[3], &[(5, 1, 0)]), unknown);
     // The call ends with the first answer: a later attempt is never made.
     assert_eq!(fails(&[30], &[(5, 1, 0)]), yes);
@@ -103,11 +103,11 @@ fn any_node_may_answer() {
     };
     assert_eq!(run(Answer::Ok(8), &[]), Outcome::Ok(8));
     assert_eq!(run(fail(), &[]), Outcome::Fail("no".into()));
-    assert_eq!(run(fail(), &[3]), Outcome::Info, "another copy is under way");
+    assert_eq!(run(fail(), &[3]), Outcome::Info, "another attempt is in flight");
 }
 
 #[test]
-fn retries_count_as_answers_and_copies_of_one_do_not() {
+fn redirects_count_as_responses_but_their_duplicates_do_not() {
     let run = |second: Answer<u8>, second_nth: u32| {
         let net = Script::default();
         net.arrive(5, 1, answer(7, Answer::Retry(Some(NodeId(2))), 1, 0));
@@ -115,11 +115,11 @@ fn retries_count_as_answers_and_copies_of_one_do_not() {
         net.arrive(60, 2, answer(7, fail(), 1, 0));
         (call(&net, client(&net, Resend::Never)).0, asked(&net))
     };
-    // A copy of the first answer: nothing new, and no second request either.
+    // A duplicate of the first response triggers no further request.
     let (outcome, asked) = run(Answer::Retry(Some(NodeId(2))), 0);
     assert_eq!((outcome, asked), (Outcome::Fail("no".into()), vec![(0, 1), (7, 2)]));
-    // A second answer to the first request, which the network has copied: it is sent on again, and
-    // n2 has answered one of two.
+    // The network duplicated the request, so it is redirected twice. n2 responds to only one of
+    // the two attempts.
     let (outcome, asked) = run(Answer::Retry(Some(NodeId(2))), 1);
     assert_eq!((outcome, asked), (Outcome::Info, vec![(0, 1), (7, 2), (34, 2)]));
 }
@@ -134,10 +134,10 @@ fn deduplicated_requests_have_one_outcome() {
 }
 
 #[test]
-fn a_retry_sends_the_request_on_slower_each_time() {
+fn redirects_are_followed_with_backoff() {
     let net = Script::default();
     let hints = [Some(NodeId(0)), None, None, Some(NodeId(9)), Some(NodeId(2))];
-    // n1 names n0; n0 knows nobody, so n1; n1 knows nobody, so n2; n2 names one that is no node.
+    // n1 redirects to n0. A missing or invalid hint selects the next node.
     for ((nth, hint), (at, from)) in
         (0..).zip(hints).zip([(1, 1), (10, 0), (20, 1), (40, 2), (80, 0)])
     {

@@ -1,5 +1,5 @@
-//! The log on a disk that does its worst: every flip, every prefix, every torn tail, and long
-//! lives of random trouble.
+//! Recovery of the log from every bit flip, truncation and torn tail, and from random sequences of
+//! crashes and disk faults.
 
 #[path = "common/memory.rs"]
 mod memory;
@@ -20,23 +20,23 @@ fn open(disk: &Memory) -> Result<(Log<Memory>, Boot<String>), Error> {
     now(Log::open(disk.clone(), &identity()))
 }
 
-/// Records that differ, also in length.
+/// Returns a distinct record for each `n`, of varying length.
 fn record(n: u64) -> String {
     format!("record {n}{}", "·".repeat(n as usize % 3))
 }
 
-/// A log of two lives. The first wrote two records; the second found them, wrote two and synced,
-/// wrote two and synced, and wrote three that it did not sync. Each record with its offset.
+/// A log of two incarnations, with the offset of each record. The first wrote two records. The
+/// second wrote two and synced, wrote two more and synced, and left three unsynced.
 struct Sample {
     bytes: Vec<u8>,
     offsets: Vec<usize>,
 }
 
-/// Records that the second life found.
+/// The number of records that the second incarnation recovered.
 const BASE: usize = 2;
-/// Records that some later record proves to have been synced.
+/// The number of records that a later record proves to have been synced.
 const PROVED: usize = 6;
-/// Records in all.
+/// The total number of records.
 const ALL: usize = 9;
 
 fn sample() -> Sample {
@@ -44,12 +44,12 @@ fn sample() -> Sample {
     let (mut log, boot) = open(&disk).expect("a new log");
     assert_eq!(boot, Boot { incarnation: 1, records: vec![], cut: 0 });
     for n in 0..BASE as u64 {
-        now(log.append(&record(n))).expect("room");
+        now(log.append(&record(n))).expect("free space");
     }
     let (mut log, boot) = open(&disk).expect("nothing is wrong");
     assert_eq!((boot.incarnation, boot.records.len()), (2, BASE));
     for n in BASE as u64..ALL as u64 {
-        now(log.append(&record(n))).expect("room");
+        now(log.append(&record(n))).expect("free space");
         if n == 3 || n == 5 {
             now(log.sync()).expect("no failure");
         }
@@ -66,9 +66,9 @@ fn reopen(bytes: &[u8]) -> Result<Vec<String>, Error> {
     open(&disk).map(|(_, boot)| boot.records)
 }
 
-/// What must come of a log in which the first damage is in record `k`, and records from
-/// `survivor` on are whole.
-fn judge(what: &str, k: usize, survivor: bool, result: Result<Vec<String>, Error>) {
+/// Checks the recovery of a log whose first damaged record is `k`. `survivor` says whether an
+/// intact record follows the damage.
+fn check_recovery(what: &str, k: usize, survivor: bool, result: Result<Vec<String>, Error>) {
     let proved = k < BASE || (survivor && k < PROVED);
     match result {
         Ok(records) => {
@@ -82,14 +82,14 @@ fn judge(what: &str, k: usize, survivor: bool, result: Result<Vec<String>, Error
 }
 
 impl Sample {
-    /// The record that a byte belongs to; none for the file's head.
+    /// Returns the record that contains a byte, or `None` for the file's header.
     fn owner(&self, byte: usize) -> Option<usize> {
         self.offsets.iter().rposition(|offset| *offset <= byte)
     }
 }
 
 #[test]
-fn every_flip_of_every_bit_is_noticed() {
+fn every_bit_flip_is_detected() {
     let sample = sample();
     for byte in 0..sample.bytes.len() {
         for bit in 0..8 {
@@ -97,7 +97,7 @@ fn every_flip_of_every_bit_is_noticed() {
             bytes[byte] ^= 1 << bit;
             let what = format!("bit {bit} of byte {byte}");
             match (sample.owner(byte), reopen(&bytes)) {
-                (Some(k), result) => judge(&what, k, k + 1 < ALL, result),
+                (Some(k), result) => check_recovery(&what, k, k + 1 < ALL, result),
                 (None, Err(Error::Corrupt { offset, .. })) => assert!(offset <= byte, "{what}"),
                 (None, Err(Error::Format { .. })) => assert!(byte < 10, "{what}: the magic"),
                 (None, other) => panic!("{what}: {other:?}"),
@@ -107,7 +107,7 @@ fn every_flip_of_every_bit_is_noticed() {
 }
 
 #[test]
-fn every_prefix_gives_the_records_in_it_or_is_refused() {
+fn a_truncated_log_is_recovered_or_rejected() {
     let sample = sample();
     for len in 0..sample.bytes.len() {
         let result = reopen(&sample.bytes[..len]);
@@ -116,14 +116,14 @@ fn every_prefix_gives_the_records_in_it_or_is_refused() {
         if len < sample.offsets[0] {
             assert!(matches!(result, Err(Error::Corrupt { .. })), "{len}: {result:?}");
         } else {
-            judge(&format!("the first {len} bytes"), whole, false, result);
+            check_recovery(&format!("the first {len} bytes"), whole, false, result);
         }
     }
 }
 
-/// Any 8 bytes gone, replaced by zeros or by bytes from elsewhere in the log.
+/// Replaces each run of 8 bytes with zeros, or with bytes from elsewhere in the log.
 #[test]
-fn holes_and_misdirected_writes_are_noticed() {
+fn holes_and_misdirected_writes_are_detected() {
     let sample = sample();
     let begin = sample.offsets[0];
     for at in begin..sample.bytes.len() - 8 {
@@ -137,14 +137,14 @@ fn holes_and_misdirected_writes_are_noticed() {
             };
             let k = sample.owner(first).expect("a record");
             let last = sample.owner(at + 7).expect("a record");
-            judge(&format!("8 bytes at {at}"), k, last + 1 < ALL, reopen(&bytes));
+            check_recovery(&format!("8 bytes at {at}"), k, last + 1 < ALL, reopen(&bytes));
         }
     }
 }
 
-/// What is left of the unsynced tail in any order: a bit for every 16 bytes.
+/// Tries every subset of the unsynced tail's 16-byte sectors.
 #[test]
-fn survivors_of_a_torn_tail_are_cut_with_it() {
+fn records_after_a_torn_one_are_discarded() {
     let sample = sample();
     let safe = sample.offsets[PROVED];
     let tail = sample.bytes[safe..].chunks(16).count();
@@ -160,7 +160,7 @@ fn survivors_of_a_torn_tail_are_cut_with_it() {
         }
         let whole = if first == bytes.len() { ALL } else { sample.owner(first).expect("a record") };
         let records = reopen(&bytes).expect("a torn tail is no corruption");
-        // The zeros may fall where zeros stood.
+        // A zeroed sector may have been zero already.
         assert!(records.len() >= whole, "{kept:b}");
         let expected: Vec<String> = (0..records.len() as u64).map(record).collect();
         assert_eq!(records, expected, "{kept:b}");
@@ -186,13 +186,13 @@ fn corruption_names_file_and_offset_and_changes_nothing() {
 }
 
 #[test]
-fn a_log_of_anybody_else_is_refused() {
+fn another_nodes_log_is_refused() {
     let sample = sample();
     let open = |identity: &Identity| {
         let disk = Memory::new();
         disk.put(LOG, &sample.bytes);
         match now(Log::open::<String>(disk, identity)) {
-            Ok(_) => panic!("not ours"),
+            Ok(_) => panic!("another node's log was accepted"),
             Err(error) => error.to_string(),
         }
     };
@@ -212,7 +212,7 @@ fn other_files_and_other_formats_are_refused() {
     let disk = Memory::new();
     let refused = |bytes: &[u8]| {
         disk.put(LOG, bytes);
-        open(&disk).err().expect("no log of ours").to_string()
+        open(&disk).err().expect("an invalid log").to_string()
     };
     assert_eq!(
         refused(b"#!/bin/sh and so on"),
@@ -228,21 +228,21 @@ fn other_files_and_other_formats_are_refused() {
 fn a_record_of_another_protocol_is_refused() {
     let disk = Memory::new();
     let (mut log, _) = open(&disk).expect("a new log");
-    now(log.append(&"a text where a number is expected".to_owned())).expect("room");
+    now(log.append(&"a text where a number is expected".to_owned())).expect("free space");
     let Err(error) = now(Log::open::<Option<u8>>(disk, &identity())) else {
-        panic!("a number out of a text")
+        panic!("a string was decoded as a number")
     };
     assert!(matches!(error, Error::Record { .. }), "{error}");
 }
 
-/// A record that holds a whole log must not be taken for a part of this one.
+/// A log embedded in a record must not be mistaken for records of the outer log.
 #[test]
 fn a_log_within_a_record_proves_nothing() {
     let inner = sample().bytes;
     let disk = Memory::new();
     let (mut log, _) = now(Log::open::<Vec<u8>>(disk.clone(), &identity())).expect("a new log");
-    now(log.append(&vec![1u8])).expect("room");
-    now(log.append(&inner)).expect("room");
+    now(log.append(&vec![1u8])).expect("free space");
+    now(log.append(&inner)).expect("free space");
     let mut bytes = disk.bytes(LOG).expect("a log");
     let first = format::recover(&bytes).expect("undamaged").records[0].0;
     bytes[first] ^= 1;
@@ -251,11 +251,11 @@ fn a_log_within_a_record_proves_nothing() {
 }
 
 #[test]
-fn a_full_disk_says_so_and_loses_nothing_synced() {
-    for room in 0..400 {
+fn a_full_disk_is_reported_and_loses_nothing_synced() {
+    for free in 0..400 {
         let disk = Memory::new();
         let (mut log, _) = open(&disk).expect("a new log");
-        disk.leave_room(Some(room));
+        disk.set_free_space(Some(free));
         let mut synced = 0;
         let error = loop {
             let step = now(log.append(&record(synced)));
@@ -270,30 +270,30 @@ fn a_full_disk_says_so_and_loses_nothing_synced() {
         );
         assert!(
             matches!(open(&disk), Err(Error::Full { .. })),
-            "the number of the life has no room"
+            "there is no space to record the incarnation"
         );
-        disk.leave_room(None);
-        let records = open(&disk).expect("there is room again").1.records;
+        disk.set_free_space(None);
+        let records = open(&disk).expect("free space").1.records;
         assert_eq!(records, (0..synced).map(record).collect::<Vec<_>>());
     }
 }
 
-/// A log with a synced record and one whose sync has failed.
+/// Returns a log with one synced record, and one whose sync has failed.
 fn in_doubt(failure: Failure) -> (Memory, Log<Memory>) {
     let disk = Memory::new();
     let (mut log, _) = open(&disk).expect("a new log");
-    now(log.append(&record(0))).expect("room");
+    now(log.append(&record(0))).expect("free space");
     now(log.sync()).expect("no failure");
-    now(log.append(&record(1))).expect("room");
+    now(log.append(&record(1))).expect("free space");
     disk.fail_sync(failure);
     assert!(matches!(now(log.sync()), Err(Error::Io { .. })), "{failure:?}");
     (disk, log)
 }
 
-/// What a failed sync has left may read well, count as clean, and go with the power: no later sync
-/// of that file saves it, and the next start writes it into another one.
+/// After a failed sync, data can be readable and marked clean without being durable. Another sync
+/// of that file would not write it, so recovery copies it to a new file.
 #[test]
-fn after_a_failed_sync_the_tail_is_written_anew() {
+fn after_a_failed_sync_the_tail_is_rewritten() {
     for (failure, left) in [(Failure::Lost, 1), (Failure::Kept, 2), (Failure::Vanishing, 2)] {
         for key in 0..20 {
             let (disk, _ended) = in_doubt(failure);
@@ -303,19 +303,19 @@ fn after_a_failed_sync_the_tail_is_written_anew() {
             assert_eq!(open(&disk).expect("it starts").1.records, found, "{failure:?} {key}");
         }
     }
-    // A life that went on, and synced the same file again, would be told that all is well.
+    // Control: retrying the sync on the same file succeeds, and loses data.
     let loses = |key: &u64| {
         let (disk, mut log) = in_doubt(Failure::Vanishing);
         now(log.sync()).expect("the disk lies");
         disk.lose_power(&mut Dice::new(*key));
         open(&disk).map_or(true, |(_, boot)| boot.records.len() < 2)
     };
-    assert!((0..20).filter(loses).count() > 5, "this disk is too kind to show anything");
+    assert!((0..20).filter(loses).count() > 5, "the disk model loses too little");
 }
 
-/// Wherever a snapshot or a start is broken off, the log is wholly old or wholly new.
+/// A crash at any call of a snapshot or a recovery leaves either the old log or the new one.
 #[test]
-fn a_snapshot_is_all_or_nothing() {
+fn a_snapshot_is_atomic() {
     let old: Vec<String> = (0..3).map(record).collect();
     let new: Vec<String> = (10..15).map(record).collect();
     let (mut seen_old, mut seen_new) = (0, 0);
@@ -323,7 +323,7 @@ fn a_snapshot_is_all_or_nothing() {
         let disk = Memory::new();
         let (mut log, _) = open(&disk).expect("a new log");
         for record in &old {
-            now(log.append(record)).expect("room");
+            now(log.append(record)).expect("free space");
         }
         now(log.sync()).expect("no failure");
         disk.die_after(Some(calls));
@@ -333,7 +333,7 @@ fn a_snapshot_is_all_or_nothing() {
         disk.lose_power(&mut Dice::new(key));
         let records = open(&disk).expect("either is whole").1.records;
         if records == old {
-            assert!(done.is_err(), "{calls} {key}: it had taken its place");
+            assert!(done.is_err(), "{calls} {key}: the snapshot had completed");
             seen_old += 1;
         } else {
             assert_eq!(records, new, "{calls} {key}");
@@ -343,7 +343,7 @@ fn a_snapshot_is_all_or_nothing() {
     assert!(seen_old > 100 && seen_new > 100, "{seen_old} old, {seen_new} new");
 }
 
-/// What happens to a log in its lives.
+/// An operation on the log, or a fault.
 #[derive(Clone, Debug)]
 enum Step {
     Append,
@@ -367,27 +367,27 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A log beside what it promises.
-struct Life {
+/// A log, and a model of the records that it must recover.
+struct Model {
     disk: Memory,
     log: Option<Log<Memory>>,
-    /// All that the log should hold, and how much of it may not be lost.
+    /// The records written so far. The first `synced` of them must survive.
     written: Vec<String>,
     synced: usize,
-    /// A snapshot whose end is not known.
+    /// A snapshot that failed, and so may or may not have replaced the log.
     other: Option<Vec<String>>,
-    lives: u32,
+    incarnation: u32,
     records: u64,
 }
 
-impl Life {
+impl Model {
     fn new() -> Self {
         let (disk, other) = (Memory::new(), None);
         let (written, records) = (Vec::new(), 0);
-        Self { disk, log: None, written, synced: 0, other, lives: 0, records }
+        Self { disk, log: None, written, synced: 0, other, incarnation: 0, records }
     }
 
-    /// Starts until it succeeds.
+    /// Reopens the log, retrying after injected errors, and checks the recovered records.
     fn boot(&mut self) {
         let mut tries = 0;
         let (log, boot) = loop {
@@ -398,8 +398,8 @@ impl Life {
                 Err(other) => panic!("{other}"),
             }
         };
-        assert!(boot.incarnation > self.lives, "a life's number comes twice");
-        self.lives = boot.incarnation;
+        assert!(boot.incarnation > self.incarnation, "an incarnation number was reused");
+        self.incarnation = boot.incarnation;
         let held = |written: &[String], synced: usize| {
             written.starts_with(&boot.records) && boot.records.len() >= synced
         };
@@ -416,7 +416,7 @@ impl Life {
         self.log = Some(log);
     }
 
-    fn take(&mut self, step: &Step) {
+    fn apply(&mut self, step: &Step) {
         if self.log.is_none() {
             self.boot();
         }
@@ -473,16 +473,16 @@ proptest! {
     })]
 
     #[test]
-    fn what_was_synced_outlives_any_trouble(steps in prop::collection::vec(step(), 0..60)) {
-        let mut life = Life::new();
-        steps.iter().for_each(|step| life.take(step));
-        life.log = None;
-        life.disk.lose_power(&mut Dice::new(1));
-        life.boot();
+    fn synced_records_survive_any_faults(steps in prop::collection::vec(step(), 0..60)) {
+        let mut model = Model::new();
+        steps.iter().for_each(|step| model.apply(step));
+        model.log = None;
+        model.disk.lose_power(&mut Dice::new(1));
+        model.boot();
     }
 
     #[test]
-    fn no_bytes_make_a_log_panic(bytes in prop::collection::vec(any::<u8>(), 0..300), whole: bool) {
+    fn recovery_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..300), whole: bool) {
         let bytes = if whole { [&sample().bytes, &bytes[..]].concat() } else { bytes };
         match format::recover(&bytes) {
             Ok(found) => prop_assert_eq!(found.records.len(), ALL),
@@ -492,9 +492,9 @@ proptest! {
     }
 }
 
-/// Logs that hold a `BTreeMap` or a `BTreeSet` are read into the maps and sets of today.
+/// Logs that hold a `BTreeMap` or a `BTreeSet` can be read as `node::Map` or `node::Set`.
 #[test]
-fn maps_are_written_as_trees_are() {
+fn maps_are_encoded_like_btrees() {
     let pairs = [(7_u16, "b".to_owned()), (3, "a".to_owned())];
     let (map, tree) = (node::Map::from(pairs.clone()), BTreeMap::from(pairs));
     assert_eq!(codec::encode(&map), codec::encode(&tree));

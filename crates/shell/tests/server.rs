@@ -1,4 +1,4 @@
-//! One life of a node, step by step: what happens, in which order, and what a crash leaves.
+//! The server's event loop: the order of effects, and the state that a crash leaves.
 
 #[path = "common/memory.rs"]
 mod memory;
@@ -8,7 +8,7 @@ mod script;
 use memory::{Failure, Memory, now};
 use node::{Answer, Context, Effect, Incarnation, MutationKind, NodeId, RequestId, Step, StepId};
 use proptest::prelude::*;
-use script::{Do, Jumping, Puppet, Said, Script, Timer};
+use script::{Do, Frame, Puppet, Script, Timer, VirtualClock};
 use shell::log::{self, Log};
 use shell::{Clock, Disk, Edge, End, Error, Event, Identity, Observer, Refused, Server};
 use std::cell::RefCell;
@@ -24,8 +24,8 @@ fn identity() -> Identity {
     Identity { scenario: "puppet".to_owned(), cluster: 0, node: NodeId(0) }
 }
 
-/// A cluster of three; clients from 3 on.
-fn server<D, O>(net: &Script, disk: D, observer: O) -> Server<Puppet, Script, D, Jumping, O> {
+/// Creates node 0 of a cluster of three. Client ids start at 3.
+fn server<D, O>(net: &Script, disk: D, observer: O) -> Server<Puppet, Script, D, VirtualClock, O> {
     Server {
         identity: identity(),
         config: vec![],
@@ -39,9 +39,9 @@ fn server<D, O>(net: &Script, disk: D, observer: O) -> Server<Puppet, Script, D,
     }
 }
 
-/// Runs a life until a time.
-fn live<D: Disk, O: Observer<Puppet>>(
-    server: Server<Puppet, Script, D, Jumping, O>,
+/// Runs one incarnation until the given time, in milliseconds.
+fn run_until<D: Disk, O: Observer<Puppet>>(
+    server: Server<Puppet, Script, D, VirtualClock, O>,
     until: u64,
 ) -> Result<End, Error> {
     let clock = server.clock.clone();
@@ -49,19 +49,19 @@ fn live<D: Disk, O: Observer<Puppet>>(
     clock.run(server.run(async move { waiting.sleep_until(MS(until)).await }))
 }
 
-/// What the next life would find.
+/// Returns the records that a restart would recover.
 fn records(disk: &Memory) -> Vec<u8> {
     now(Log::open(disk.clone(), &identity())).expect("a log").1.records
 }
 
-/// Writes down all that it sees, and breaks the life off after so many edges.
+/// An observer that records every callback, and crashes the node after `left` effect edges.
 #[derive(Clone)]
-struct Diary {
+struct Recorder {
     lines: Rc<RefCell<Vec<String>>>,
     left: Option<usize>,
 }
 
-impl Diary {
+impl Recorder {
     fn new(left: Option<usize>) -> Self {
         Self { lines: Rc::default(), left }
     }
@@ -71,7 +71,7 @@ impl Diary {
     }
 }
 
-impl Observer<Puppet> for Diary {
+impl Observer<Puppet> for Recorder {
     fn booted(&mut self, incarnation: Incarnation, log: &[u8]) {
         self.note(format!("life {incarnation} with {log:?}"));
     }
@@ -110,8 +110,8 @@ impl Observer<Puppet> for Diary {
 }
 
 #[test]
-fn effects_happen_one_by_one_in_their_order() {
-    let (net, disk, diary) = (Script::default(), Memory::new(), Diary::new(None));
+fn effects_are_applied_in_order() {
+    let (net, disk, recorder) = (Script::default(), Memory::new(), Recorder::new(None));
     let acts = [
         Do::Persist(1),
         Do::Send(1, vec![]),
@@ -120,9 +120,9 @@ fn effects_happen_one_by_one_in_their_order() {
         Do::Reply(3),
         Do::Snapshot(vec![4, 5]),
     ];
-    net.ask(5, 3, 8, &acts);
+    net.request(5, 3, 8, &acts);
     assert_eq!(
-        live(server(&net, disk.clone(), diary.clone()), 10).expect("no failure"),
+        run_until(server(&net, disk.clone(), recorder.clone()), 10).expect("no failure"),
         End::Stopped
     );
     let expected = "\
@@ -133,14 +133,14 @@ fn effects_happen_one_by_one_in_their_order() {
         Before Mark | After Mark | \
         Before Reply | After Reply | \
         Before Snapshot | During Snapshot | After Snapshot";
-    assert_eq!(diary.lines.borrow().join(" | "), expected);
-    let answer = Said::Answer { call: 8, answer: Answer::Ok(3), life: 1, nth: 0 };
-    assert_eq!(net.said(), [(5, 1, Said::Peer(vec![])), (5, 3, answer)]);
+    assert_eq!(recorder.lines.borrow().join(" | "), expected);
+    let answer = Frame::Answer { call: 8, answer: Answer::Ok(3), life: 1, nth: 0 };
+    assert_eq!(net.sent_frames(), [(5, 1, Frame::Peer(vec![])), (5, 3, answer)]);
     assert_eq!(records(&disk), [4, 5]);
 }
 
 #[test]
-fn steps_are_numbered_through_a_life() {
+fn steps_are_numbered_within_an_incarnation() {
     type Seen = Vec<(StepId, Option<Step<u8>>)>;
     struct Steps(Rc<RefCell<Seen>>);
     impl Observer<Puppet> for Steps {
@@ -163,17 +163,17 @@ fn steps_are_numbered_through_a_life() {
         }
     }
     let (net, seen) = (Script::default(), Rc::default());
-    net.tell(1, 1, &[Do::Step(1), Do::Step(2)]);
-    net.tell(2, 1, &[Do::Step(3)]);
-    live(server(&net, Memory::new(), Steps(Rc::clone(&seen))), 5).expect("no failure");
+    net.message(1, 1, &[Do::Step(1), Do::Step(2)]);
+    net.message(2, 1, &[Do::Step(3)]);
+    run_until(server(&net, Memory::new(), Steps(Rc::clone(&seen))), 5).expect("no failure");
     let step = |nth| StepId { incarnation: 1, nth };
     let expected = (0..3).flat_map(|n| [(step(n), None), (step(n), Some(Step::Ok(n as u8 + 1)))]);
     assert_eq!(*seen.borrow(), expected.collect::<Vec<_>>());
 }
 
-/// Broken off at each edge in turn: what came before it has happened, and nothing after.
+/// Crashes at each edge in turn. Earlier effects must have happened, and later ones must not.
 #[test]
-fn a_life_ends_at_any_edge() {
+fn a_node_can_crash_at_any_edge() {
     let acts = [
         Do::Persist(1),
         Do::Send(1, vec![]),
@@ -185,12 +185,12 @@ fn a_life_ends_at_any_edge() {
     // Edges: Persist 0–1, Send 2–3, Force 4–6, Send 7–8, Snapshot 9–11, Send 12–13.
     for edge in 0..14 {
         let (net, disk) = (Script::default(), Memory::new());
-        net.tell(1, 1, &acts);
-        let end = live(server(&net, disk.clone(), Diary::new(Some(edge))), 5);
+        net.message(1, 1, &acts);
+        let end = run_until(server(&net, disk.clone(), Recorder::new(Some(edge))), 5);
         assert_eq!(end.expect("no failure"), End::Broken);
         let sent = [2, 7, 12].iter().filter(|before| edge > **before).count();
-        assert_eq!(net.said().len(), sent, "edge {edge}");
-        // The process is dead, the machine goes on.
+        assert_eq!(net.sent_frames().len(), sent, "edge {edge}");
+        // A process crash keeps unsynced writes.
         let log: &[u8] = match edge {
             0 => &[],
             1..=4 => &[1],
@@ -198,10 +198,10 @@ fn a_life_ends_at_any_edge() {
             _ => &[3],
         };
         assert_eq!(records(&disk), log, "edge {edge}");
-        // And now the machine as well: what was not synced may be gone.
+        // A power loss may discard them.
         let (net, disk) = (Script::default(), Memory::new());
-        net.tell(1, 1, &acts);
-        live(server(&net, disk.clone(), Diary::new(Some(edge))), 5).expect("no failure");
+        net.message(1, 1, &acts);
+        run_until(server(&net, disk.clone(), Recorder::new(Some(edge))), 5).expect("no failure");
         disk.lose_power(&mut node::Dice::new(edge as u64));
         let found = records(&disk);
         let synced: &[u8] = match edge {
@@ -214,17 +214,18 @@ fn a_life_ends_at_any_edge() {
 }
 
 #[test]
-fn a_sync_that_fails_ends_the_life_before_anything_else() {
+fn a_failed_sync_stops_the_node_immediately() {
     for failure in [Failure::Lost, Failure::Kept, Failure::Vanishing] {
         for forced in [Do::Force(2), Do::Snapshot(vec![2])] {
             let (net, disk) = (Script::default(), Memory::new());
-            net.tell(1, 1, &[Do::Force(1)]);
-            live(server(&net, disk.clone(), ()), 2).expect("no failure");
-            net.tell(3, 1, &[Do::Send(1, vec![]), forced.clone(), Do::Send(2, vec![])]);
+            net.message(1, 1, &[Do::Force(1)]);
+            run_until(server(&net, disk.clone(), ()), 2).expect("no failure");
+            net.message(3, 1, &[Do::Send(1, vec![]), forced.clone(), Do::Send(2, vec![])]);
             let failing = Failing(disk.clone(), failure);
-            let error = live(server(&net, disk.clone(), failing), 5).expect_err("a failed sync");
+            let error =
+                run_until(server(&net, disk.clone(), failing), 5).expect_err("a failed sync");
             assert!(matches!(error, Error::Log(log::Error::Io { doing: "sync", .. })), "{error}");
-            assert_eq!(net.said().len(), 1, "nothing leaves after it");
+            assert_eq!(net.sent_frames().len(), 1, "nothing is sent after the failure");
             disk.lose_power(&mut node::Dice::new(1));
             let found = records(&disk);
             assert!(found.starts_with(&[1]) || found == [2], "{found:?}");
@@ -232,7 +233,7 @@ fn a_sync_that_fails_ends_the_life_before_anything_else() {
     }
 }
 
-/// Lets the sync fail when it is about to begin.
+/// An observer that makes each sync fail.
 struct Failing(Memory, Failure);
 
 impl Observer<Puppet> for Failing {
@@ -249,8 +250,8 @@ impl Observer<Puppet> for Failing {
     }
 }
 
-/// A disk that takes its time.
-struct Slow(Memory, Jumping);
+/// A disk whose syncs take 100 ms.
+struct Slow(Memory, VirtualClock);
 
 impl Disk for Slow {
     fn place(&self, name: &str) -> String {
@@ -284,15 +285,15 @@ impl Disk for Slow {
 }
 
 #[test]
-fn while_a_sync_is_slow_the_next_event_waits() {
-    let (net, disk, diary) = (Script::default(), Memory::new(), Diary::new(None));
+fn the_next_event_waits_for_a_slow_sync() {
+    let (net, disk, recorder) = (Script::default(), Memory::new(), Recorder::new(None));
     let slow = Slow(disk, net.clock.clone());
-    // The start takes 100 ms: it forces the number of the life.
-    net.tell(110, 1, &[Do::SetTimer(20, Timer(vec![])), Do::Force(1), Do::Send(1, vec![])]);
-    net.tell(120, 2, &[Do::CancelTimer(Timer(vec![]))]);
-    live(server(&net, slow, diary.clone()), 400).expect("no failure");
-    assert_eq!(net.said()[0].0, 210);
-    let lines = diary.lines.borrow().join(" | ");
+    // Startup takes 100 ms, because it syncs the incarnation number.
+    net.message(110, 1, &[Do::SetTimer(20, Timer(vec![])), Do::Force(1), Do::Send(1, vec![])]);
+    net.message(120, 2, &[Do::CancelTimer(Timer(vec![]))]);
+    run_until(server(&net, slow, recorder.clone()), 400).expect("no failure");
+    assert_eq!(net.sent_frames()[0].0, 210);
+    let lines = recorder.lines.borrow().join(" | ");
     assert!(
         lines.contains("During Force | After Force | Before Send | After Send | timer"),
         "{lines}"
@@ -303,53 +304,52 @@ fn while_a_sync_is_slow_the_next_event_waits() {
 }
 
 #[test]
-fn timers_are_keyed_by_value_and_go_with_their_life() {
+fn timers_are_keyed_by_value_and_do_not_survive_a_restart() {
     let (net, disk) = (Script::default(), Memory::new());
     let timer = |to| Timer(vec![Do::Send(to, vec![])]);
-    net.tell(0, 1, &[Do::SetTimer(10, timer(1)), Do::SetTimer(20, timer(2))]);
-    // Set again before it rings, and cancelled.
-    net.tell(5, 1, &[Do::SetTimer(10, timer(1)), Do::CancelTimer(timer(2))]);
-    net.tell(30, 1, &[Do::SetTimer(50, timer(1))]);
-    live(server(&net, disk.clone(), ()), 60).expect("no failure");
-    live(server(&net, disk, ()), 200).expect("no failure");
-    assert_eq!(net.said(), [(15, 1, Said::Peer(vec![]))]);
+    net.message(0, 1, &[Do::SetTimer(10, timer(1)), Do::SetTimer(20, timer(2))]);
+    // Reset one timer before it fires, and cancel the other.
+    net.message(5, 1, &[Do::SetTimer(10, timer(1)), Do::CancelTimer(timer(2))]);
+    net.message(30, 1, &[Do::SetTimer(50, timer(1))]);
+    run_until(server(&net, disk.clone(), ()), 60).expect("no failure");
+    run_until(server(&net, disk, ()), 200).expect("no failure");
+    assert_eq!(net.sent_frames(), [(15, 1, Frame::Peer(vec![]))]);
 }
 
-/// A timer that sets itself again at once, and a node that tells itself things for ever, keep
-/// nobody else from being heard.
+/// Timers with no delay and messages to self must not starve other events.
 #[test]
-fn nobody_starves() {
-    fn for_ever(depth: u32) -> Vec<Do> {
+fn no_event_starves() {
+    fn busy_loop(depth: u32) -> Vec<Do> {
         let mut acts = vec![];
         for _ in 0..depth {
             acts = vec![Do::SetTimer(0, Timer(acts.clone())), Do::Send(0, acts)];
         }
         acts
     }
-    let (net, diary) = (Script::default(), Diary::new(None));
-    net.tell(0, 1, &for_ever(8));
-    net.tell(0, 2, &[Do::Send(1, vec![])]);
-    live(server(&net, Memory::new(), diary.clone()), 1).expect("no failure");
-    let lines = diary.lines.borrow();
-    let heard = lines.iter().position(|line| line == "from n2").expect("it is heard");
+    let (net, recorder) = (Script::default(), Recorder::new(None));
+    net.message(0, 1, &busy_loop(8));
+    net.message(0, 2, &[Do::Send(1, vec![])]);
+    run_until(server(&net, Memory::new(), recorder.clone()), 1).expect("no failure");
+    let lines = recorder.lines.borrow();
+    let heard = lines.iter().position(|line| line == "from n2").expect("the message is handled");
     let events = lines[..heard].iter().filter(|line| line.starts_with("handled")).count();
     assert!(events < 6, "{events} events before it");
 }
 
 #[test]
-fn a_life_has_a_number_and_dice_of_its_own() {
+fn each_incarnation_has_its_own_number_and_rng() {
     let draw = |seed, lives: usize| {
         let (net, disk) = (Script::default(), Memory::new());
         for life in 1..=lives {
-            net.tell(life as u64 * 10, 1, &[Do::Draw(1)]);
-            net.tell(life as u64 * 10, 1, &[Do::Draw(1), Do::Draw(1)]);
-            let mut server = server(&net, disk.clone(), Diary::new(None));
+            net.message(life as u64 * 10, 1, &[Do::Draw(1)]);
+            net.message(life as u64 * 10, 1, &[Do::Draw(1), Do::Draw(1)]);
+            let mut server = server(&net, disk.clone(), Recorder::new(None));
             server.seed = seed;
-            let diary = server.observer.clone();
-            live(server, life as u64 * 10 + 5).expect("no failure");
-            assert!(diary.lines.borrow()[0].starts_with(&format!("life {life} with")));
+            let recorder = server.observer.clone();
+            run_until(server, life as u64 * 10 + 5).expect("no failure");
+            assert!(recorder.lines.borrow()[0].starts_with(&format!("life {life} with")));
         }
-        net.said().into_iter().map(|(_, _, said)| said).collect::<Vec<_>>()
+        net.sent_frames().into_iter().map(|(_, _, frame)| frame).collect::<Vec<_>>()
     };
     let drawn = draw(1, 3);
     assert_eq!(drawn, draw(1, 3));
@@ -360,21 +360,21 @@ fn a_life_has_a_number_and_dice_of_its_own() {
 }
 
 #[test]
-fn frames_that_say_nothing_here_are_refused() {
-    let (net, diary) = (Script::default(), Diary::new(None));
+fn invalid_frames_are_refused() {
+    let (net, recorder) = (Script::default(), Recorder::new(None));
     net.arrive(1, 1, b"garbage".as_slice());
     net.arrive(2, 1, script::answer(1, Answer::Ok(1), 1, 1));
-    net.ask(3, 1, 0, &[Do::Reply(1)]);
-    net.tell(4, 3, &[Do::Force(1)]);
-    let mut flipped = Said::Peer(vec![Do::Force(1)]).encode().to_vec();
+    net.request(3, 1, 0, &[Do::Reply(1)]);
+    net.message(4, 3, &[Do::Force(1)]);
+    let mut flipped = Frame::Peer(vec![Do::Force(1)]).encode().to_vec();
     flipped[2] ^= 8;
     net.arrive(5, 2, flipped);
-    // A first frame, where a later one is expected.
+    // A handshake frame in the middle of a connection.
     let mut hello = b"TRIB\x01\x00".to_vec();
     hello.extend(codec::encode_positional(&(identity(), NodeId(0))).expect("plain fields"));
     net.arrive(6, 2, hello);
-    live(server(&net, Memory::new(), diary.clone()), 10).expect("no failure");
-    let lines = diary.lines.borrow();
+    run_until(server(&net, Memory::new(), recorder.clone()), 10).expect("no failure");
+    let lines = recorder.lines.borrow();
     assert_eq!(lines.len(), 8, "{lines:?}");
     assert!(lines[2].starts_with("refused n1: version 103, expected 1"));
     assert_eq!(lines[3], "refused n1: a response, although nodes send no requests");
@@ -383,11 +383,11 @@ fn frames_that_say_nothing_here_are_refused() {
     assert!(lines[6].starts_with("refused n2: checksum"));
     assert!(lines[7].starts_with("refused n2: version 84, expected 1"));
     assert_eq!(*net.distrusted.borrow(), [1, 1, 1, 3, 2, 2].map(NodeId));
-    assert_eq!(net.said(), []);
+    assert_eq!(net.sent_frames(), []);
 }
 
 #[test]
-fn a_node_that_speaks_to_nobody_is_a_bug_of_its_protocol() {
+fn an_unknown_receiver_is_a_protocol_bug() {
     for (acts, why) in [
         (Do::Send(3, vec![]), "n0 sends to n3, the cluster has 3 nodes"),
         (
@@ -396,22 +396,22 @@ fn a_node_that_speaks_to_nobody_is_a_bug_of_its_protocol() {
         ),
     ] {
         let net = Script::default();
-        net.tell(1, 1, &[acts]);
-        let error = live(server(&net, Memory::new(), ()), 5).expect_err("a bug");
+        net.message(1, 1, &[acts]);
+        let error = run_until(server(&net, Memory::new(), ()), 5).expect_err("a bug");
         assert_eq!(error.to_string(), format!("a bug in the protocol: {why}"));
     }
 }
 
 #[test]
-fn a_planted_bug_has_its_way() {
+fn planted_bugs_change_the_effects() {
     let run = |kind: Option<MutationKind>| {
         let (net, disk) = (Script::default(), Memory::new());
-        net.tell(1, 1, &[Do::Force(1), Do::Send(1, vec![])]);
-        let mut server = server(&net, disk.clone(), Diary::new(None));
+        net.message(1, 1, &[Do::Force(1), Do::Send(1, vec![])]);
+        let mut server = server(&net, disk.clone(), Recorder::new(None));
         server.mutant = kind.map(Into::into);
-        let diary = server.observer.clone();
-        live(server, 5).expect("no failure");
-        let lines = diary.lines.borrow();
+        let recorder = server.observer.clone();
+        run_until(server, 5).expect("no failure");
+        let lines = recorder.lines.borrow();
         let effects = lines.iter().filter_map(|line| line.strip_prefix("Before "));
         effects.collect::<Vec<_>>().join(" ")
     };
@@ -423,10 +423,10 @@ fn a_planted_bug_has_its_way() {
 }
 
 #[test]
-fn a_node_that_is_asked_to_stop_syncs_what_it_has_written() {
+fn a_graceful_stop_syncs_the_log() {
     let (net, disk) = (Script::default(), Memory::new());
-    net.tell(1, 1, &[Do::Persist(1), Do::Persist(2)]);
-    assert_eq!(live(server(&net, disk.clone(), ()), 5).expect("no failure"), End::Stopped);
+    net.message(1, 1, &[Do::Persist(1), Do::Persist(2)]);
+    assert_eq!(run_until(server(&net, disk.clone(), ()), 5).expect("no failure"), End::Stopped);
     disk.lose_power(&mut node::Dice::new(3));
     assert_eq!(records(&disk), [1, 2]);
 }
@@ -446,20 +446,20 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// Random writes, a life that ends at a random edge, and power that may go with it: the next
-    /// life finds what was synced, and of the rest a prefix.
+    /// After random writes and a crash or power loss at a random edge, a restart recovers every
+    /// synced record and a prefix of the rest.
     #[test]
-    fn the_next_life_finds_what_was_synced(
+    fn a_restart_recovers_synced_records(
         acts in prop::collection::vec(write(), 1..12), edge in 0..24usize, power: bool, key: u64,
     ) {
-        let (net, disk, diary) = (Script::default(), Memory::new(), Diary::new(Some(edge)));
-        net.tell(1, 1, &acts);
-        live(server(&net, disk.clone(), diary.clone()), 5).expect("no failure");
+        let (net, disk, recorder) = (Script::default(), Memory::new(), Recorder::new(Some(edge)));
+        net.message(1, 1, &acts);
+        run_until(server(&net, disk.clone(), recorder.clone()), 5).expect("no failure");
         if power {
             disk.lose_power(&mut node::Dice::new(key));
         }
         let (mut written, mut synced) = (Vec::new(), 0);
-        let lines = diary.lines.borrow();
+        let lines = recorder.lines.borrow();
         let words = lines.iter().filter_map(|line| line.split_once(' ')).map(|(word, _)| word);
         let edges = words.filter(|word| ["Before", "During", "After"].contains(word));
         let mut edges = edges.take(edge).peekable();
@@ -469,7 +469,7 @@ proptest! {
             }
             let during = edges.next_if_eq(&"During").is_some();
             let after = edges.next_if_eq(&"After").is_some();
-            // An effect begins as soon as its observer lets it.
+            // An effect begins as soon as its `Before` edge has passed.
             match act {
                 Do::Persist(record) | Do::Force(record) => written.push(*record),
                 Do::Snapshot(records) if during => written.clone_from(records),

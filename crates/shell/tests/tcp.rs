@@ -1,4 +1,4 @@
-//! What reaches a machine's port and should not, and connections that come and go.
+//! The TCP transport: invalid input, limits and reconnection.
 #![cfg(not(madsim))]
 
 use bytes::Bytes;
@@ -60,38 +60,38 @@ fn hello(from: Identity, to: NodeId) -> Vec<u8> {
     framed(&content)
 }
 
-/// Says this on a new connection, and hears what comes back until its end.
-async fn say(address: SocketAddr, bytes: &[u8], hang_up: bool) -> io::Result<Vec<u8>> {
+/// Sends `bytes` on a new connection, and reads until the peer closes it.
+async fn exchange(address: SocketAddr, bytes: &[u8], hang_up: bool) -> io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(bytes).await?;
     if hang_up {
         stream.shutdown().await?;
     }
-    let mut heard = Vec::new();
-    timeout(Duration::from_secs(5), stream.read_to_end(&mut heard)).await??;
-    Ok(heard)
+    let mut received = Vec::new();
+    timeout(Duration::from_secs(5), stream.read_to_end(&mut received)).await??;
+    Ok(received)
 }
 
-/// The answer to a hello.
-fn answer(heard: &[u8]) -> Result<(), Refusal> {
-    let (len, rest) = heard.split_first_chunk::<4>().expect("a frame");
+/// Decodes the response to a handshake.
+fn answer(received: &[u8]) -> Result<(), Refusal> {
+    let (len, rest) = received.split_first_chunk::<4>().expect("a frame");
     let frame = &rest[..u32::from_be_bytes(*len) as usize];
     assert_eq!(&frame[..6], b"TRIB\x02\x00");
     codec::decode::<Result<Option<Sighting>, _>>(&frame[6..]).expect("an answer").map(drop)
 }
 
-async fn until(tcp: &Tcp, what: impl Fn(&Stats) -> bool) {
+async fn wait_until(tcp: &Tcp, what: impl Fn(&Stats) -> bool) {
     for _ in 0..500 {
         if what(&tcp.stats()) {
             return;
         }
         sleep(MS(10)).await;
     }
-    panic!("it does not come about: {:?}", tcp.stats());
+    panic!("timed out waiting for the condition: {:?}", tcp.stats());
 }
 
-/// A frame goes to the node and an answer comes back.
-async fn works(server: &mut Tcp, address: SocketAddr) {
+/// Checks that the server still completes a round trip.
+async fn assert_round_trip(server: &mut Tcp, address: SocketAddr) {
     let mut client = client(50_000, address);
     client.send(NodeId(0), Bytes::from_static(b"ask"));
     let (from, frame) = server.recv().await;
@@ -101,7 +101,7 @@ async fn works(server: &mut Tcp, address: SocketAddr) {
 }
 
 #[tokio::test]
-async fn a_first_frame_that_means_nothing_is_refused() {
+async fn an_invalid_handshake_is_refused() {
     let (mut server, address) = listen(0).await;
     let mut version = hello(identity(9), NodeId(0));
     version[8] = 7;
@@ -119,46 +119,52 @@ async fn a_first_frame_that_means_nothing_is_refused() {
         (hello(identity(0), NodeId(0)), Refusal::Impostor(NodeId(0))),
     ];
     for (n, (bytes, refusal)) in (1..).zip(cases) {
-        assert_eq!(answer(&say(address, &bytes, false).await.expect("heard")), Err(refusal));
-        until(&server, |stats| stats.refused == n).await;
+        assert_eq!(
+            answer(&exchange(address, &bytes, false).await.expect("received")),
+            Err(refusal)
+        );
+        wait_until(&server, |stats| stats.refused == n).await;
     }
-    // What is to come after a hello, damage, and another protocol altogether.
+    // A message before the handshake, a corrupt handshake, an empty frame, and HTTP.
     for bytes in [framed(b"a message"), flipped, framed(b"")] {
-        let heard = say(address, &bytes, false).await.expect("heard");
-        assert!(matches!(answer(&heard), Err(Refusal::Malformed(_))));
+        let received = exchange(address, &bytes, false).await.expect("received");
+        assert!(matches!(answer(&received), Err(Refusal::Malformed(_))));
     }
-    assert_eq!(say(address, b"GET / HTTP/1.1\r\n\r\n", false).await.expect("hung up"), b"");
-    until(&server, |stats| stats.oversized == 1).await;
-    assert_eq!(say(address, &hello(identity(9), NodeId(0))[..9], true).await.expect("ended"), b"");
-    until(&server, |stats| stats.half == 1).await;
+    assert_eq!(exchange(address, b"GET / HTTP/1.1\r\n\r\n", false).await.expect("hung up"), b"");
+    wait_until(&server, |stats| stats.oversized == 1).await;
+    assert_eq!(
+        exchange(address, &hello(identity(9), NodeId(0))[..9], true).await.expect("ended"),
+        b""
+    );
+    wait_until(&server, |stats| stats.half == 1).await;
     assert_eq!(server.stats().connections, 0);
-    works(&mut server, address).await;
+    assert_round_trip(&mut server, address).await;
 }
 
 #[tokio::test]
-async fn a_caller_hears_why_it_is_refused_and_calls_again() {
+async fn a_refused_client_reconnects() {
     let (server, address) = listen(0).await;
     let mut stranger = Tcp::client(Identity { cluster: 4, ..identity(9) }, limits(), 1);
     stranger.call(NodeId(0), address.to_string());
-    until(&stranger, |stats| stats.refused >= 3).await;
+    wait_until(&stranger, |stats| stats.refused >= 3).await;
     assert!(server.stats().refused >= 3);
     assert_eq!(stranger.stats().connections, 0);
 }
 
 #[tokio::test]
-async fn frames_too_long_or_cut_short_end_their_connection() {
+async fn oversized_or_truncated_frames_close_the_connection() {
     let (mut server, address) = listen(0).await;
     let hello = hello(identity(9), NodeId(0));
     let good = [&hello[..], &framed(b"one"), &framed(b"two")].concat();
     let long = [&good[..], &4097u32.to_be_bytes()].concat();
-    let heard = say(address, &long, false).await.expect("heard");
-    assert_eq!(answer(&heard), Ok(()));
-    until(&server, |stats| stats.oversized == 1).await;
+    let received = exchange(address, &long, false).await.expect("received");
+    assert_eq!(answer(&received), Ok(()));
+    wait_until(&server, |stats| stats.oversized == 1).await;
     for end in [&b"\0\0"[..], b"\0\0\0\x05", b"\0\0\0\x05four"] {
-        say(address, &[&good[..], end].concat(), true).await.expect("heard");
+        exchange(address, &[&good[..], end].concat(), true).await.expect("received");
     }
-    until(&server, |stats| stats.half == 3).await;
-    say(address, &good, true).await.expect("heard");
+    wait_until(&server, |stats| stats.half == 3).await;
+    exchange(address, &good, true).await.expect("received");
     for _ in 0..5 {
         assert_eq!(server.recv().await, (NodeId(9), Bytes::from_static(b"one")));
         assert_eq!(server.recv().await, (NodeId(9), Bytes::from_static(b"two")));
@@ -168,28 +174,29 @@ async fn frames_too_long_or_cut_short_end_their_connection() {
 }
 
 #[tokio::test]
-async fn no_more_connections_than_the_limit() {
+async fn connections_are_limited() {
     let limits = Limits { connections: 2, ..limits() };
     let (server, address) = listen_with(0, limits).await;
     let first = client(5, address);
     let second = client(6, address);
-    until(&first, |stats| stats.connections == 1).await;
-    until(&second, |stats| stats.connections == 1).await;
+    wait_until(&first, |stats| stats.connections == 1).await;
+    wait_until(&second, |stats| stats.connections == 1).await;
     let third = client(7, address);
-    until(&third, |stats| stats.refused > 0).await;
-    let heard = say(address, &hello(identity(8), NodeId(0)), false).await.expect("heard");
-    assert!(matches!(answer(&heard), Err(Refusal::Busy(_))));
+    wait_until(&third, |stats| stats.refused > 0).await;
+    let received =
+        exchange(address, &hello(identity(8), NodeId(0)), false).await.expect("received");
+    assert!(matches!(answer(&received), Err(Refusal::Busy(_))));
     assert_eq!((server.stats().connections, third.stats().connections), (2, 0));
     drop(first);
-    until(&third, |stats| stats.connections == 1).await;
+    wait_until(&third, |stats| stats.connections == 1).await;
 }
 
 #[tokio::test]
-async fn a_second_connection_takes_the_place_of_the_first() {
+async fn a_second_connection_replaces_the_first() {
     let (mut server, address) = listen(0).await;
     let mut stream = TcpStream::connect(address).await.expect("it listens");
     stream.write_all(&hello(identity(9), NodeId(0))).await.expect("taken");
-    until(&server, |stats| stats.connections == 1).await;
+    wait_until(&server, |stats| stats.connections == 1).await;
     let mut again = client(9, address);
     again.send(NodeId(0), Bytes::from_static(b"it is me"));
     assert_eq!(server.recv().await.1, Bytes::from_static(b"it is me"));
@@ -201,14 +208,14 @@ async fn a_second_connection_takes_the_place_of_the_first() {
 }
 
 #[tokio::test]
-async fn a_peer_that_says_nothing_is_given_up_and_an_idle_one_is_not() {
+async fn a_silent_peer_times_out_but_keepalives_prevent_it() {
     let quick = Limits { silence: MS(600), ..limits() };
     let (mut server, address) = listen_with(0, quick.clone()).await;
     let mut idle = Tcp::client(identity(5), quick, 1);
     idle.call(NodeId(0), address.to_string());
     let mut stream = TcpStream::connect(address).await.expect("it listens");
     stream.write_all(&hello(identity(9), NodeId(0))).await.expect("taken");
-    until(&server, |stats| stats.silent == 1).await;
+    wait_until(&server, |stats| stats.silent == 1).await;
     sleep(MS(1500)).await;
     idle.send(NodeId(0), Bytes::from_static(b"still here"));
     assert_eq!(server.recv().await.1, Bytes::from_static(b"still here"));
@@ -216,34 +223,34 @@ async fn a_peer_that_says_nothing_is_given_up_and_an_idle_one_is_not() {
 }
 
 #[tokio::test]
-async fn garbage_ends_the_connection_it_came_on_and_another_is_made() {
+async fn an_invalid_frame_causes_a_reconnect() {
     let (mut server, address) = listen(0).await;
     let mut client = client(9, address);
     for n in 1..4 {
         client.send(NodeId(0), Bytes::from_static(b"garbage"));
         let (from, _) = server.recv().await;
         server.distrust(from);
-        until(&client, |stats| stats.connections == n + 1).await;
+        wait_until(&client, |stats| stats.connections == n + 1).await;
     }
     assert_eq!(server.stats().garbage, 3);
-    // And the other way: what a client hears comes on a connection that it has made.
+    // The client can also reject a frame, which closes its outgoing connection.
     let before = client.stats().connections;
     client.distrust(NodeId(0));
-    until(&client, |stats| stats.connections == before + 1).await;
-    works(&mut server, address).await;
+    wait_until(&client, |stats| stats.connections == before + 1).await;
+    assert_round_trip(&mut server, address).await;
 }
 
 #[tokio::test]
-async fn what_waits_for_a_node_is_sent_when_it_comes_back() {
+async fn queued_frames_are_sent_after_a_reconnect() {
     let (mut server, address) = listen(0).await;
     let mut client = client(9, address);
     client.send(NodeId(0), Bytes::from_static(b"before"));
     assert_eq!(server.recv().await.1, Bytes::from_static(b"before"));
     drop(server);
-    // It has called again, in vain, so it knows.
-    until(&client, |stats| stats.refused > 0).await;
+    // A failed reconnect shows that the client has noticed the disconnection.
+    wait_until(&client, |stats| stats.refused > 0).await;
     client.send(NodeId(0), Bytes::from_static(b"while it was away"));
-    until(&client, |stats| stats.refused > 2).await;
+    wait_until(&client, |stats| stats.refused > 2).await;
     let again = Tcp::listen(identity(0), address, limits(), 1).await;
     let mut server = again.expect("its port is free again");
     assert_eq!(server.recv().await.1, Bytes::from_static(b"while it was away"));
@@ -257,14 +264,14 @@ async fn a_port_in_use_is_named() {
     assert!(error.to_string().starts_with(&expected), "{error}");
 }
 
-/// A node that does not read: those who send to it lose their oldest frames, and wait for nothing.
+/// If a node does not read, its senders drop their oldest frames instead of blocking.
 #[tokio::test]
-async fn a_slow_node_makes_others_lose_their_oldest_frames() {
+async fn a_full_outbox_drops_the_oldest_frames() {
     let small = Limits { inbox: 4, outbox: 8, ..limits() };
     let (mut server, address) = listen_with(0, small.clone()).await;
     let mut client = Tcp::client(identity(9), small, 1);
     client.call(NodeId(0), address.to_string());
-    until(&client, |stats| stats.connections == 1).await;
+    wait_until(&client, |stats| stats.connections == 1).await;
     let frame = |n: u32| Bytes::from([&n.to_be_bytes()[..], &[0; 4000]].concat());
     let sent = 20_000;
     for n in 0..sent {
@@ -274,7 +281,7 @@ async fn a_slow_node_makes_others_lose_their_oldest_frames() {
         }
     }
     let lost = client.stats().lost;
-    assert!(lost > 1000, "80 MB have gone somewhere: {lost} lost");
+    assert!(lost > 1000, "80 MB were sent, and only {lost} frames dropped");
     let mut last = None;
     for _ in 0..sent as u64 - lost {
         let (_, frame) = server.recv().await;
@@ -282,13 +289,13 @@ async fn a_slow_node_makes_others_lose_their_oldest_frames() {
         assert!(last.is_none_or(|last| last < n), "{last:?} and then {n}");
         last = Some(n);
     }
-    assert_eq!(last, Some(sent - 1), "the newest are worth most");
+    assert_eq!(last, Some(sent - 1), "the newest frame is kept");
     client.send(NodeId(0), Bytes::from(vec![0; 4097]));
     assert_eq!(client.stats().lost, lost + 1);
 }
 
 #[tokio::test]
-async fn what_was_sent_leaves_before_a_machine_stops() {
+async fn close_flushes_queued_frames() {
     let (mut server, address) = listen(0).await;
     let mut client = client(9, address);
     for n in 0..100u8 {
@@ -302,7 +309,7 @@ async fn what_was_sent_leaves_before_a_machine_stops() {
 }
 
 #[test]
-fn no_bytes_bring_a_machine_down() {
+fn arbitrary_bytes_do_not_crash_the_server() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a runtime");
     let (mut server, address) = runtime.block_on(listen(0));
@@ -310,10 +317,10 @@ fn no_bytes_bring_a_machine_down() {
     let bytes = prop::collection::vec(any::<u8>(), 0..200);
     let strategy = (any::<bool>(), any::<bool>(), bytes);
     let result = TestRunner::new(config).run(&strategy, |(introduced, in_frames, bytes)| {
-        let mut said = if introduced { hello(identity(9), NodeId(0)) } else { Vec::new() };
-        said.extend(if in_frames { framed(&bytes) } else { bytes });
+        let mut input = if introduced { hello(identity(9), NodeId(0)) } else { Vec::new() };
+        input.extend(if in_frames { framed(&bytes) } else { bytes });
         // A connection may be reset as soon as it is refused.
-        let _ = runtime.block_on(say(address, &said, true));
+        let _ = runtime.block_on(exchange(address, &input, true));
         Ok(())
     });
     result.expect("no panic");
@@ -321,6 +328,6 @@ fn no_bytes_bring_a_machine_down() {
         while let Ok((from, _)) = timeout(MS(50), server.recv()).await {
             assert_eq!(from, NodeId(9));
         }
-        works(&mut server, address).await;
+        assert_round_trip(&mut server, address).await;
     });
 }

@@ -1,4 +1,4 @@
-//! A disk in memory that does to what was not synced whatever a power loss may do.
+//! An in-memory disk on which a power loss drops or corrupts unsynced data.
 #![allow(dead_code)]
 
 use node::Dice;
@@ -10,27 +10,27 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
-/// What a power loss treats as one, in bytes.
+/// The unit of damage in a power loss, in bytes.
 const SECTOR: usize = 16;
 
-/// What becomes of a sync that fails.
+/// The effect of a failed sync on the unsynced data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// What was to be synced is gone.
+    /// The data is lost.
     Lost,
-    /// It is there, and safe.
+    /// The data is durable.
     Kept,
-    /// It is there to read, counts as clean, and is gone with the next power loss: no later sync
-    /// of this file writes it.
+    /// The data stays readable but is marked clean, so no later sync writes it and the next power
+    /// loss discards it.
     Vanishing,
 }
 
 #[derive(Clone, Default)]
 struct Inode {
     bytes: Vec<u8>,
-    /// So many bytes are safe.
+    /// The length of the durable prefix.
     synced: usize,
-    /// Nothing from here on will be safe, whatever later syncs say.
+    /// The offset from which data never becomes durable, even if later syncs succeed.
     vanishing: Option<usize>,
 }
 
@@ -40,16 +40,16 @@ type Names = BTreeMap<String, usize>;
 struct State {
     inodes: Vec<Inode>,
     names: Names,
-    /// How the names were, oldest first, since they were last synced.
+    /// The directory's states since its last sync, oldest first.
     older: Vec<Names>,
     failing: Option<Failure>,
-    /// Room for so many more bytes.
-    room: Option<usize>,
-    /// So many more calls, and then the process is dead.
+    /// The free space in bytes, if it is limited.
+    free: Option<usize>,
+    /// The number of calls until the process dies.
     calls: Option<u32>,
 }
 
-/// A disk that outlives the process: clones are the same disk.
+/// A disk that outlives the process. Clones share its state.
 #[derive(Clone, Default)]
 pub struct Memory(Rc<RefCell<State>>);
 
@@ -58,13 +58,13 @@ impl Memory {
         Self::default()
     }
 
-    /// The bytes of a file, as a process reads them.
+    /// Returns a file's contents, including unsynced data.
     pub fn bytes(&self, name: &str) -> Option<Vec<u8>> {
         let state = self.0.borrow();
         state.names.get(name).map(|inode| state.inodes[*inode].bytes.clone())
     }
 
-    /// Lets a file hold these bytes, all of them safe.
+    /// Creates a file with these durable contents.
     pub fn put(&self, name: &str, bytes: &[u8]) {
         let mut state = self.0.borrow_mut();
         let inode = Inode { bytes: bytes.to_vec(), synced: bytes.len(), vanishing: None };
@@ -74,22 +74,22 @@ impl Memory {
         state.older.clear();
     }
 
-    /// The next sync of a file fails.
+    /// Makes the next sync of a file fail.
     pub fn fail_sync(&self, failure: Failure) {
         self.0.borrow_mut().failing = Some(failure);
     }
 
-    /// There is room for so many more bytes; none: without end.
-    pub fn leave_room(&self, room: Option<usize>) {
-        self.0.borrow_mut().room = room;
+    /// Sets the free space in bytes. `None` means unlimited.
+    pub fn set_free_space(&self, free: Option<usize>) {
+        self.0.borrow_mut().free = free;
     }
 
-    /// The process dies after so many more calls; every later one fails.
+    /// Simulates a crash after this many calls: every later call fails.
     pub fn die_after(&self, calls: Option<u32>) {
         self.0.borrow_mut().calls = calls;
     }
 
-    /// Power is gone: what was not synced may be there, in part, or not at all.
+    /// Simulates a power loss, which keeps all, some or none of the unsynced data.
     pub fn lose_power(&self, dice: &mut Dice) {
         let state = &mut *self.0.borrow_mut();
         state.older.push(state.names.clone());
@@ -98,8 +98,8 @@ impl Memory {
         state.older.clear();
         for inode in &mut state.inodes {
             let safe = inode.vanishing.map_or(inode.synced, |from| from.min(inode.synced));
-            let unsafe_bytes = (inode.bytes.len() - safe) as u64;
-            inode.bytes.truncate(safe + dice.below(unsafe_bytes + 1) as usize);
+            let unsynced = (inode.bytes.len() - safe) as u64;
+            inode.bytes.truncate(safe + dice.below(unsynced + 1) as usize);
             let harm = dice.below(3);
             for sector in inode.bytes[safe..].chunks_mut(SECTOR) {
                 match (harm, dice.below(3)) {
@@ -158,10 +158,10 @@ impl Disk for Memory {
 
     async fn append(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let mut state = self.call()?;
-        let fits = state.room.map_or(bytes.len(), |room| room.min(bytes.len()));
+        let fits = state.free.map_or(bytes.len(), |free| free.min(bytes.len()));
         state.inode(name)?.bytes.extend_from_slice(&bytes[..fits]);
-        if let Some(room) = &mut state.room {
-            *room -= fits;
+        if let Some(free) = &mut state.free {
+            *free -= fits;
         }
         if fits < bytes.len() {
             return Err(io::ErrorKind::StorageFull.into());
@@ -200,10 +200,10 @@ impl Disk for Memory {
     }
 }
 
-/// The result of work that never waits.
+/// Polls a future that must be ready immediately.
 pub fn now<T>(work: impl Future<Output = T>) -> T {
     match pin!(work).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(result) => result,
-        Poll::Pending => panic!("it waits"),
+        Poll::Pending => panic!("the future is pending"),
     }
 }

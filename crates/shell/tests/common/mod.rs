@@ -1,4 +1,4 @@
-//! A small protocol, and how the tests start its nodes.
+//! A small protocol, and helpers that start its nodes.
 #![allow(dead_code)]
 
 use node::{Cx, Mutation, Node, NodeId, RequestId};
@@ -11,14 +11,14 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
-/// A sum that may not fall below zero. Node 0 keeps it, node 1 keeps a copy: node 0 answers when
-/// the copy is written too, and asks again every 20 ms until it is.
+/// A nonnegative sum, with node 0 as primary and node 1 as backup. The primary responds once the
+/// backup has the update, and resends the update every 20 ms until then.
 pub struct Ledger {
     me: NodeId,
     sum: i64,
-    /// How many changes there were.
+    /// The number of updates so far.
     changes: u64,
-    /// Who waits for the copy to have so many changes.
+    /// Pending requests, each with the update that the backup must reach, and its response.
     waiting: Vec<(RequestId, u64, i64)>,
 }
 
@@ -41,17 +41,17 @@ pub struct Sum {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    Again,
+    Resend,
 }
 
-const KEEPER: NodeId = NodeId(0);
-const COPY: NodeId = NodeId(1);
-const AGAIN: Duration = Duration::from_millis(20);
+const PRIMARY: NodeId = NodeId(0);
+const BACKUP: NodeId = NodeId(1);
+const RESEND: Duration = Duration::from_millis(20);
 
 impl Ledger {
     fn copy(&self, cx: &mut Cx<Self>) {
-        cx.send(COPY, Msg::Copy { changes: self.changes, sum: self.sum });
-        cx.set_timer(AGAIN, Timer::Again);
+        cx.send(BACKUP, Msg::Copy { changes: self.changes, sum: self.sum });
+        cx.set_timer(RESEND, Timer::Resend);
     }
 }
 
@@ -74,8 +74,8 @@ impl Node for Ledger {
     }
 
     fn on_request(&mut self, request: RequestId, Op::Add(amount): Op, cx: &mut Cx<Self>) {
-        if self.me != KEEPER {
-            return cx.retry(request, Some(KEEPER));
+        if self.me != PRIMARY {
+            return cx.retry(request, Some(PRIMARY));
         }
         if self.sum + amount < 0 {
             return cx.fail(request, "it would fall below zero");
@@ -104,23 +104,23 @@ impl Node for Ledger {
                     cx.reply(request, sum);
                 }
                 if self.waiting.is_empty() {
-                    cx.cancel_timer(Timer::Again);
+                    cx.cancel_timer(Timer::Resend);
                 }
             }
         }
     }
 
-    fn on_timer(&mut self, Timer::Again: Timer, cx: &mut Cx<Self>) {
+    fn on_timer(&mut self, Timer::Resend: Timer, cx: &mut Cx<Self>) {
         if !self.waiting.is_empty() {
             self.copy(cx);
         }
     }
 }
 
-/// The folders of one test's nodes; they go with it.
-pub struct Place(PathBuf);
+/// The data directories of one test's nodes, removed on drop.
+pub struct TestDirs(PathBuf);
 
-impl Place {
+impl TestDirs {
     pub fn new(test: &str) -> Self {
         let path = std::env::temp_dir().join(format!("shell-{}-{test}", std::process::id()));
         let _ = std::fs::remove_dir_all(&path);
@@ -132,7 +132,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for TestDirs {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -142,50 +142,50 @@ pub fn identity(node: u16) -> Identity {
     Identity { scenario: "ledger".to_owned(), cluster: 7, node: NodeId(node) }
 }
 
-/// A node that runs.
+/// A running node.
 pub struct Running {
     pub me: NodeId,
     pub address: SocketAddr,
     peers: mpsc::UnboundedSender<(NodeId, SocketAddr)>,
     stop: oneshot::Sender<()>,
-    life: JoinHandle<Result<End, Error>>,
+    task: JoinHandle<Result<End, Error>>,
 }
 
 impl Running {
-    /// From now on this node calls the other.
-    pub fn meet(&self, other: &Self) {
+    /// Makes this node connect to `other`.
+    pub fn connect(&self, other: &Self) {
         self.peers.send((other.me, other.address)).expect("it runs");
     }
 
-    /// Asks it to stop, and waits until it has.
+    /// Stops the node gracefully, and waits for it.
     pub async fn stop(self) {
         self.stop.send(()).expect("it runs");
-        assert_eq!(self.life.await.expect("no panic").expect("no failure"), End::Stopped);
+        assert_eq!(self.task.await.expect("no panic").expect("no failure"), End::Stopped);
     }
 
-    /// Ends it at whatever point it has reached.
+    /// Aborts the node at its current await point.
     pub async fn kill(self) {
-        self.life.abort();
-        assert!(self.life.await.expect_err("it ran").is_cancelled());
+        self.task.abort();
+        assert!(self.task.await.expect_err("it ran").is_cancelled());
     }
 
-    /// Waits until it ends by itself.
+    /// Waits for the node to exit.
     pub async fn ended(self) -> Result<End, Error> {
-        self.life.await.expect("no panic")
+        self.task.await.expect("no panic")
     }
 }
 
-pub async fn start(place: &Place, node: u16) -> Running {
-    start_mutant(place, node, None).await
+pub async fn start(dirs: &TestDirs, node: u16) -> Running {
+    start_mutant(dirs, node, None).await
 }
 
-/// Connections that learn of new peers while they are in use.
-pub struct Meeting {
+/// A transport to which peers can be added while it is in use.
+pub struct DynamicPeers {
     net: Tcp,
     peers: mpsc::UnboundedReceiver<(NodeId, SocketAddr)>,
 }
 
-impl shell::Transport for Meeting {
+impl shell::Transport for DynamicPeers {
     fn send(&mut self, to: NodeId, frame: bytes::Bytes) {
         self.net.send(to, frame);
     }
@@ -210,28 +210,28 @@ impl shell::Transport for Meeting {
     }
 }
 
-/// A node with a planted bug, or none.
-pub async fn start_mutant(place: &Place, node: u16, mutant: Option<Mutation>) -> Running {
+/// Starts a node, optionally with a planted bug.
+pub async fn start_mutant(dirs: &TestDirs, node: u16, mutant: Option<Mutation>) -> Running {
     let loopback = "127.0.0.1:0".parse().expect("an address");
     let net = Tcp::listen(identity(node), loopback, Limits::default(), 3).await;
     let net = net.expect("a free port");
     let address = net.address().expect("it listens");
     let (peers, met) = mpsc::unbounded_channel();
     let (stop, stopped) = oneshot::channel();
-    let disk = Files::open(place.of(node)).expect("a folder of its own");
+    let disk = Files::open(dirs.of(node)).expect("a folder of its own");
     let server: Server<Ledger, _, _, _, _> = Server {
         identity: identity(node),
         config: (),
         servers: 2,
         seed: 5,
         mutant,
-        transport: Meeting { net, peers: met },
+        transport: DynamicPeers { net, peers: met },
         disk,
         clock: SystemClock,
         observer: (),
     };
-    let life = tokio::spawn(server.run(async {
+    let task = tokio::spawn(server.run(async {
         let _ = stopped.await;
     }));
-    Running { me: NodeId(node), address, peers, stop, life }
+    Running { me: NodeId(node), address, peers, stop, task }
 }

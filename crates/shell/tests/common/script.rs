@@ -1,4 +1,4 @@
-//! A network that is a script, a clock that jumps, and a node that does what it is told.
+//! A scripted network, a virtual clock, and a node that executes the actions in its inputs.
 #![allow(dead_code)]
 
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
-/// One thing that a puppet does.
+/// An action of a [`Puppet`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Do {
     Persist(u8),
@@ -22,15 +22,15 @@ pub enum Do {
     Reply(u8),
     Answer(RequestId, u8),
     Step(u8),
-    /// Sends a number that its dice have drawn to a node.
+    /// Sends a random number to a node.
     Draw(u16),
 }
 
-/// Does these things when it rings.
+/// A timer with the actions to execute when it fires.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Timer(pub Vec<Do>);
 
-/// Does what requests, messages and timers say.
+/// A node that executes the actions in its requests, messages and timers.
 pub struct Puppet;
 
 impl Puppet {
@@ -60,7 +60,7 @@ impl Puppet {
 }
 
 impl Node for Puppet {
-    /// What it does at its start.
+    /// Unused.
     type Config = Vec<Do>;
     type Op = Vec<Do>;
     type Ret = u8;
@@ -87,40 +87,40 @@ impl Node for Puppet {
     }
 }
 
-/// What a frame says.
-pub type Said = WireOf<Puppet>;
+/// A decoded frame.
+pub type Frame = WireOf<Puppet>;
 
-/// Frames that arrive, and frames that were sent. Clones are one network.
+/// A transport that delivers scripted frames and records those sent. Clones share its state.
 #[derive(Clone, Default)]
 pub struct Script {
     pub arriving: Rc<RefCell<VecDeque<(Duration, NodeId, Bytes)>>>,
     pub sent: Rc<RefCell<Vec<(Duration, NodeId, Bytes)>>>,
     pub distrusted: Rc<RefCell<Vec<NodeId>>>,
-    pub clock: Jumping,
+    pub clock: VirtualClock,
 }
 
 impl Script {
-    /// A frame that arrives at a time.
+    /// Schedules a frame to arrive at `ms`.
     pub fn arrive(&self, ms: u64, from: u16, frame: impl Into<Bytes>) {
         let arrival = (Duration::from_millis(ms), NodeId(from), frame.into());
         self.arriving.borrow_mut().push_back(arrival);
     }
 
-    pub fn ask(&self, ms: u64, from: u16, call: u32, op: &[Do]) {
-        self.arrive(ms, from, Said::Request { call, op: op.to_vec() }.encode());
+    pub fn request(&self, ms: u64, from: u16, call: u32, op: &[Do]) {
+        self.arrive(ms, from, Frame::Request { call, op: op.to_vec() }.encode());
     }
 
-    pub fn tell(&self, ms: u64, from: u16, acts: &[Do]) {
-        self.arrive(ms, from, Said::Peer(acts.to_vec()).encode());
+    pub fn message(&self, ms: u64, from: u16, acts: &[Do]) {
+        self.arrive(ms, from, Frame::Peer(acts.to_vec()).encode());
     }
 
-    /// What was sent: when, to whom, and what it says.
-    pub fn said(&self) -> Vec<(u64, u16, Said)> {
+    /// Returns the time, receiver and content of each frame that was sent.
+    pub fn sent_frames(&self) -> Vec<(u64, u16, Frame)> {
         let sent = self.sent.borrow();
-        let said = sent.iter().map(|(at, to, frame)| {
-            (at.as_millis() as u64, to.0, Wire::decode(frame).expect("a frame of ours"))
+        let frames = sent.iter().map(|(at, to, frame)| {
+            (at.as_millis() as u64, to.0, Wire::decode(frame).expect("a valid frame"))
         });
-        said.collect()
+        frames.collect()
     }
 }
 
@@ -145,18 +145,17 @@ impl Transport for Script {
 }
 
 #[derive(Default)]
-struct Hands {
+struct ClockState {
     now: Cell<Duration>,
     next: Cell<Option<Duration>>,
 }
 
-/// A clock that stands still while anybody is busy, and then jumps to what is waited for first:
-/// see [`Jumping::run`].
+/// A clock that jumps to the next deadline whenever the future in [`VirtualClock::run`] is idle.
 #[derive(Clone, Default)]
-pub struct Jumping(Rc<Hands>);
+pub struct VirtualClock(Rc<ClockState>);
 
-impl Jumping {
-    /// Waits for this work, which waits for nothing but this clock.
+impl VirtualClock {
+    /// Runs a future to completion. It may wait only for this clock.
     pub fn run<T>(&self, work: impl Future<Output = T>) -> T {
         use std::task::{Context, Poll, Waker};
         let mut work = std::pin::pin!(work);
@@ -166,14 +165,14 @@ impl Jumping {
             {
                 return result;
             }
-            let next = self.0.next.get().expect("somebody waits for the clock");
+            let next = self.0.next.get().expect("a pending sleep");
             self.0.now.set(next.max(self.0.now.get()));
         }
-        panic!("it never ends");
+        panic!("the future did not complete");
     }
 }
 
-impl Clock for Jumping {
+impl Clock for VirtualClock {
     fn now(&self) -> Duration {
         self.0.now.get()
     }
@@ -195,7 +194,7 @@ impl Clock for Jumping {
     }
 }
 
-/// An answer as a frame.
+/// Encodes a response.
 pub fn answer(call: u32, answer: Answer<u8>, life: u32, nth: u32) -> Bytes {
-    Said::Answer { call, answer, life, nth }.encode()
+    Frame::Answer { call, answer, life, nth }.encode()
 }
