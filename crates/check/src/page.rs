@@ -139,8 +139,8 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
                 "  The violation needs each of these, whatever the others did:\n".to_owned()
             }
             (true, n) => format!("  The violation needs each of these, and {n} before them:\n"),
-            (false, 0) => "  These operations are enough to see it:\n".to_owned(),
-            (false, n) => format!("  These are enough to see it, with {n} before them:\n"),
+            (false, 0) => "  These operations show the violation:\n".to_owned(),
+            (false, n) => format!("  These and {n} earlier operations show the violation:\n"),
         });
         for operation in &core[left_out..] {
             text.push_str(&format!("    {}\n", told(operation, evidence)));

@@ -79,7 +79,9 @@ pub struct TraceEvent {
     pub what: Happening,
     /// For a message, the machine at the other end of the link.
     pub peer: Option<NodeId>,
-    /// For an arriving or dropped message, its [`nth`](crate::Address::nth). Otherwise 0.
+    /// For an arriving or dropped message, its [`nth`](crate::Address::nth). Some other events
+    /// keep their own number here: a preemption its incarnation, a lost write its sectors, and a
+    /// log line or a panic a reserved marker.
     pub nth: u32,
     /// A description, usually the `Debug` text of the message, record or timer.
     pub text: String,
