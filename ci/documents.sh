@@ -52,6 +52,9 @@ step cargo test -p protocols
 step cargo test -p mutants
 step cargo doc -p tribunal --no-deps --open
 
+# The tutorials, with their output.
+step cargo test -p cli --features long-tests --test documents tutorials
+
 # Shards in parallel: the command from docs/guides/ci.md, with fewer cases.
 mkdir "$room/bin"
 ln -s "$tribunal" "$room/bin/tribunal"

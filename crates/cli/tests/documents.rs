@@ -1,16 +1,17 @@
-//! Tests of the documentation: every command runs, every link and file exists, and the first sample
-//! failure matches the real output.
+//! Tests of the documentation: every command runs, every link and file exists, and the tutorials
+//! print what they show.
 
 #[path = "documents/commands.rs"]
 mod commands;
 #[path = "documents/names.rs"]
 mod names;
+#[path = "documents/tutorials.rs"]
+mod tutorials;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const PAGE: &str = include_str!("../../../docs/tutorials/first-bug.md");
 const README: &str = include_str!("../../../README.md");
 
 /// The README's Rust example must match a test file exactly, so that `cargo test` compiles and runs
@@ -23,54 +24,6 @@ fn the_readme_quotes_its_test_exactly() {
     let start = source.find("\nuse ").expect("an import") + 1;
     let end = source.find("\n// Not in the README").expect("the end of the quoted part");
     assert_eq!(block, &source[start..end]);
-}
-
-#[test]
-fn the_readme_catalog_names_real_scenarios() {
-    let list = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["list", "--names"]).output();
-    let list = String::from_utf8(list.expect("the binary runs").stdout).expect("UTF-8");
-    let catalog = README.split("\n## ").find(|section| section.starts_with("The catalog"));
-    let rows = catalog.expect("the catalog").lines().filter(|line| line.starts_with('|'));
-    let names: Vec<String> =
-        rows.flat_map(spans).filter(|name| !name.starts_with("placement::")).collect();
-    assert!(!names.is_empty());
-    for name in names {
-        assert!(list.lines().any(|known| known == name), "no scenario {name}");
-    }
-}
-
-#[test]
-fn the_first_failure_is_what_is_printed() {
-    // Run inside the workspace, so that the printed commands start with `cargo run`.
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("readme");
-    let _gone = fs::remove_dir_all(&dir);
-    let saved = "tests/repros/mutants/two_phase_commit/send_before_force";
-    fs::create_dir_all(dir.join(saved)).expect("a directory for repros");
-    let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(saved);
-    for repro in fs::read_dir(here).expect("saved repros") {
-        let repro = repro.expect("a saved repro");
-        fs::copy(repro.path(), dir.join(saved).join(repro.file_name())).expect("a copy");
-    }
-    let output = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .args(["explore", "two_phase_commit", "--mutant", "send_before_force"])
-        .current_dir(&dir)
-        .env_remove("CI")
-        .output()
-        .expect("the binary runs");
-    let _gone = fs::remove_dir_all(&dir);
-    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
-    // The page shows the output of a release build.
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let printed = printed.replace("cargo run -- ", "cargo run --release -- ");
-    // If the target directory is outside the workspace, the program prints its full path.
-    let printed = printed.replace(env!("CARGO_BIN_EXE_tribunal"), "cargo run --release --");
-    // Skip the table above the failure, which depends on this machine's speed.
-    let at = printed.find("two_phase_commit + send_before_force   VIOLATED").expect("a failure");
-    let page = &printed[at..];
-    assert!(page.lines().count() <= 40, "{page}");
-    let shown = PAGE.split_once("```text\n").and_then(|(_, rest)| rest.split_once("```"));
-    let (shown, _) = shown.expect("a text block");
-    assert!(shown == page, "the page shows\n{shown}\nand the command prints\n{page}");
 }
 
 /// Returns the output of `cargo metadata`.

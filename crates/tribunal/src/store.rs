@@ -40,7 +40,7 @@
 //!
 //! The sweep records a short workload, and opens the store on every distinct disk image that a
 //! crash or a power loss at any of its system calls could leave. It also makes each call fail.
-//! `docs/guides/stores.md` in Tribunal's repository describes the disk model and the report.
+//! `docs/guides/stores.md` in Tribunal's repository describes the sweep and its report.
 
 pub use store::{Batch, KeyValue, Log, Result, Sweep};
 

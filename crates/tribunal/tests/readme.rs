@@ -1,5 +1,4 @@
-//! The test on the README's first screen. `crates/cli/tests/documents.rs` checks that the README
-//! quotes it exactly.
+//! The README's test. `crates/cli/tests/documents.rs` checks that the README quotes it exactly.
 
 use std::{io, net::SocketAddr};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -3,6 +3,7 @@
 //!
 //! `serve`, `ask` and `--engine` run here only with the feature `real`, as in `ci/engines.sh`.
 
+use crate::tutorials::is_tutorial;
 use crate::{documents, root, spans, typed};
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -253,8 +254,9 @@ fn a_script_runs_every_other_command() {
     let engines =
         |line: &str| line.contains("--features real") && line.contains("--test documents");
     assert!(scripts.lines().any(engines), "no script runs these tests with the feature `real`");
+    assert!(scripts.contains("--features long-tests --test documents"), "no script runs tutorials");
     let mut wrong = Vec::new();
-    for (path, text) in documents() {
+    for (path, text) in documents().into_iter().filter(|(path, _)| !is_tutorial(path)) {
         for line in commands(&text, &verbs) {
             if arguments(&path, &line).is_some() || line.starts_with("cd ../") {
                 continue;

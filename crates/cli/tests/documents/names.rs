@@ -28,7 +28,15 @@ fn every_link_leads_somewhere() {
     assert!(leads_somewhere(&readme, "docs/reference/commands.md#exit-codes"));
     assert!(!leads_somewhere(&readme, "docs/reference/commands.md#no-such-heading"));
     let mut wrong = Vec::new();
-    for (path, text) in documents() {
+    let changelog = root().join("CHANGELOG.md");
+    let changes = fs::read_to_string(&changelog).expect("the changelog");
+    for (path, text) in documents().into_iter().chain([(changelog, changes)]) {
+        let labels = prose(&text).flat_map(|part| part.split("][").skip(1));
+        for label in labels.filter_map(|rest| rest.split(']').next()) {
+            if !text.contains(&format!("\n[{label}]: ")) {
+                wrong.push(format!("{}: [{label}]", path.display()));
+            }
+        }
         let links = prose(&text).flat_map(|part| part.split("](").skip(1));
         for link in links.filter_map(|rest| rest.split(')').next()) {
             if !link.contains("://") && !leads_somewhere(&path, link) {
@@ -37,6 +45,17 @@ fn every_link_leads_somewhere() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_index_lists_every_page() {
+    let docs = root().join("docs");
+    let index = fs::read_to_string(docs.join("README.md")).expect("the index");
+    for (path, _) in documents() {
+        let Ok(page) = path.strip_prefix(&docs) else { continue };
+        let link = format!("]({})", page.display());
+        assert!(page.ends_with("README.md") || index.contains(&link), "no link to {page:?}");
+    }
 }
 
 /// Prefixes of paths that are not in the repository.

@@ -1,0 +1,117 @@
+//! Follows each tutorial as a reader would: writes its files, applies its diffs, runs its commands
+//! and compares their output.
+
+use crate::{documents, root};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_tribunal");
+
+pub(crate) fn is_tutorial(page: &Path) -> bool {
+    page.starts_with(root().join("docs/tutorials"))
+}
+
+/// Returns whether a tutorial creates a package, which takes minutes to build.
+fn builds_a_package(text: &str) -> bool {
+    text.contains("\n$ cargo new ")
+}
+
+/// Returns whether `printed` matches the output that a page shows.
+///
+/// Output without `…` must be exact. Otherwise it is an excerpt, which stays valid when a seed
+/// draws another case: its lines and words must appear in order, and numbers may differ.
+fn matches(shown: &str, printed: &str) -> bool {
+    if !shown.contains('…') {
+        return shown == printed;
+    }
+    let mut printed = printed.lines();
+    let mut shown = shown.lines().filter(|line| line.trim() != "…");
+    shown.all(|shown| printed.any(|printed| has_words(shown, printed)))
+}
+
+fn has_words(shown: &str, mut printed: &str) -> bool {
+    let mut words = shown.split(|c: char| c == '…' || c.is_whitespace() || c.is_ascii_digit());
+    words.all(|word| printed.split_once(word).map(|(_, rest)| printed = rest).is_some())
+}
+
+/// Runs the commands of a `console` block. `dir` follows the reader's working directory.
+fn run(block: &str, dir: &mut PathBuf) {
+    for step in block.strip_prefix("$ ").expect("a prompt").split("\n$ ") {
+        let (line, shown) = step.split_once('\n').unwrap_or((step, ""));
+        let script = line.replace("cargo run --release --", &format!("'{PROGRAM}'"));
+        let output = Command::new("sh")
+            .args(["-c", &script])
+            .current_dir(&dir)
+            .env_remove("CI")
+            .output()
+            .expect("a shell");
+        let printed = String::from_utf8_lossy(&output.stdout);
+        let printed = printed.replace(PROGRAM, "cargo run --release --");
+        let report = format!("$ {line}\n{printed}{}", String::from_utf8_lossy(&output.stderr));
+        let fails = shown.contains("VIOLATED") || shown.contains("FAILED");
+        assert_eq!(output.status.success(), !fails, "{}\n{report}", output.status);
+        let agrees = shown.is_empty() || matches(shown.trim_end(), printed.trim_end());
+        assert!(agrees, "the page shows\n{shown}\nbut the command prints\n{report}");
+        if let Some(rest) = line.strip_prefix("cd ") {
+            dir.push(rest.split(' ').next().expect("a directory"));
+        }
+    }
+}
+
+/// Replaces a diff's `-` lines with its `+` lines.
+fn patch(file: &Path, diff: &str) {
+    let side = |sign| -> String {
+        diff.split_inclusive('\n').filter_map(|line| line.strip_prefix(sign)).collect()
+    };
+    let (text, old) = (fs::read_to_string(file).expect("the patched file"), side('-'));
+    assert_eq!(text.matches(&old).count(), 1, "the diff does not apply:\n{diff}");
+    fs::write(file, text.replace(&old, &side('+'))).expect("a writable file");
+}
+
+/// Follows a tutorial in an empty directory that has the clone, and the clone's saved cases.
+fn follow(text: &str) {
+    // `cargo new` would add its package to a surrounding workspace, so stay outside this one.
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let mut dir = scratch.path().to_owned();
+    let setup = r#"ln -s "$0" tribunal && mkdir tests && cp -R tribunal/tests/repros tests"#;
+    let status = Command::new("sh").args(["-c", setup]).arg(root()).current_dir(&dir).status();
+    assert!(status.expect("a shell").success());
+
+    for block in text.split("```").skip(1).step_by(2) {
+        let (language, body) = block.split_once('\n').expect("a code block");
+        // Any other block names its file in its first line, after a comment sign or `---`.
+        let (header, rest) = body.split_once('\n').expect("a line");
+        let file = dir.join(header.split_once(' ').map_or("", |(_, name)| name));
+        match language {
+            "console" => run(body, &mut dir),
+            "rust" | "toml" => fs::write(file, body).expect("a file name in the first line"),
+            "diff" => patch(&file, rest),
+            _ => panic!("this block is not checked:\n{block}"),
+        }
+    }
+}
+
+/// Tutorials that build a package need the feature `long-tests`, as in `ci/documents.sh`.
+#[test]
+fn tutorials_print_what_they_show() {
+    let mut pages = documents();
+    pages.retain(|(path, text)| {
+        is_tutorial(path) && (cfg!(feature = "long-tests") || !builds_a_package(text))
+    });
+    assert!(!pages.is_empty());
+    for (_, text) in pages {
+        follow(&text);
+    }
+}
+
+#[test]
+fn excerpts_allow_other_numbers_but_not_other_words() {
+    let printed = "a   VIOLATED   lost write\n  seed 0x1f · 12 ops\n  saved ab12.toml";
+    assert!(matches(printed, printed));
+    assert!(matches("a VIOLATED …\n…\nseed 0x… · 2 ops\nsaved ….toml", printed));
+    assert!(!matches("a HOLDS …", printed));
+    assert!(!matches("saved …\nseed …", printed));
+    assert!(!matches("VIOLATED a …", printed));
+    assert!(!matches(&printed.replace("12 ops", "2 ops"), printed));
+}
