@@ -1,8 +1,8 @@
-//! How much the engine costs beside a bare loop over the same nodes: deliveries a second of a
-//! request/response workload, five nodes, five messages in flight.
+//! Compares the heap engine with a bare event loop, in deliveries per second of a request/response
+//! workload with five nodes and five messages in flight.
 //!
-//! The bare loop has only what every simulator needs: a queue of messages ordered by time, and a
-//! reused buffer of effects. It has no RNG, digest, faults or traces.
+//! The bare loop has only a message queue ordered by time and a reused buffer of effects. It has no
+//! RNG, digest, faults or traces.
 
 use divan::counter::ItemsCount;
 use divan::{Bencher, black_box};
@@ -20,7 +20,7 @@ fn main() {
 
 const NODES: u16 = 5;
 
-/// A node asks its neighbour, which answers; so many times.
+/// A node that sends requests to its neighbor, one at a time.
 struct Peer {
     neighbour: NodeId,
     left: u32,
@@ -34,7 +34,7 @@ enum Msg {
 }
 
 impl Node for Peer {
-    /// How often each node asks.
+    /// The number of requests per node.
     type Config = u32;
     type Op = u64;
     type Ret = u64;
@@ -122,7 +122,7 @@ impl Ord for Under {
     }
 }
 
-/// The bare loop; says how many messages it has delivered.
+/// Runs the bare loop, and returns the number of messages delivered.
 fn bare(rounds: &[u32]) -> u64 {
     let mut nodes: Vec<Peer> =
         rounds.iter().zip(0..).map(|(rounds, id)| Peer::new(NodeId(id), rounds)).collect();

@@ -1,6 +1,6 @@
-//! How long transactions take to judge: lists and registers of many clients, as a run records them.
+//! Times the isolation checker on list and register histories with many clients.
 //!
-//! `reference` is a fixed loop of hashing: times divided by its are comparable between machines.
+//! `reference` is a fixed hashing loop. Divide by its time to compare machines.
 
 #[path = "../../checkers/tests/common/numbers.rs"]
 mod numbers;
@@ -52,7 +52,7 @@ fn rw_register_recorded_order(bencher: Bencher<'_, '_>, transactions: u32) {
     });
 }
 
-/// The same, judged again and again while it is fed.
+/// The same history, checked online.
 #[divan::bench(args = [1_000, 10_000], sample_count = 3)]
 fn list_append_online(bencher: Bencher<'_, '_>, transactions: u32) {
     let lines = run(transactions).0;
@@ -83,7 +83,7 @@ fn list_append_stale_read(bencher: Bencher<'_, '_>, transactions: u32) {
     });
 }
 
-/// Two registers that everybody writes: every pair of writes must be looked at.
+/// Two contended registers, so that every pair of writes must be ordered.
 #[divan::bench(args = [1_000, 5_000], sample_count = 3)]
 fn rw_register_black_box_hot(bencher: Bencher<'_, '_>, transactions: u32) {
     let history = registers(&run_with(transactions, 2, u64::MAX).0);

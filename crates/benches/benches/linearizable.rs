@@ -1,4 +1,4 @@
-//! How long the search takes for histories as a campaign makes them, and for longer ones.
+//! Times the linearizability checker on histories of a campaign's size, and on longer ones.
 
 #[path = "../../checkers/tests/common/shapes.rs"]
 #[expect(dead_code, reason = "only registers are timed here")]
@@ -16,7 +16,7 @@ fn main() {
 
 type Lines = History<RegisterOp, RegisterRet>;
 
-/// The history with one read, after nine tenths of it, of a value that was never written.
+/// Returns a history in which a read at 90% returns a value that was never written.
 fn wrong(shape: &Shape) -> Lines {
     let mut history = register(shape);
     let late = history.events.len() * 9 / 10;
@@ -29,7 +29,7 @@ fn wrong(shape: &Shape) -> Lines {
     history
 }
 
-/// Half reads and half writes of unique values; `unknown` in a thousand have no outcome.
+/// Half reads and half writes of unique values. `unknown` per thousand time out.
 fn shape(operations: u32, clients: usize, unknown: u64) -> Shape {
     Shape { lost: unknown / 2, mix: [50, 50, 0], ..Shape::new(operations as usize, clients) }
 }
@@ -64,8 +64,7 @@ fn wrong_read_and_one_in_ten_unknown(bencher: Bencher<'_, '_>, operations: u32) 
     judge(bencher, &wrong(&shape(operations, 4, 100)), false);
 }
 
-/// Additions that all overlap, and a total that no order of them gives: the search ends at its
-/// bound. This is the longest that any history takes.
+/// The worst case: concurrent additions and an impossible total, so the search reaches its limit.
 #[divan::bench(sample_count = 5)]
 fn bound(bencher: Bencher<'_, '_>) {
     let line = |op, what| Event { at: 0, op, actor: Actor::Client(0), process: op, call: op, what };

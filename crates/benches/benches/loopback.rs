@@ -27,10 +27,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
-/// How long each row is measured, after a tenth of it that is not.
+/// The duration of each measurement, after a warm-up of a tenth of it.
 const LASTS: Duration = Duration::from_secs(2);
 
-/// How many clients ask at once.
+/// The numbers of concurrent clients.
 const CLIENTS: [u16; 3] = [1, 8, 32];
 
 /// Accounts at each participant, so that transfers seldom wait for each other.
@@ -39,7 +39,7 @@ const ACCOUNTS: u16 = 1000;
 const NODES: u16 = 3;
 
 fn main() {
-    // `cargo test --benches` and `cargo bench -- --test` only want to know that it runs.
+    // `cargo test --benches` and `cargo bench -- --test` only check that it runs.
     let quick = std::env::args().any(|arg| arg == "--test");
     let lasts = if quick { Duration::from_millis(50) } else { LASTS };
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
@@ -62,17 +62,17 @@ fn main() {
     }
 }
 
-/// How long each call took.
+/// The latency of each call.
 type Calls = Vec<Duration>;
 
-/// Calls per second: each client asks one thing after the other, so its rate is the inverse of its
-/// mean.
+/// Returns calls per second. Clients are sequential, so each one's rate is the inverse of its mean
+/// latency.
 fn rate(clients: u16, calls: &Calls) -> f64 {
     let total: Duration = calls.iter().sum();
     f64::from(clients) * calls.len() as f64 / total.as_secs_f64()
 }
 
-/// The last column says how many times as many calls the echo answers.
+/// Prints a row. The last column is the echo server's speed-up.
 fn row(name: &str, clients: u16, calls: &Calls, echo: f64) {
     let mut sorted = calls.clone();
     sorted.sort_unstable();
@@ -83,11 +83,11 @@ fn row(name: &str, clients: u16, calls: &Calls, echo: f64) {
     println!("{name:<34} {clients:>7} {rate:>10.0} {p50:>9.0} {p99:>9.0} {times:>8.2}");
 }
 
-/// Folders that go when the bench ends.
+/// Data directories, removed on drop.
 struct Place(PathBuf);
 
 impl Place {
-    /// Below the target directory, for `/tmp` may be no disk at all.
+    /// Uses the target directory, because `/tmp` may be in memory.
     fn new() -> Self {
         let name = format!("shell-bench-{}", std::process::id());
         Self(Path::new(env!("CARGO_TARGET_TMPDIR")).join(name))
@@ -106,7 +106,7 @@ impl Drop for Place {
     }
 }
 
-/// The calls of one client, one after the other until the time is up.
+/// Times one client's sequential calls until the deadline.
 struct Laps {
     begin: Duration,
     end: Duration,
@@ -121,7 +121,7 @@ impl Laps {
         Self { begin, end: begin + lasts, last, calls: Vec::new() }
     }
 
-    /// The last call has ended; says whether there is time for another.
+    /// Records the end of a call, and returns whether there is time for another.
     fn lap(&mut self) -> bool {
         let now = SystemClock.now();
         if self.last >= self.begin && now < self.end {
@@ -152,7 +152,7 @@ fn transfer(dice: &mut Dice) -> Op {
     Op::transfer((0, account(dice)), (1, account(dice)), 1)
 }
 
-/// A server that sends back what it has read, and clients that send it a transfer.
+/// Measures an echo server, whose clients send it an encoded transfer.
 fn echo(runtime: &Runtime, clients: u16, lasts: Duration) -> Calls {
     async fn read(stream: &mut TcpStream, buffer: &mut BytesMut) -> Option<Bytes> {
         loop {
@@ -280,7 +280,7 @@ fn answers(runtime: &Runtime, place: &Place, clients: u16, lasts: Duration) -> C
     calls
 }
 
-/// A disk whose syncs cost nothing, and are worth nothing.
+/// A disk whose syncs can be disabled.
 struct MaybeSynced(Files, bool);
 
 impl Disk for MaybeSynced {
@@ -313,7 +313,7 @@ impl Disk for MaybeSynced {
     }
 }
 
-/// Where the nodes' time goes, in nanoseconds, and how often.
+/// The nodes' time in nanoseconds, and the number of calls, by activity.
 #[derive(Default)]
 struct Spent {
     handlers: [AtomicU64; 2],

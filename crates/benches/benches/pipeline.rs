@@ -1,5 +1,4 @@
-//! Cases a second of the whole pipeline on one core: a seed becomes a case, the case a run, the run
-//! a verdict, with every kind of fault and every check.
+//! Measures cases per second on one core, from generation to verdict, with all faults and checks.
 
 use divan::Bencher;
 use divan::counter::ItemsCount;
@@ -41,7 +40,7 @@ fn raft_register(bencher: Bencher<'_, '_>) {
     trial(bencher, &scenarios::raft::raft_register());
 }
 
-/// Making the cases alone.
+/// Case generation alone.
 #[divan::bench]
 fn bank_cases_only(bencher: Bencher<'_, '_>) {
     let (scenario, narrow) = (scenarios::bank::bank(), Narrow::default());

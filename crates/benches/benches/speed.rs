@@ -19,14 +19,14 @@ use std::time::{Duration, Instant};
 
 struct Row {
     name: &'static str,
-    /// What is to be reached.
+    /// The performance target.
     goal: &'static str,
     run: fn() -> Measured,
 }
 
 struct Measured {
     time: Duration,
-    /// Bytes in use at most, beyond those before the check.
+    /// The peak memory in bytes, above the level before the check.
     memory: u64,
     told: String,
 }
@@ -80,7 +80,7 @@ const ROWS: [Row; 19] = [
     }),
 ];
 
-/// Queues of 25 operations, a fifth of them lost, judged line by line: the one that takes longest.
+/// Measures the slowest online check among queue histories of 25 operations, with 20% timeouts.
 fn slowest_online() -> Measured {
     let mut unknown = 0;
     let times = (1..=300).map(|seed| {
@@ -97,10 +97,10 @@ fn slowest_online() -> Measured {
     Measured { time, memory: 0, told: format!("300 queues, {unknown} of them undecided") }
 }
 
-/// A checker, and what it takes for so many operations.
+/// A checker's name, its maximum history length, and a function that measures one length.
 type Curve = (&'static str, usize, fn(usize) -> Measured);
 
-/// The main checkers, each up to so many operations.
+/// The main checkers.
 const CURVES: [Curve; 8] = [
     ("cas register, unique, c=8", 1_000_000, |n| one(&Shape::new(n, 8))),
     ("read/write register, c=64", 1_000_000, |n| {
@@ -149,9 +149,9 @@ where
     judge(times, || tell(&check(model, history, &Options::default())))
 }
 
-/// The best time of a few, and the memory of the first.
+/// Measures the best time of several runs, and the memory of the first.
 fn judge(times: u32, work: impl Fn() -> String) -> Measured {
-    // Forgets how much was in use before; without it the figure is too small at worst.
+    // Resets the peak resident set size.
     let _ = std::fs::write("/proc/self/clear_refs", "5");
     let before = status("VmRSS");
     let told = work();
@@ -186,7 +186,7 @@ fn tell(report: &Report) -> String {
     format!("{word}, {methods:?}, {steps} steps, at most {peak} at once")
 }
 
-/// A figure about this process, in bytes; 0 where there is none.
+/// Reads a field of `/proc/self/status` in bytes, or 0 if it is unavailable.
 fn status(name: &str) -> u64 {
     let text = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = text.lines().find_map(|line| line.strip_prefix(name));
@@ -194,7 +194,7 @@ fn status(name: &str) -> u64 {
     kib.and_then(Result::ok).unwrap_or_default() << 10
 }
 
-/// The fixed loop: ten million numbers.
+/// Times a fixed loop of ten million iterations, as a reference.
 fn reference() -> Duration {
     best(3, || {
         let mut numbers = Numbers(1);

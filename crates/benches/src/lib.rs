@@ -1,14 +1,13 @@
-//! The workload of the benchmark `peers`, and how it is timed. All benchmarks are in `benches/`.
+//! The workload and the timing of the benchmark `peers`. All benchmarks are in `benches/`.
 //!
-//! **The workload.** Five nodes in a ring. Each asks its successor, which answers; when the answer
-//! is there it asks again. A request and an answer carry 32 bytes. So five messages are in flight
-//! from the first moment to the last, and a run with `calls` requests a node delivers
-//! `10 * calls` messages. Every message takes 1 ms of virtual time, nothing is lost, and no fault
-//! is switched on. A run includes making the cluster and taking it down again.
+//! **Workload.** Each of five nodes in a ring sends requests to its successor, one at a time, so
+//! five messages are always in flight. With `calls` requests per node, a run delivers `10 * calls`
+//! messages. Each carries 32 bytes and takes 1 ms of virtual time, without faults. A run includes
+//! creating and dropping the cluster.
 //!
-//! **The figures.** Deliveries per second over long runs and runs per second of short ones, by the
-//! *processor time* of the process: all contestants use one thread and never wait, and wall time
-//! would charge them for whoever else is on the machine.
+//! **Figures.** Deliveries per second of long runs, and short runs per second, in CPU time. Every
+//! simulator uses one thread and never blocks, and wall time would include other load on the
+//! machine.
 
 pub mod workload;
 
@@ -16,13 +15,13 @@ use cpu_time::ProcessTime;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// How many nodes stand in the ring.
+/// The number of nodes in the ring.
 pub const NODES: u16 = 5;
 
 /// The virtual time that a message takes.
 pub const DELAY: Duration = Duration::from_millis(1);
 
-/// The payload of a message of a peer, which carries bytes: a tag and 32 bytes.
+/// The size of a message in simulators that carry bytes: a tag and 32 bytes.
 pub const FRAME: usize = 33;
 
 /// The tag of a request.
@@ -31,20 +30,20 @@ pub const REQUEST: u8 = 1;
 /// The tag of an answer.
 pub const ANSWER: u8 = 2;
 
-/// How long a run is.
+/// The length of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Size {
-    /// 10,000 messages: what a delivery costs.
+    /// 10,000 messages, to measure the cost of a delivery.
     Long,
-    /// 50 messages: what a run costs.
+    /// 50 messages, to measure the cost of a run.
     Short,
 }
 
 impl Size {
-    /// Both.
+    /// All sizes.
     pub const ALL: [Self; 2] = [Self::Long, Self::Short];
 
-    /// Its name on a worker's command line.
+    /// Returns its name on a worker's command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Long => "long",
@@ -52,7 +51,7 @@ impl Size {
         }
     }
 
-    /// How many requests each node makes.
+    /// Returns the number of requests per node.
     pub fn calls(self) -> u32 {
         match self {
             Self::Long => 1_000,
@@ -60,25 +59,25 @@ impl Size {
         }
     }
 
-    /// How many messages a run delivers.
+    /// Returns the number of messages that a run delivers.
     pub fn messages(self) -> u64 {
         2 * u64::from(NODES) * u64::from(self.calls())
     }
 }
 
-/// What one measurement saw. A worker prints it as one line of JSON.
+/// One measurement. A worker prints it as a line of JSON.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Sample {
-    /// How many runs were made.
+    /// The number of runs.
     pub runs: u64,
-    /// How many messages they delivered in all.
+    /// The total number of messages delivered.
     pub deliveries: u64,
-    /// The processor time they took.
+    /// The CPU time in nanoseconds.
     pub nanos: u64,
 }
 
 impl Sample {
-    /// Per second: deliveries of long runs, runs of short ones.
+    /// Returns deliveries per second for long runs, or runs per second for short ones.
     pub fn rate(&self, size: Size) -> f64 {
         let count = match size {
             Size::Long => self.deliveries,
@@ -88,12 +87,12 @@ impl Sample {
     }
 }
 
-/// Times runs in batches, each twice as long as the one before, until a batch takes `least`; what
-/// counts is that last one. The earlier ones warm caches and the allocator up.
+/// Times batches of runs, doubling their size until one takes `least`, and returns that one. The
+/// earlier batches warm up the caches and the allocator.
 ///
 /// # Panics
 ///
-/// When a run delivers another number of messages than the workload has.
+/// If a run delivers the wrong number of messages.
 pub fn measure(size: Size, least: Duration, mut run: impl FnMut() -> u64) -> Sample {
     let mut runs = 1;
     loop {
@@ -116,7 +115,7 @@ pub fn measure(size: Size, least: Duration, mut run: impl FnMut() -> u64) -> Sam
 ///
 /// # Errors
 ///
-/// When the command line is not of that form, or `runner` knows no such contestant.
+/// If the arguments are invalid, or `runner` does not know the contestant.
 pub fn serve<R: FnMut() -> u64>(runner: impl Fn(&str, Size) -> Option<R>) -> anyhow::Result<()> {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let [contestant, size, least] = args.as_slice() else {

@@ -1,4 +1,4 @@
-//! The ring as a [`Node`]: what the contestants that run nodes are given.
+//! The ring as a [`Node`]: the workload of the simulators that run state machines.
 //!
 //! - At start, ask the successor.
 //! - Upon receiving a request, answer it.
@@ -11,23 +11,23 @@ use std::time::Duration;
 use world::case::CASE_VERSION;
 use world::{Case, CaseOf, Clients, Network, Seed};
 
-/// How often a node asks.
+/// A node's configuration.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// Its number of calls.
+    /// The number of requests to send.
     pub calls: u32,
 }
 
-/// Nothing ever asks a node from outside.
+/// The ring has no client operations.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Never {}
 
-/// What travels: 32 bytes, as the peers' messages.
+/// A message of 32 bytes, as in the other simulators.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// A question.
+    /// A request.
     Request([u64; 4]),
-    /// The same words back.
+    /// A response, which echoes the request.
     Answer([u64; 4]),
 }
 
@@ -74,7 +74,7 @@ impl Node for Peer {
     }
 }
 
-/// The case: no calls, no faults, 1 ms a message, and time enough.
+/// Returns a case with no calls, no faults, a latency of 1 ms, and enough time to finish.
 pub fn case(size: Size) -> CaseOf<Peer> {
     let time = Duration::from_secs(3600);
     Case {

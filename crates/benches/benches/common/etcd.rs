@@ -1,5 +1,5 @@
-//! The etcd logs that Jepsen recorded, where they are at hand: compare-and-set registers that
-//! begin absent, and whose refusals are observations.
+//! Jepsen's etcd logs, if they are available. Their registers start empty, and a failed
+//! compare-and-set counts as an observation.
 
 use super::{Duration, Measured, best};
 use checkers::models::{Register, RegisterOp, RegisterRet};
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 type Log = History<RegisterOp<Option<u64>>, RegisterRet<Option<u64>>>;
 
-/// All logs in the folder that `HISTORIES` names, or beside this project.
+/// Checks all logs in the directory `HISTORIES`, or in the default one beside the repository.
 pub fn all() -> Measured {
     #[expect(clippy::disallowed_methods, reason = "the environment locates the data")]
     let root = std::env::var("HISTORIES").map_or_else(

@@ -1,4 +1,4 @@
-//! Transactions on lists and registers, as a run of many clients records them.
+//! Generates list and register transactions from many concurrent clients.
 
 use super::Numbers;
 use checkers::isolation::{ListHistory, ListOp, RwHistory, RwOp};
@@ -10,7 +10,7 @@ const KEYS: u64 = 10;
 const WRITES_A_KEY: u64 = 32;
 const LENGTH: u64 = 4;
 
-/// A step of a transaction: a write of a value, or a read of all that were written.
+/// A micro-operation: a write, or a read of all versions so far.
 #[derive(Clone)]
 pub enum Mop {
     Write(u64, u64),
@@ -23,7 +23,7 @@ enum Phase {
     Done(u32, Vec<Mop>),
 }
 
-/// A line as it is recorded: an invocation, or a completion.
+/// An invocation or a completion.
 pub struct Line {
     op: u32,
     client: u64,
@@ -36,9 +36,9 @@ pub fn run(transactions: u32) -> (Vec<Line>, BTreeMap<u64, Vec<u64>>) {
     run_with(transactions, KEYS, WRITES_A_KEY)
 }
 
-/// Strict-serializable by construction: clients take turns at random to invoke, to take effect at
-/// once, and to complete. A key is left alone after it was written so many times. With the lines
-/// come the versions of every key.
+/// Generates a strict-serializable history, and the versions of each key. Random clients invoke,
+/// atomically apply and complete their transactions. A key is retired after a fixed number of
+/// writes.
 pub fn run_with(
     transactions: u32,
     in_use: u64,

@@ -1,7 +1,7 @@
-//! The floor: the same nodes under the least loop that can run them.
+//! The baseline: a minimal event loop over the same nodes.
 //!
-//! It has a binary heap ordered by time and sequence, a constant delay, and one reused [`Cx`]. With
-//! no RNG, digest, history, trace, clocks or faults, it is the baseline for an engine's overhead.
+//! It has a binary heap ordered by time and sequence, a constant delay, and one reused [`Cx`]. It
+//! has no RNG, digest, history, trace, clocks or faults.
 
 use benches::workload::{Config, Msg, Peer};
 use benches::{DELAY, NODES, Size};
@@ -9,7 +9,7 @@ use node::{Context, Cx, Effect, Node, NodeId};
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-/// A message on its way. Its order is that of the heap: the earliest is the greatest.
+/// A message in flight. The order is reversed, so that the max-heap pops the earliest.
 struct Envelope {
     at: u64,
     sequence: u64,
@@ -46,7 +46,7 @@ struct Loop {
 }
 
 impl Loop {
-    /// Tells the next handler who and when it is.
+    /// Sets the node and the time for the next handler.
     fn enter(&mut self, me: NodeId) {
         self.cx.context.me = me;
         self.cx.context.now_nanos = self.now;
@@ -65,12 +65,12 @@ impl Loop {
     }
 }
 
-/// What makes one run after the other.
+/// Returns a closure that performs one run per call.
 pub fn runner(size: Size) -> impl FnMut() -> u64 {
     move || run(size)
 }
 
-/// Makes the ring, lets it come to rest, and says how many messages it delivered.
+/// Runs the ring until it is idle, and returns the number of messages delivered.
 fn run(size: Size) -> u64 {
     let config = Config { calls: size.calls() };
     let mut nodes: Vec<Peer> = (0..NODES).map(|id| Peer::new(NodeId(id), &config)).collect();

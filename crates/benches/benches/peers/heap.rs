@@ -1,14 +1,13 @@
-//! Tribunal's heap engine on the ring: all of it, as a campaign runs it.
+//! The ring on the heap engine, configured as in a campaign.
 //!
-//! Addressed dice, origins, the running digest, clocks, the fault plan (empty) and the history
-//! (empty: the ring has no clients) are there; the recorded trace is not, as in a campaign. The
-//! case is made once; a [`World`] is made from it for every run.
+//! That includes the RNG, origins, the digest, clocks, an empty fault plan and an empty history,
+//! but no trace. The case is generated once, and each run creates a [`World`] from it.
 
 use benches::Size;
 use benches::workload::{Peer, case};
 use world::{End, World};
 
-/// What makes one run after the other.
+/// Returns a closure that performs one run per call.
 pub fn runner(size: Size) -> impl FnMut() -> u64 {
     let case = case(size);
     move || {

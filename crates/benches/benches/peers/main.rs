@@ -1,17 +1,17 @@
 //! Tribunal's engine beside its peers: `cargo bench -p benches --bench peers [-- --rounds N]`.
 //!
 //! Every contestant runs the workload of [`benches`], in one run of this program and in
-//! interleaved rounds, so that a noisy minute falls on all of them. The table has minimum, median
+//! interleaved rounds, so that noise affects all of them equally. The table has minimum, median
 //! and maximum over the rounds, and ratios of the medians.
 //!
 //! | contestant | what it is |
 //! |---|---|
-//! | bare loop | the least loop that runs the same nodes: a floor, not a simulator |
-//! | heap engine | Tribunal's own, with all that a campaign needs of it |
+//! | bare loop | a minimal event loop over the same nodes, as a baseline |
+//! | heap engine | Tribunal's own, configured as in a campaign |
 //! | madsim | an async executor under `--cfg madsim`: datagrams, calls and streams |
-//! | our network | what the madsim engine puts in its place, on the same executor |
-//! | the shell | the madsim engine: the shell's servers on our network, without judges |
-//! | turmoil | a tokio runtime per host, moved in ticks: datagrams and streams |
+//! | our network | Tribunal's network, on madsim's executor |
+//! | the shell | the madsim engine: the shell's servers on our network, without checkers |
+//! | turmoil | a tokio runtime per host, advanced in ticks: datagrams and streams |
 //!
 //! Tribunal's contestants pass typed messages and the peers carry 33 bytes, as their interfaces
 //! require. Tribunal's are built with overflow checks, and the peers with cargo's default release
@@ -26,13 +26,13 @@ use benches::{Sample, Size, measure};
 use std::time::Duration;
 use worker::Worker;
 
-/// How long one measurement lasts at least.
+/// The minimum duration of a measurement.
 const LEAST: Duration = Duration::from_millis(250);
 
-/// The contestant to which the table relates all others.
+/// The baseline of the table's ratios.
 const ENGINE: &str = "heap engine";
 
-/// What the madsim engine puts in the place of madsim's network, and what it is measured by.
+/// The row for Tribunal's network on madsim's executor.
 const OURS: &str = "our network";
 const THEIRS: &str = "madsim RPC";
 
@@ -84,7 +84,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints the figures of one size; the last column says how many times as fast the engine is.
+/// Prints the table for one size. The last column is the heap engine's speed-up.
 fn table(size: Size, rounds: usize, rows: Vec<(&str, &Vec<f64>)>) {
     let unit = match size {
         Size::Long => "deliveries/s",
@@ -108,7 +108,7 @@ fn spread(rates: &[f64]) -> [f64; 3] {
     [sorted[0], sorted[sorted.len() / 2], sorted[sorted.len() - 1]]
 }
 
-/// How many rounds the command line asks for; seven if it does not. Cargo adds `--bench`.
+/// Parses `--rounds`, which defaults to seven. Cargo also passes `--bench`.
 fn rounds() -> anyhow::Result<usize> {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match args.as_slice() {

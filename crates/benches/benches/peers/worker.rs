@@ -1,10 +1,9 @@
-//! Other people's simulators: each in a program of its own, built as its users would build it.
+//! Builds and runs other simulators, each in its own program, as its users would build it.
 //!
 //! madsim needs a cfg for the whole program and replaces libc's clocks, and this workspace's
-//! release profile keeps overflow checks, which is our choice and not the
-//! peers'. So every worker is built with its own flags and with cargo's usual release profile,
-//! into target/madsim and target/turmoil. The flags go through `CARGO_ENCODED_RUSTFLAGS`, the one
-//! way that no other setting overrides; the path comes from cargo's messages and is never guessed.
+//! release profile keeps overflow checks. So each worker is built with its own flags and cargo's
+//! default release profile, in target/madsim or target/turmoil. The flags are passed in
+//! `CARGO_ENCODED_RUSTFLAGS`, which no other setting overrides.
 
 use anyhow::{Context, bail, ensure};
 use benches::{Sample, Size};
@@ -24,7 +23,7 @@ impl Worker {
             .current_dir(&root)
             .args(["build", "--release", "--locked", "--package", "benches", "--quiet"])
             .args(["--features", peer, "--bin", &format!("{peer}_worker")])
-            // Its own target: build scripts and macros are then built without the flags.
+            // With an explicit target, the flags do not apply to build scripts and macros.
             .args(["--target", &host()?, "--message-format=json-render-diagnostics"])
             .arg("--target-dir")
             .arg(root.join("target").join(peer))
@@ -60,7 +59,7 @@ impl Worker {
     }
 }
 
-/// The triple of this machine.
+/// Returns the host's target triple.
 fn host() -> anyhow::Result<String> {
     let output = Command::new("rustc").arg("-vV").output().context("cannot start rustc")?;
     let text = String::from_utf8(output.stdout)?;

@@ -1,13 +1,13 @@
-//! madsim 0.2 on the ring: `endpoint` by its datagrams, `rpc` by its calls, `tcp` by its streams.
-//! And our engine on its executor: `network` by our network alone, `shell` with the tokio shell.
+//! The ring on madsim 0.2: `endpoint` uses its datagrams, `rpc` its calls and `tcp` its streams.
+//! On the same executor, `network` uses Tribunal's network, and `shell` adds the tokio shell.
 //!
-//! One `Runtime` a run, five nodes, one task a node (two with streams), latency 1 ms. `Endpoint`
-//! is the interface that its documentation offers first; the streams are there because they cost
-//! less a message. The nodes are killed at the end of a run and one more millisecond is
-//! simulated: a runtime that is just dropped leaks its tasks, and is slower besides.
+//! Each run has one `Runtime`, five nodes with one task each (two with streams), and a latency of
+//! 1 ms. `Endpoint` is madsim's primary interface; streams are included because they are cheaper
+//! per message. A run ends by killing the nodes and simulating one more millisecond, because
+//! dropping a runtime leaks its tasks and is slower.
 //!
 //! `network` carries the same 33 bytes between the same tasks. `shell` runs the ring's nodes as a
-//! campaign does, with codec, digest, origins and the write-ahead log, but without judges.
+//! campaign does, with codec, digest, origins and the write-ahead log, but without checkers.
 //!
 //! madsim simulates only under `--cfg madsim`, which the bench sets. Without it this program
 //! measures nothing and says so.
@@ -123,17 +123,17 @@ mod simulated {
     async fn calls(id: u16, calls: u32) -> io::Result<u64> {
         let server = Arc::new(Endpoint::bind(address(id)).await?);
         server.add_rpc_handler(|Ask(words): Ask| async move { words });
-        // Until every node listens.
+        // Wait until every node listens.
         madsim::time::sleep(DELAY).await;
         for call in 0..calls {
             server.call(address((id + 1) % NODES), Ask([u64::from(call); 4])).await?;
         }
-        // The last one that asks this node still waits for its answer.
+        // Stay alive until the predecessor has its last response.
         madsim::time::sleep(DELAY * 1000).await;
         Ok(2 * u64::from(calls))
     }
 
-    /// The same as with datagrams, over our network.
+    /// Runs the datagram workload over Tribunal's network.
     async fn frames(me: NodeId, mut wire: Wire<Peer>, size: Size) {
         let successor = NodeId((me.0 + 1) % NODES);
         let (mut unanswered, mut unserved) = (size.calls(), size.calls());
@@ -165,7 +165,7 @@ mod simulated {
             }
             io::Result::Ok(stream) // an open stream: the last answer is still on its way
         });
-        // Until every node listens.
+        // Wait until every node listens.
         madsim::time::sleep(DELAY).await;
         let mut stream = TcpStream::connect(address((id + 1) % NODES)).await?;
         let mut frame = [REQUEST; FRAME];

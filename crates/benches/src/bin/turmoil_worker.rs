@@ -1,9 +1,8 @@
-//! turmoil 0.7 on the ring: `udp` by its datagrams, `tcp` by its streams.
+//! The ring on turmoil 0.7: `udp` uses its datagrams, and `tcp` its streams.
 //!
-//! One `Sim` a run, five clients (its word for a host that the run waits for), latency exactly
-//! 1 ms. It moves in ticks and a message waits for the next one, so a tick is as long as a message
-//! takes: no tick passes in which nothing arrives. (Ticks of half and of double the length were
-//! tried and are no faster; without latency, messages arrive before their receiver has bound.)
+//! Each run has one `Sim` with five clients, turmoil's term for hosts that the run waits for. The
+//! latency and the tick are both 1 ms, so messages arrive in every tick. Half or double that tick
+//! is no faster, and without latency messages arrive before their receiver has bound its port.
 
 use benches::{ANSWER, DELAY, FRAME, NODES, REQUEST, Size, serve};
 use std::io;

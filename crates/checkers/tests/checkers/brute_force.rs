@@ -1,5 +1,5 @@
-//! The search against every permutation, on small histories: right ones, and right ones in which
-//! an answer was changed.
+//! Compares the search with brute force on small histories: valid ones, and ones with a changed
+//! response.
 
 use crate::brute::brute_force;
 use crate::common::{Call, history};
@@ -16,12 +16,11 @@ use proptest::test_runner::{Config, TestRunner};
 use std::cell::Cell;
 use std::fmt::Debug;
 
-/// What to generate: which of the operations, which of the answers that fit, how long before and
-/// after it takes effect, and how it ends.
+/// The random choices for one call: its operation, its response, the time before and after it takes
+/// effect, and its outcome.
 type Draw = (prop::sample::Index, prop::sample::Index, u64, u64, u8);
 
-/// Calls that take effect one after the other, as a right object answers them. Some are lost on
-/// the way, some fail.
+/// Returns calls to a correct object, which take effect sequentially. Some time out and some fail.
 fn right<M>(model: &M, draws: &[Draw], ops: &[M::Op], rets: &[M::Ret]) -> Vec<Call<M::Op, M::Ret>>
 where
     M: Model<Op: Clone + Sync, Ret: Clone + Sync, Key: Sync> + Sync + Clone,
@@ -60,10 +59,9 @@ where
     calls
 }
 
-/// Every method must say the same, with an order that can be replayed or an explanation that is
-/// one. The call that the message names must be the first to complete without an order, unless the
-/// model's own procedure has judged, which names what is in conflict.
-/// `minimal` counts the explanations that say so of themselves, and all.
+/// Checks that all methods agree, each with a replayable order or a valid explanation. The message
+/// must name the first call that cannot be linearized, unless the model-specific algorithm decided,
+/// which names a conflict. `minimal` counts the minimal explanations, and all of them.
 fn agree<M>(
     model: &M,
     calls: &[Call<M::Op, M::Ret>],
@@ -79,7 +77,7 @@ where
         let options = Options { method, orders: true, explain: true, ..Options::default() };
         let report = check(model, &history, &options);
         if method.is_none() {
-            // It has its turn where the first try of a search was too short.
+            // The model-specific algorithm runs only if the bounded search is inconclusive.
             decided = report.parts.iter().any(|part| part.methods.contains(&Method::Decision));
         }
         if decided {
@@ -113,13 +111,13 @@ where
         return Err(TestCaseError::fail(format!("refused, but there is an order: {anomaly}")));
     };
     let call = format!("by client 1 (call {}) returned", history.events[culprit - 1].call);
-    // Of two objects the first one's anomaly is reported.
+    // With two objects, the first one's anomaly is reported.
     let named = decided || anomaly.message.contains(&call);
     prop_assert!(named || anomaly.message.starts_with('('), "expected {call}: {anomaly}");
     Ok(false)
 }
 
-/// Line by line: the first that no order explains, and at the end the same verdict.
+/// Checks that the online checker stops at the first invalid event, and gives the same verdict.
 fn online<M>(model: &M, history: &History<M::Op, M::Ret>) -> Result<(), TestCaseError>
 where
     M: Model<Op: Clone, Ret: Clone> + Clone,
@@ -138,7 +136,7 @@ where
     Ok(())
 }
 
-/// The core is wrong, and right once the outcome of any of its operations is unknown.
+/// Checks that the core is invalid, and becomes valid if any one outcome is made unknown.
 fn explained<M>(
     model: &M,
     history: &History<M::Op, M::Ret>,
@@ -159,8 +157,8 @@ where
     };
     prop_assert!(!holds_without(None), "the core is right: {}", explanation);
     prop_assert!(explanation.core_from == 0, "{}", explanation);
-    // A counter that unknown additions may change again and again has no last state: there the
-    // explanation says itself that fewer operations may do.
+    // Unknown additions give a counter unboundedly many states, so its explanation may not be
+    // minimal.
     if !explanation.minimal {
         return Ok(());
     }
@@ -170,8 +168,8 @@ where
     Ok(())
 }
 
-/// What could not be answered any more was possible until the operation completed that the
-/// explanation names, and at no later line.
+/// Checks that the culprit's response was possible until the operation that the explanation names
+/// completed, and not afterwards.
 fn since<M>(
     model: &M,
     history: &History<M::Op, M::Ret>,
@@ -183,7 +181,7 @@ where
     let Some(end) = explanation.ended_by.as_ref().and_then(|told| told.completed) else {
         return Ok(());
     };
-    // Whether it could be answered behind so many lines, and asked there if it had not been yet.
+    // Moves the culprit's remaining events to just after `lines` events, and checks the result.
     let possible = |lines: usize| {
         let (before, behind) = history.events.split_at(lines);
         let is_culprit = |event: &&Event<M::Op, M::Ret>| event.op == explanation.culprit.id;
@@ -191,7 +189,7 @@ where
         let told = lines + late.clone().count();
         let others = behind.iter().filter(|event| !is_culprit(event));
         let mut events: Vec<_> = before.iter().chain(late).chain(others).cloned().collect();
-        // Operations are numbered as they begin.
+        // Operations are numbered in invocation order.
         let mut numbers: Vec<u32> = Vec::new();
         for event in &mut events {
             let known = numbers.iter().position(|op| *op == event.op);
@@ -212,8 +210,7 @@ where
 
 const CASES: u32 = 3500;
 
-/// Calls that change nothing and come before all others, so that the history is too long for one
-/// word of bits.
+/// Read-only calls that precede all others, so that the history needs more than one word of bits.
 type Past<M> = Vec<Call<<M as Model>::Op, <M as Model>::Ret>>;
 
 fn trial<M>(model: &M, ops: &[M::Op], rets: &[M::Ret], cases: u32, past: Past<M>)
@@ -285,7 +282,7 @@ fn registers_with_keys() {
     trial(&Keyed::new(Register::default()), &ops, &rets, CASES, vec![]);
 }
 
-/// More operations than a word has bits, optional ones and others.
+/// The history has more operations than a word has bits, including optional ones.
 #[test]
 fn registers_with_a_past() {
     let (ops, rets) = register();
@@ -325,8 +322,8 @@ fn counters() {
     trial(&Counter::default(), &ops, &rets, CASES, vec![]);
 }
 
-/// So much is unknown that the first search ends without a verdict, and the model's procedure says
-/// what is wrong in words of its own.
+/// With this many unknown outcomes the bounded search is inconclusive, and the model-specific
+/// algorithm reports the violation in its own terms.
 #[test]
 fn a_hard_history_is_refused_by_every_method() {
     use CounterOp::{Add, Read};
@@ -349,8 +346,8 @@ fn a_hard_history_is_refused_by_every_method() {
     assert!(!holds);
 }
 
-/// The first read had its place, before the first addition ended, until the second read returned
-/// what no order has behind it.
+/// The first read could be linearized before the first addition ended, until the second read's
+/// result ruled that out.
 #[test]
 fn what_had_its_place_was_possible() {
     use {CounterOp::*, CounterRet::*};
@@ -379,8 +376,8 @@ fn what_had_its_place_was_possible() {
     assert_eq!((explanation.culprit.call, ended_by.call), (3, 4), "{explanation}");
 }
 
-/// A queue, as a user would write it: the order of its past matters, so that a search which takes
-/// operations of unknown outcome too late goes wrong on it.
+/// A user-defined queue. Its state depends on the order of past operations, which exposes a search
+/// that linearizes unknown-outcome operations too late.
 #[derive(Clone)]
 struct Queue;
 

@@ -1,9 +1,8 @@
-//! Why there is more than one family of checkers: each rejects a run that every other one which can
-//! read it accepts.
+//! Shows that no family of checkers is redundant: each rejects a run that all the others accept.
 //!
-//! One run of a small shop, in which nothing is wrong, is read by all of them: a transfer between
-//! two accounts by two-phase commit, sent twice under one idempotency key; a versioned value in a
-//! store, its replicas and its cache; a lock. Each golden run goes on from there with one fault.
+//! All of them check one correct run of a small shop: a transfer by two-phase commit, sent twice
+//! under one idempotency key; a versioned value in a store, its replicas and its cache; and a lock.
+//! Each golden run extends it with one bug.
 
 use checkers::cache::Cache;
 use checkers::commit::{Commit, Parties, Told};
@@ -19,17 +18,16 @@ use history::{Actor, History, What};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// What happens in the shop. Requests, transactions, clients, versions and waits are numbers;
-/// parties are 0, the coordinator, and 1 and 2, which have an account each.
+/// An event in the shop. Party 0 is the coordinator, and parties 1 and 2 each have an account.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// A client asks, under a key, for a transfer of so much from account 1 to account 2.
+    /// A client requests a transfer from account 1 to account 2, with an idempotency key.
     Ask {
         request: u32,
         key: u32,
         amount: i64,
     },
-    /// It is told that this took effect, by a reply made for that request.
+    /// The client receives a success response to that request.
     Answered {
         request: u32,
         key: u32,
@@ -55,7 +53,7 @@ enum Step {
         party: usize,
         change: i64,
     },
-    /// A client begins to read both accounts, and has read them.
+    /// A client starts, and then finishes, reading both accounts.
     ReadAll {
         call: u32,
     },
@@ -63,7 +61,7 @@ enum Step {
         call: u32,
         balances: [i64; 2],
     },
-    /// A client begins to write a version, and is told ok.
+    /// A client starts, and then finishes, writing a version.
     Write {
         client: u32,
         version: u64,
@@ -72,7 +70,7 @@ enum Step {
         client: u32,
         version: u64,
     },
-    /// The store has it; a replica has it.
+    /// The store, or a replica, has the version.
     Stored {
         version: u64,
     },
@@ -80,16 +78,16 @@ enum Step {
         number: u32,
         version: u64,
     },
-    /// A client reads it, at one moment.
+    /// A client reads a version instantaneously.
     Read {
         client: u32,
         version: u64,
     },
-    /// Nothing goes on any more, and this is in the cache.
+    /// The version in the cache once the system is idle.
     Cached {
         version: u64,
     },
-    /// A transaction on the roster begins, and has committed.
+    /// A transaction on the roster begins, and then commits.
     Begin {
         txn: u32,
         rows: Rows,
@@ -98,13 +96,13 @@ enum Step {
         txn: u32,
         rows: Rows,
     },
-    /// Something is waited for, and comes.
+    /// An event is awaited, and then happens.
     Wait(u32),
     Over(u32),
 }
 use Step::*;
 
-/// What a transaction wrote and read.
+/// A transaction's reads and writes.
 type Rows = &'static [RwOp<&'static str, u64>];
 
 /// A transfer that commits at both parties.
@@ -146,7 +144,7 @@ fn calm() -> Vec<Step> {
 
 type Family = (&'static str, fn(&[Step]) -> Verdict);
 
-/// All of them read every step that concerns them.
+/// Each family reads every step that concerns it.
 const FAMILIES: [Family; 9] = [
     ("linearizable", linearizable_family),
     ("isolation", isolation),
@@ -159,7 +157,7 @@ const FAMILIES: [Family; 9] = [
     ("progress", progress),
 ];
 
-/// Feeds every step, and asks at the end.
+/// Feeds every step to a checker, and returns its final verdict.
 fn judged<C>(
     steps: &[Step],
     mut checker: C,
@@ -284,7 +282,7 @@ fn progress(steps: &[Step]) -> Verdict {
     judged(steps, Progress::new(), feed, |waits| waits.verdict(second(9)))
 }
 
-/// The roster, by the strongest level.
+/// Checks the roster's transactions at the strongest isolation level.
 fn isolation(steps: &[Step]) -> Verdict {
     let mut roster: Lines<Vec<RwOp<_, _>>, Vec<RwOp<_, _>>> = Lines::default();
     for step in steps {
@@ -298,7 +296,7 @@ fn isolation(steps: &[Step]) -> Verdict {
     rw_register(&history).check(Level::STRICT_SERIALIZABLE)
 }
 
-/// The value and each row as a register, and each account as a counter.
+/// Checks the value and each row as a register, and each account as a counter.
 fn linearizable_family(steps: &[Step]) -> Verdict {
     let mut register = Lines::default();
     let mut accounts = Lines::default();
@@ -360,7 +358,7 @@ fn linearizable_family(steps: &[Step]) -> Verdict {
         .and_then(|| linearizable(&Keyed::<&str, _>::new(Register(0)), &rows.history))
 }
 
-/// A history under way; operations are named by pairs, and a name may be used again.
+/// A history under construction. Operations are identified by pairs, which may be reused.
 struct Lines<Op, Ret> {
     history: History<Op, Ret>,
     numbers: BTreeMap<(u32, u32), u32>,
@@ -390,18 +388,19 @@ impl<Op, Ret> Lines<Op, Ret> {
     }
 }
 
-/// What goes on after the calm run, who must reject it, and in which words.
+/// Returns each golden run: the family that must reject it, its extra steps, and the expected
+/// message.
 fn golden() -> Vec<(&'static str, Vec<Step>, &'static str)> {
     let mut vetoed = transfer(2, 2, 2, 1);
     vetoed[2] = No { tx: 2, party: 2 };
     let mut wrong_reply = transfer(2, 2, 2, 1);
     wrong_reply[6] = Answered { request: 2, key: 2, made_for: 1 };
-    // Account 1 is read before a transfer that goes on, account 2 after it.
+    // Account 1 is read before a concurrent transfer, and account 2 after it.
     let mut torn = transfer(2, 2, 2, 1);
     torn.splice(6..6, [ReadAll { call: 91 }, Balances { call: 91, balances: [7, 4] }]);
     let mut behind = write(1, 2, &[1]);
     behind.push(Cached { version: 2 });
-    // Two doctors are on call; each sees the other one, and goes.
+    // Write skew: two doctors are on call, and each sees the other and leaves.
     let alice: Rows = &[RwOp::Read("bob", None), RwOp::Write("alice", 2)];
     let bob: Rows = &[RwOp::Read("alice", Some(1)), RwOp::Write("bob", 2)];
     let skew = vec![

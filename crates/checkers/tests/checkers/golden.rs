@@ -1,7 +1,7 @@
-//! Histories that each model accepts, and others that it refuses, drawn as they happened.
+//! Valid and invalid histories for each model, written as timelines.
 //!
-//! A row is a client, a bar one call: `|--w1--|` ended, `|--w1--?` has an unknown outcome,
-//! `|--w1--x` failed. Bars of which one ends in the column where the other begins overlap.
+//! A row is a client and a bar is a call: `|--w1--|` completed, `|--w1--?` has an unknown outcome,
+//! and `|--w1--x` failed. Two bars overlap if one ends in the column where the other begins.
 
 use crate::common::{Call, history};
 use checkers::models::{
@@ -34,8 +34,8 @@ fn calls<M: Model>(drawing: &str, parse: Parse<M>) -> Vec<Call<M::Op, M::Ret>> {
     calls
 }
 
-/// `refused` is what the message says of the operation, and of the states that it found; nothing
-/// if the history must be accepted.
+/// Checks a timeline. `refused` has the operation and the possible states that the message must
+/// name, or is `None` for a valid history.
 fn check<M: Model>(model: &M, parse: Parse<M>, drawing: &str, refused: Option<(&str, &str)>)
 where
     M::Op: Clone,
@@ -58,7 +58,7 @@ fn number<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
     text.parse().unwrap_or_else(|error| panic!("{text:?}: {error:?}"))
 }
 
-/// `w1` wrote, `r1` read, `c0>1` set 1 because it found 0, `c0!1` did not.
+/// Parses `w1` (write), `r1` (read), `c0>1` (successful compare-and-set) and `c0!1` (failed one).
 fn register(text: &str) -> (RegisterOp, RegisterRet) {
     let set = |(old, new)| RegisterOp::CompareAndSet(number(old), number(new));
     match text.split_at(1) {
@@ -77,13 +77,13 @@ fn register_accepts() {
     for drawing in [
         "",
         "|-r0-| |-w1-| |-r1-|",
-        // A read beside a write may see either.
+        // A read concurrent with a write may see either value.
         "
         |----w1----|
           |-r0-|
           |-r1-|
         ",
-        // The order of two writes is what the reads say.
+        // The reads determine the order of two writes.
         "
         |-----w1-----|  |-r1-|
         |-----w2-----|
@@ -93,7 +93,7 @@ fn register_accepts() {
         |-----w2-----|  |-r1-|
              |-r2-|
         ",
-        // One of unknown outcome took effect late, or never, and one that failed did not.
+        // A write with an unknown outcome takes effect late or never, and a failed one never.
         "
         |-w1-?
                |-r0-| |-w2-| |-r1-|
@@ -110,7 +110,7 @@ fn register_accepts() {
         |-w1-?
            |-w2-|  |-r2-| |-r1-| |-w3-| |-r3-|
         ",
-        // A read without an answer tells nothing.
+        // A read without a response constrains nothing.
         "|-r7-?",
         "|-c0>1-| |-r1-| |-c0!2-| |-r1-|",
         "
@@ -131,7 +131,7 @@ fn register_accepts() {
 fn register_refuses() {
     for (drawing, claim, states) in [
         ("|-r1-|", "Read by client 0 (call 0) returned Value(1)", "0"),
-        // Stale.
+        // A stale read.
         (
             "
             |-w1-|
@@ -140,7 +140,7 @@ fn register_refuses() {
             "Read by client 1 (call 0) returned Value(0)",
             "1",
         ),
-        // New, then old again.
+        // A new value, followed by the old one.
         (
             "
             |--------w1--------|
@@ -170,7 +170,8 @@ fn register_refuses() {
             "Read by client 3 (call 0) returned Value(4)",
             "0, 3, 1 or 2",
         ),
-        // It failed, so it must not be seen; and one of unknown outcome takes effect once.
+        // A failed write must not be seen, and one with an unknown outcome takes effect at most
+        // once.
         (
             "
             |-w1-x
@@ -201,7 +202,7 @@ fn register_refuses() {
     }
 }
 
-/// `k:` and what [`register`] reads.
+/// Parses a key, a colon, and an operation for [`register`].
 fn keyed(text: &str) -> ((char, RegisterOp), RegisterRet) {
     let (op, ret) = register(&text[2..]);
     ((number(&text[..1]), op), ret)
@@ -219,7 +220,7 @@ fn keys_are_judged_apart() {
     );
 }
 
-/// `a1` acquired by 1, `a1!` refused; `r1` and `r1!` so for a release.
+/// Parses `a1` (acquired by 1) and `r1` (released by 1). A trailing `!` means refused.
 fn mutex(text: &str) -> (MutexOp, MutexRet) {
     let refused = text.ends_with('!');
     let owner = number(text[1..].trim_end_matches('!'));
@@ -240,12 +241,12 @@ fn mutex_accepts() {
            |---a2---|
                   |-r1-|
         ",
-        // Its holder crashed: the hold may have ended.
+        // The holder crashed, so the lock may have been released.
         "
         |-a1-| |-r1-?
                       |-a2-|
         ",
-        // Granted to a client that never learnt it.
+        // The lock was granted, but the response was lost.
         "
         |-a1-?
                |-a2!-|
@@ -275,7 +276,7 @@ fn mutex_refuses() {
     }
 }
 
-/// `a1=7` acquired by 1 under fence 7, `r1=7` released, each with `!` refused.
+/// Parses `a1=7` (acquired by 1 with fence 7) and `r1=7` (released). `!` means refused.
 fn fenced(text: &str) -> (FencedOp, FencedRet) {
     let (owner, fence) = text[1..].trim_end_matches('!').split_once('=').expect("owner = fence");
     let (owner, fence) = (number(owner), number(fence));
@@ -290,17 +291,17 @@ fn fenced(text: &str) -> (FencedOp, FencedRet) {
 fn fenced_mutex_accepts() {
     for drawing in [
         "|-a1=1-| |-r1=1-| |-a2=5-| |-r2=4!-| |-r2=5-|",
-        // A grant that nobody learnt of took a fence, and its owner finds out which.
+        // A grant whose response was lost used a fence, which its owner learns later.
         "
         |-a1=0-?
                  |-a2=0!-| |-r1=3-| |-a2=4-|
         ",
-        // It may have come to nothing.
+        // The grant may not have happened.
         "
         |-a1=0-?
                  |-a2=1-|
         ",
-        // Its holder crashed, and the hold ran out at some time.
+        // The holder crashed, and its lease expired at some point.
         "
         |-a1=1-| |-r1=1-?
                           |-a2=0!-| |-a2=2-|
@@ -324,7 +325,7 @@ fn fenced_mutex_refuses() {
             "Acquire { owner: 2 } by client 0 (call 2) returned Granted(1)",
             "free after fence 1",
         ),
-        // Released by the fence of an earlier hold.
+        // Released with the fence of an earlier hold.
         (
             "|-a1=1-| |-r1=1-| |-a1=2-| |-r1=1-|",
             "Release { owner: 1, fence: 1 } by client 0 (call 3) returned Released",
@@ -336,7 +337,7 @@ fn fenced_mutex_refuses() {
             "Release { owner: 2, fence: 1 } by client 0 (call 1) returned Released",
             "held by 1 under fence 1",
         ),
-        // Between these two the unknown one had a fence, or did not come to pass.
+        // Between these two, the unknown acquisition either used a fence or did not happen.
         (
             "
                       |-a3=0-?
@@ -350,7 +351,7 @@ fn fenced_mutex_refuses() {
     }
 }
 
-/// `r1` read 1, `a2` added 2, `a2=3` added 2 and was told 3.
+/// Parses `r1` (read 1), `a2` (add 2) and `a2=3` (add 2, returning 3).
 fn counter(text: &str) -> (CounterOp, CounterRet) {
     let total = |total| CounterRet::Total(number(total));
     match text.split_at(1) {
@@ -384,7 +385,7 @@ fn counter_accepts() {
 #[test]
 fn counter_refuses() {
     for (drawing, claim, states) in [
-        // Lost.
+        // A lost addition.
         (
             "
             |-a1=1-|
@@ -417,7 +418,7 @@ fn counter_refuses() {
     }
 }
 
-/// So many additions at once, and a total that no order of them gives.
+/// Returns concurrent additions, and a read of a total that no order of them produces.
 fn additions(clients: u16) -> History<CounterOp, CounterRet> {
     let calls: Vec<_> = (0..clients)
         .map(|client| {
@@ -431,7 +432,7 @@ fn additions(clients: u16) -> History<CounterOp, CounterRet> {
 
 #[test]
 fn dead_ends_are_remembered() {
-    // 2^10 sets of additions, where there are 10! orders.
+    // The search visits 2^10 subsets of additions, not 10! orders.
     let verdict = linearizable_within(40_000, &Counter::default(), &additions(10));
     assert!(verdict.is_violated(), "{verdict}");
 }
@@ -444,7 +445,7 @@ fn a_search_without_end_is_unknown() {
     assert_eq!(verdict, Verdict::Unknown(reason.to_owned()));
 }
 
-/// Objects are judged by turns, so the steps last for one that is plainly wrong.
+/// Objects are checked in turn, so a hard one cannot use up the budget of an obviously invalid one.
 #[test]
 fn an_object_that_is_hard_hides_no_other() {
     use {CounterOp::*, CounterRet::*};

@@ -1,11 +1,11 @@
-//! Weak guarantees: histories that break one of them each, and generated ones against every order.
+//! Tests the weak guarantees with a violation of each, and against brute force.
 
 use crate::promises;
 use crate::txn::{Dice, Txn, lists, medium, parse, registers, show, small};
 use checkers::Verdict;
 use checkers::isolation::{Guarantee, Level, list_append, rw_register};
 
-/// The guarantees that a history of registers breaks.
+/// Returns the guarantees that a register history violates.
 fn broken(text: &str) -> String {
     let history = registers(&parse(text));
     let analysis = rw_register(&history);
@@ -19,20 +19,20 @@ fn broken(text: &str) -> String {
 fn each_is_broken_alone_or_with_those_that_imply_it() {
     for (text, expected) in [
         ("0 0-1: wx1 \n 1 2-3: rx1 wx2 \n 0 4-5: rx2", ""),
-        // It does not see what it wrote.
+        // A client misses its own write.
         ("0 0-1: wx1 \n 0 2-3: rx", "read-your-writes pram read-atomic causal"),
-        // It goes back to what there was.
+        // A client reads an older value after a newer one.
         ("0 0-1: wx1 \n 1 2-3: rx1 \n 1 4-5: rx", "monotonic-reads pram causal"),
-        // The second write is seen, and then not the first.
+        // The second write is visible, but the first is not.
         ("0 0-1: wx1 \n 0 2-3: wy2 \n 1 4-5: ry2 \n 1 6-7: rx", "monotonic-writes pram causal"),
-        // The answer is seen, and not the question.
+        // An effect is visible without its cause.
         (
             "0 0-1: wx1 \n 1 2-3: rx1 \n 1 4-5: wy2 \n 2 6-7: ry2 \n 2 8-9: rx",
             "writes-follow-reads causal",
         ),
-        // Half of a transaction.
+        // Only part of a transaction is visible.
         ("0 0-1: wx1 wy2 \n 1 2-3: rx1 ry", "read-atomic causal"),
-        // Two that do not know of each other are seen in either order.
+        // Two concurrent writes may be seen in either order.
         (
             "0 0-1: wx1 \n 1 0-1: wx2 \n 2 2-3: rx1 \n 2 4-5: rx2 \n 3 2-3: rx2 \n 3 4-5: rx1",
             "causal",
@@ -81,7 +81,7 @@ fn every_order_agrees() {
     assert!(tally.iter().all(|count| *count > 4_000), "{tally:?}");
 }
 
-/// What a stronger level promises a weaker one does too, and lists show all that registers do.
+/// A stronger level implies every guarantee, and lists expose every violation that registers do.
 #[test]
 fn stronger_levels_keep_them_all() {
     for seed in 0..600 {

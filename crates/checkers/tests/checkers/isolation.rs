@@ -1,4 +1,4 @@
-//! Histories that show one phenomenon each, and the levels that they are and are not of.
+//! One history for each phenomenon, with the isolation levels that it satisfies and violates.
 
 use crate::txn::{Dice, lists, medium, parse, registers};
 use checkers::Verdict;
@@ -8,7 +8,7 @@ use checkers::isolation::{
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// What a history holds that keeps all orders but that of time, and what it violates.
+/// The levels that hold, and those that are violated, if only real-time order is broken.
 const SESSION_AND_TIME: &str = "strong-read-committed strong-session-serializable";
 const STRONG: &str = "strong-repeatable-read strong-snapshot-isolation";
 
@@ -16,8 +16,8 @@ fn names(levels: &[Level]) -> String {
     levels.iter().map(Level::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// The phenomenon at the strongest level, the strongest levels that hold, and the weakest that do
-/// not.
+/// Returns the anomaly under strict serializability, the strongest levels that hold, and the
+/// weakest that are violated.
 fn stands<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     analysis: &Analysis<'_, K, V>,
 ) -> (String, String, String) {
@@ -51,7 +51,7 @@ fn one_after_the_other() {
 fn writes_that_interleave() {
     let text = "0 0-10: wx1 wy2 \n 1 1-11: wx3 wy4 \n 2 12-13: rx1.3 ry4.2";
     list(text, "G0", "", "read-uncommitted");
-    // A register shows only what is on top: no order of what is below would do.
+    // A register shows only its last write, but no order of the earlier ones is valid either.
     let violated = "repeatable-read snapshot-isolation";
     register(text, "no version order", "strong-read-committed", violated);
 }
@@ -67,7 +67,7 @@ fn a_write_that_time_has_overtaken() {
 fn a_write_that_its_process_has_overtaken() {
     let text = "0 0-1: wx1 \n 0 2-3: wx2 \n 2 4-5: rx2.1";
     list(text, "G0-process", "serializable", "strong-session-read-uncommitted");
-    // The reader may have run between the two, had not time passed.
+    // The reader could have run between the two, if real-time order did not matter.
     register(text, "G-single-realtime", SESSION_AND_TIME, STRONG);
 }
 
@@ -87,7 +87,7 @@ fn a_write_on_top_of_an_aborted_one() {
         panic!("violated")
     };
     assert!(witnesses.iter().any(|witness| witness.phenomenon == Phenomenon::DirtyUpdate));
-    // Who reads a register sees only what is on top.
+    // A register read shows only the last write.
     register(text, "", "strict-serializable", "");
 }
 
@@ -197,11 +197,11 @@ fn an_element_twice() {
 
 #[test]
 fn own_writes_unseen() {
-    // Elle's table: it breaks what promises a snapshot, and nothing weaker.
+    // As in Elle, this violates snapshot isolation, and no weaker level.
     let text = "0 0-1: wx1 rx \n 1 2-3: rx1";
     list(text, "internal", "strong-repeatable-read", "snapshot-isolation");
     register(text, "internal", "strong-repeatable-read", "snapshot-isolation");
-    // What was read instead still counts.
+    // The value that was read instead is still checked.
     let text = "0 0-9 fail: wx2 \n 0 10-11: wx1 rx2 \n 1 12-13: rx1";
     register(text, "internal", "strong-read-uncommitted", "read-committed");
     let text = "0 0-1: wx1 rx7 \n 1 2-3: rx1";
@@ -291,7 +291,7 @@ fn readers_alone_tell_of_a_long_fork() {
     unknown(&long_fork(&registers(&parse("0 0-1: rx1 \n 1 2-3: rx ry"))), "the same two keys");
 }
 
-/// After Elle's own example of a cycle with anti-dependencies that are adjacent.
+/// Based on Elle's example of a cycle with adjacent anti-dependencies.
 #[test]
 fn words_for_a_cycle() {
     let text = "2 0-1: wx2 \n 4 2-3: wy1 rx \n 7 4-5: rz ry wx5 \n 9 6-7: wz2 rx2";

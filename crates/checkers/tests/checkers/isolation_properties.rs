@@ -1,5 +1,5 @@
-//! Isolation against brute force, lists against registers, and online against offline, on
-//! generated histories good and bad. The test `differential` runs a million of them.
+//! Compares the isolation checker with brute force, lists with registers, and online with offline
+//! checks, on generated histories. The test `differential` runs a million of them.
 
 use crate::compare::{Tally, registers_like_lists};
 use crate::txn::{Dice, lists, medium, registers, show, small};
@@ -7,7 +7,7 @@ use checkers::isolation::{Level, Online, Transactional};
 use history::History;
 use proptest::prelude::*;
 
-/// Feeds a history event by event, and compares each answer with a judgement of that prefix.
+/// Feeds a history event by event, and compares each result with an offline check of that prefix.
 fn online<M: Transactional + Clone>(
     history: &History<Vec<M>, Vec<M>>,
 ) -> Result<(), TestCaseError> {
@@ -28,7 +28,7 @@ fn online<M: Transactional + Clone>(
     let (verdict, stop) = online.finish();
     prop_assert_eq!(verdict, whole);
     prop_assert_eq!(stop.map(|stop| stop.event + 1), first);
-    // So few completions are each judged at once.
+    // In a history this short, every completion is checked immediately.
     if history.events.len() <= 2 * checkers::isolation::EVERY {
         prop_assert_eq!(stopped.map(|event| event + 1), first);
     }

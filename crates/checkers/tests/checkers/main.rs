@@ -1,6 +1,6 @@
-//! Checkers on histories whose verdict is known, or that permutations judge too.
+//! Tests the checkers on histories whose verdict is known, or can be found by brute force.
 
-// One test program: each would make the same checkers again.
+// One test binary, so that the generic checkers are compiled only once.
 #[path = "../common/brute.rs"]
 mod brute;
 #[path = "../common/mod.rs"]

@@ -1,5 +1,4 @@
-//! The rules of the models, one call after the other; and small histories that each accepts and
-//! refuses.
+//! Tests each model's sequential rules, and its verdict on small histories.
 
 use crate::common::{Call, history};
 use checkers::models::{
@@ -15,8 +14,8 @@ use serde::{Serialize, de::DeserializeOwned};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// Which of the calls, made one after the other on one object, is the first that cannot have had
-/// its answer.
+/// Applies the calls sequentially to one object, and returns the first whose response is
+/// impossible.
 fn first_wrong<M: Model>(model: &M, calls: &[(M::Op, M::Ret)]) -> Option<usize> {
     let mut state = model.initial(&model.key(&calls[0].0));
     calls.iter().position(|(op, ret)| match model.step(&state, op, Some(ret)) {
@@ -94,7 +93,7 @@ fn sets() {
     assert_eq!(model.step(&model.initial(&()), &list, None), Some(BTreeSet::new().into()));
 }
 
-/// Anybody may release a lock that does not know its owner, and nobody one that is free.
+/// Any client may release an ownerless lock, but not if it is free.
 #[test]
 fn locks_without_owners() {
     use {MutexOp::*, MutexRet::*};
@@ -143,7 +142,7 @@ fn fenced_locks_that_are_acquired_again() {
         (Acquire(1), Granted(0)),
         (Release(1), Released),
         (Release(1), Released),
-        // The fence of a hold may come with its second grant.
+        // A hold's fence may first be reported by its second grant.
         (Acquire(2), Granted(0)),
         (Acquire(2), Granted(4)),
         (Release(2), Released),
@@ -215,7 +214,7 @@ fn fetch_and_add() {
     assert_eq!(first_wrong(&FetchAndAdd(5), &calls), Some(3));
 }
 
-/// A call from one time to another; its outcome is unknown if there is no answer.
+/// A call's start, end, operation and response. Without a response its outcome is unknown.
 type Timed<M> = (u64, u64, <M as Model>::Op, Option<<M as Model>::Ret>);
 
 fn verdict<M>(model: &M, calls: &[Timed<M>]) -> Verdict
@@ -232,7 +231,7 @@ where
     linearizable(model, &history(&calls))
 }
 
-/// Values that repeat, so that no procedure applies and the search judges.
+/// With repeated values no model-specific algorithm applies, so the search decides.
 #[test]
 fn values_may_repeat() {
     use {QueueOp::*, QueueRet::*};
@@ -280,9 +279,8 @@ fn objects_are_told_apart_by_key() {
     assert!(verdict(&model, &calls(2)).is_violated());
 }
 
-/// Holds what a model promises of its operations against its steps from every state that a few of
-/// them lead to, all on one object; and says how often it promised: observers, overwriters, and
-/// pairs that are alike.
+/// Checks a model's `observes`, `overwrites` and `alike` hints against `step`, in every state that
+/// a few operations on one object reach. Returns how often each hint applied.
 fn promises<M: Model>(model: &M, ops: &[M::Op], rets: &[M::Ret]) -> [usize; 3] {
     let answers = || [None].into_iter().chain(rets.iter().map(Some));
     let mut states = vec![model.initial(&model.key(&ops[0]))];
@@ -362,7 +360,7 @@ fn models_keep_their_promises() {
     assert!(promises(&Log::new(), &[LogOp::Append(1), LogOp::Read(0)], &rets)[0] > 0);
 }
 
-/// A protocol can have a model's operations and answers for its own: cases are files.
+/// A protocol can use a model's operations and responses as its own, so they must be serializable.
 #[test]
 fn operations_and_answers_can_be_saved() {
     fn survives<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) {

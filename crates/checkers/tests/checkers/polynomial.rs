@@ -1,4 +1,4 @@
-//! The procedures that models have of their own, against every permutation.
+//! Compares the model-specific algorithms with brute force.
 
 use crate::common::{Call, history};
 use crate::objects;
@@ -9,8 +9,8 @@ use history::What;
 
 const HISTORIES: u64 = 20_000;
 
-/// Of a hundred histories at least so many must get an order, and so many a conflict; at most so
-/// many may get neither.
+/// Requires minimum percentages of histories with an order and with a conflict, and a maximum
+/// percentage with neither.
 fn check<M>(object: &Object<M>, [orders, conflicts, neither]: [u64; 3])
 where
     M: Model<Op: Clone, Ret: Clone>,
@@ -94,7 +94,7 @@ fn texts() {
     check(&objects::repeated_texts(), [20, 0, 80]);
 }
 
-/// What the procedure says of register operations, each from one time to another.
+/// Runs the register algorithm on operations with these start and end times.
 fn decide(calls: &[(u64, u64, RegisterOp, Option<RegisterRet>)]) -> Option<Decision> {
     let calls: Vec<Call<RegisterOp, RegisterRet>> = (0..)
         .zip(calls)
@@ -106,7 +106,7 @@ fn decide(calls: &[(u64, u64, RegisterOp, Option<RegisterRet>)]) -> Option<Decis
     Register(0).decide(&(), history(&calls).operations().into_iter())
 }
 
-/// That a refused one is taken to have seen a value is a guess, and no reason to refuse a history.
+/// The value that a failed compare-and-set saw is only a guess, so it cannot prove a violation.
 #[test]
 fn a_guess_proves_nothing() {
     use {RegisterOp::*, RegisterRet::*};
@@ -151,8 +151,8 @@ fn conflicts_say_what_is_wrong() {
     }
 }
 
-/// A release of unknown outcome that the last hold could take may have parted an earlier one in
-/// two, together with an acquisition of unknown outcome.
+/// A release with an unknown outcome could end the last hold. With an unknown acquisition, it could
+/// also split an earlier hold in two.
 #[test]
 fn an_owner_may_have_let_another_in_between() {
     use MutexOp::{Acquire, Release};

@@ -1,5 +1,5 @@
-//! Methods against each other on histories too long for every permutation, threads, sequential
-//! consistency, and how a violation is told.
+//! Compares the methods on histories too long for brute force. Also tests threads, sequential
+//! consistency and explanations.
 
 use crate::shapes::{Numbers, Shape, lock, queue, register, registers};
 use checkers::models::{Mutex, Queue, Register, RegisterOp, RegisterRet};
@@ -9,7 +9,7 @@ use checkers::{
 };
 use history::{Actor, Event, History, What};
 
-/// What the depth-first search says, which everything else must say too.
+/// Checks that every method agrees with the depth-first search.
 fn agree<M>(model: &M, history: &History<M::Op, M::Ret>) -> bool
 where
     M: Model<Op: Clone + Sync, Ret: Clone + Sync, Key: Sync> + Sync + Clone,
@@ -33,7 +33,7 @@ where
     holds
 }
 
-/// Another value is read somewhere.
+/// Changes the result of one read.
 fn spoil(history: &mut History<RegisterOp, RegisterRet>, numbers: &mut Numbers) {
     let read = |event: &Event<_, _>| matches!(event.what, What::Ok(RegisterRet::Value(_)));
     let reads: Vec<usize> =
@@ -77,7 +77,7 @@ fn methods_agree_on_locks() {
     }
 }
 
-/// The method that judged it, and an order that can be replayed.
+/// Returns the method that decided the history, and validates its order.
 fn judged_by<M>(model: &M, history: &History<M::Op, M::Ret>) -> Option<Method>
 where
     M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync,
@@ -104,7 +104,7 @@ fn threads_change_nothing() {
     let model = Keyed::new(Register(0));
     let shape = Shape { keys: 300, ..Shape::new(6_000, 20) };
     for history in [registers(&shape), registers(&Shape { wrong_at: Some(60), ..shape })] {
-        // Also where the steps do not last.
+        // Also with too small a step budget.
         for steps in [None, Some(20_000), Some(3_000)] {
             let budget = Budget { steps, ..Budget::default() };
             let on = |threads| {
@@ -127,7 +127,7 @@ fn a_budget_of_memory_ends_in_unknown() {
     assert!(matches!(verdict, Verdict::Unknown(_)), "{verdict}");
 }
 
-/// An order by hand, and what is wrong with others.
+/// The validator accepts a correct order, and says what is wrong with others.
 #[test]
 fn wrong_orders_are_refused() {
     let mut history = register(&Shape { mix: [100, 0, 0], ..Shape::new(30, 1) });
@@ -148,10 +148,10 @@ fn wrong_orders_are_refused() {
     assert!(replay(&history, &right).is_err_and(|why| why.contains("is not possible in")));
 }
 
-/// A process's operations, with their answers.
+/// A process's operations and their responses.
 type Process = Vec<((u64, RegisterOp), Option<RegisterRet>)>;
 
-/// Every order that keeps each process's own.
+/// Tries every interleaving that preserves each process's order.
 fn interleaves(
     model: &Keyed<u64, Register>,
     calls: &[Process],
@@ -214,10 +214,10 @@ fn sequential_consistency_is_an_order_of_every_process() {
     assert!(tally.iter().all(|count| *count > 200), "{tally:?}");
 }
 
-/// The `to` of a call that nobody answered.
+/// The end time of a call that never completes.
 const NEVER: u64 = u64::MAX;
 
-/// A history of one client a line: op, answer, from, to.
+/// Builds a history with one client for each (operation, response, start, end).
 fn told(calls: &[(RegisterOp, RegisterRet, u64, u64)]) -> History<RegisterOp, RegisterRet> {
     let mut lines: Vec<(u64, usize, bool)> = Vec::new();
     for (nth, (_, _, from, to)) in calls.iter().enumerate() {
@@ -313,7 +313,7 @@ Read by client 6 (call 0) -> Value(4) [11..12] cannot be linearized.
     );
 }
 
-/// Line by line, all that can be is soon too much. Then one order that goes on is enough.
+/// The online checker soon has too many configurations to track. One valid order is then enough.
 #[test]
 fn a_hard_queue_is_decided_line_by_line() {
     let mut undecided = 0;

@@ -1,4 +1,5 @@
-//! Checkers of Jepsen's workloads: a right history of each, and the same with an error planted.
+//! Tests the checkers of Jepsen's workloads, each on a valid history and on one with a planted
+//! error.
 
 use crate::common::{Call, history};
 use checkers::delivery::{
@@ -8,8 +9,8 @@ use checkers::delivery::{
 use checkers::models::{QueueOp, QueueRet};
 use history::What;
 
-/// Calls one after the other, each by a client of its own; one that is `beside` begins before the
-/// one before it has ended.
+/// Builds sequential calls, each from its own client. One that is `beside` overlaps its
+/// predecessor.
 fn calls<Op, Ret>(
     calls: impl IntoIterator<Item = (Op, What<Op, Ret>)>,
     beside: &[usize],
@@ -104,7 +105,7 @@ fn causes_are_seen_with_their_effects() {
     let expected = "VIOLATED   causal reverse: 1 was added by client 0 (call 0) before client 1 \
                     (call 0) began to add 2, and the read by client 2 (call 0) has only the latter";
     assert_eq!(of(&reversed, &[]), expected);
-    // Side by side, neither caused the other.
+    // The writes are concurrent, so neither caused the other.
     assert_eq!(of(&reversed, &[1]), "HOLDS");
     assert_eq!(of(&[add(1), saw(&[])], &[]), "UNKNOWN   delivery: no read saw an addition");
 }

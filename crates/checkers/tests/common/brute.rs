@@ -1,11 +1,11 @@
-//! Every permutation: the checker that nobody doubts, for up to seven operations.
+//! The reference checker, which tries every permutation of up to seven operations.
 
 use checkers::Model;
 use history::{History, Operation, Outcome};
 
-/// Whether some order of all that completed before event `end`, and of any that may have taken
-/// effect by then, fits the model. Objects are not judged apart here: a search that does must
-/// agree.
+/// Returns whether the model accepts some order of the operations that completed before event
+/// `end`, plus any that may have taken effect. It does not partition by object, so it also tests
+/// the checkers' partitioning.
 pub fn brute_force<M: Model>(model: &M, history: &History<M::Op, M::Ret>, end: usize) -> bool {
     let mut keys: Vec<M::Key> = Vec::new();
     let mut rest = Vec::new();
@@ -24,7 +24,7 @@ pub fn brute_force<M: Model>(model: &M, history: &History<M::Op, M::Ret>, end: u
     permute(model, &mut states, &mut rest, end)
 }
 
-/// Operations, each with the number of its object.
+/// Operations, each with its object's index.
 type Rest<'a, M> = Vec<(usize, Operation<'a, <M as Model>::Op, <M as Model>::Ret>)>;
 
 fn permute<M: Model>(

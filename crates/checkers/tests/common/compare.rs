@@ -1,5 +1,5 @@
-//! Holds the checker's judgements against brute force and against one another, and replays its
-//! proofs.
+//! Compares the isolation checker's verdicts with brute force and with each other, and replays its
+//! certificates.
 #![allow(dead_code)]
 
 use crate::replay::{brute_force, serial, snapshots};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// How often each judgement was given.
+/// The count of each verdict.
 #[derive(Default, Debug)]
 pub struct Tally {
     pub holds: u64,
@@ -20,7 +20,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Judges the history at every level, as one of lists and as one of registers.
+    /// Checks the history at every level, as lists and as registers.
     pub fn compare(&mut self, txns: &[Txn]) -> Result<(), String> {
         self.compare_one(txns, &list_append(&lists(txns)), true)?;
         self.compare_one(txns, &rw_register(&registers(txns)), false)
@@ -53,7 +53,7 @@ impl Tally {
                 }
                 Judgement::Unknown(_) => {
                     self.unknown += 1;
-                    // Nothing was put to the test, so nothing can be wrong.
+                    // Unknown means that there was nothing to check, so there is no violation.
                     if truth == Some(false) {
                         return fail("unknown");
                     }
@@ -70,9 +70,8 @@ impl Tally {
     }
 }
 
-/// By brute force, unless it follows from a stronger level that holds: a serial order is one of
-/// snapshots too, and one that respects time needs no other. `None` if it cannot be told, as of
-/// read uncommitted, of which only this much is known.
+/// Returns whether the level holds, by implication from a stronger level or else by brute force.
+/// `None` if brute force cannot decide, as for read uncommitted.
 fn truth(
     txns: &[Txn],
     level: Level,
@@ -85,7 +84,7 @@ fn truth(
     let serial = Level { isolation: Isolation::Serializable, ..level };
     let known = truths.iter().find(|(other, _)| *other == serial);
     let truth = match (level.isolation, known) {
-        // Without predicates the two are one, but for reads of own writes.
+        // Without predicates these levels differ only in reads of own writes.
         (Isolation::RepeatableRead, Some((_, true))) => Some(true),
         _ => brute_force(txns, level, of_lists),
     };
@@ -93,7 +92,7 @@ fn truth(
     truth
 }
 
-/// Whether a certificate explains the history.
+/// Returns whether a certificate explains the history.
 fn replays(txns: &[Txn], certificate: &Certificate, level: Level, of_lists: bool) -> bool {
     match certificate {
         Certificate::Serial(order) => serial(txns, order, level.order, of_lists),
@@ -102,9 +101,9 @@ fn replays(txns: &[Txn], certificate: &Certificate, level: Level, of_lists: bool
     }
 }
 
-/// A register shows the last element of a list: what holds for lists holds for registers, a
-/// recorded order changes no verdict, every certificate replays, and none of so small a history is
-/// left open for want of time.
+/// Checks that a level that holds for lists also holds for registers, which show only the last
+/// element. A recorded order must not change a verdict, every certificate must replay, and no
+/// search may reach its limit.
 pub fn registers_like_lists(txns: &[Txn]) -> Result<(), String> {
     let (lists, registers) = (lists(txns), registers(txns));
     let (of_lists, of_registers) = (list_append(&lists), rw_register(&registers));
@@ -134,7 +133,7 @@ pub fn registers_like_lists(txns: &[Txn]) -> Result<(), String> {
     Ok(())
 }
 
-/// The longest read of each key: the order in which a right run would have left it.
+/// Returns the longest read of each key, which is its version order in a valid history.
 fn orders(txns: &[Txn]) -> BTreeMap<char, Vec<u32>> {
     let mut orders: BTreeMap<char, Vec<u32>> = BTreeMap::new();
     for mop in txns.iter().flat_map(|txn| &txn.mops) {

@@ -1,8 +1,8 @@
-//! Histories put together from calls.
+//! Builds histories from calls.
 
 use history::{Actor, Event, History, What};
 
-/// A client's call, from one time to another.
+/// A client's call, with its start and end times.
 #[derive(Clone, Debug)]
 pub struct Call<Op, Ret> {
     pub client: u16,
@@ -10,11 +10,11 @@ pub struct Call<Op, Ret> {
     pub from: u64,
     pub to: u64,
     pub op: Op,
-    /// How it ended.
+    /// The outcome.
     pub end: What<Op, Ret>,
 }
 
-/// What was seen. Of an end and a beginning at one time the beginning comes first: they overlap.
+/// Builds a history. At equal times invocations precede completions, so those calls overlap.
 pub fn history<Op: Clone, Ret: Clone>(calls: &[Call<Op, Ret>]) -> History<Op, Ret> {
     let mut lines = Vec::new();
     for (index, call) in calls.iter().enumerate() {

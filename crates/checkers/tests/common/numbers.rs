@@ -1,6 +1,6 @@
-//! Numbers for generators.
+//! Random numbers for the generators.
 
-/// Numbers that look random and are the same every time: SplitMix64.
+/// A seeded SplitMix64 generator.
 pub struct Numbers(pub u64);
 
 impl Numbers {

@@ -1,4 +1,4 @@
-//! The models that have a procedure of their own, with what to ask of them.
+//! Operation generators for the models that have their own algorithm.
 
 use crate::truth::{Dice, Object};
 use checkers::models::{
@@ -8,7 +8,7 @@ use checkers::models::{
     RegisterRet, Set, SetOp, SetRet, Stack, StackOp, StackRet,
 };
 
-/// Unique writes and compare-and-sets, reads.
+/// Reads, and writes and compare-and-sets of unique values.
 pub fn register() -> Object<Register> {
     fn op(dice: &mut Dice, _: u64, new: u64) -> RegisterOp {
         match dice.below(8) {
@@ -96,7 +96,7 @@ pub fn multi_register() -> Object<MultiRegister> {
     Object { model: MultiRegister([(0, 0), (1, 0)].into()), op, rets }
 }
 
-/// Owners that are the clients, or a few more.
+/// A lock whose owners are the clients, or a few others.
 pub fn mutex() -> Object<Mutex> {
     fn op(dice: &mut Dice, client: u64, _: u64) -> MutexOp {
         let owner = if dice.below(10) == 0 { dice.below(4) } else { client };
@@ -131,7 +131,7 @@ pub fn fenced_mutex() -> Object<FencedMutex> {
     Object { model: FencedMutex, op, rets }
 }
 
-/// One element or two; all say whether they changed anything.
+/// A set of one or two elements, whose operations report whether they changed it.
 pub fn set() -> Object<Set> {
     fn op(dice: &mut Dice, _: u64, _: u64) -> SetOp {
         let element = dice.below(8) / 7;
@@ -144,7 +144,7 @@ pub fn set() -> Object<Set> {
     Object { model: Set::new(), op, rets: |_, _| vec![SetRet::Yes, SetRet::No] }
 }
 
-/// Amounts that differ.
+/// Additions of varying amounts.
 pub fn fetch_and_add() -> Object<FetchAndAdd> {
     fn op(dice: &mut Dice, _: u64, _: u64) -> FetchAndAddOp {
         let amount = [0, 1, 1, 2, 3][dice.below(5) as usize];
@@ -156,7 +156,7 @@ pub fn fetch_and_add() -> Object<FetchAndAdd> {
     Object { model: FetchAndAdd(0), op, rets }
 }
 
-/// The same amount each time, and additions that do not say what they came to.
+/// Additions of equal amounts that do not return the total.
 pub fn counter() -> Object<Counter> {
     fn op(dice: &mut Dice, _: u64, _: u64) -> CounterOp {
         if dice.below(2) == 0 { CounterOp::Read } else { CounterOp::Add(2) }
@@ -170,7 +170,7 @@ pub fn counter() -> Object<Counter> {
     Object { model: Counter(0), op, rets }
 }
 
-/// Amounts that differ, and additions that do not say what they came to: there are only bounds.
+/// Additions of varying amounts that do not return the total, so reads only have bounds.
 pub fn bounded_counter() -> Object<Counter> {
     fn op(dice: &mut Dice, _: u64, _: u64) -> CounterOp {
         match dice.below(2) {
@@ -187,7 +187,7 @@ pub fn bounded_counter() -> Object<Counter> {
     Object { model: Counter(0), op, rets }
 }
 
-/// Additions that say what they came to.
+/// Additions that return the total.
 pub fn told_counter() -> Object<Counter> {
     fn op(dice: &mut Dice, _: u64, _: u64) -> CounterOp {
         let amount = 1 + dice.below(3) as i64;
@@ -199,7 +199,7 @@ pub fn told_counter() -> Object<Counter> {
     Object { model: Counter(0), op, rets }
 }
 
-/// Pieces of text that all differ.
+/// Appends of unique strings.
 pub fn texts() -> Object<KeyValue> {
     Object { model: KeyValue, op: |dice, _, number| text(dice, number), rets: texts_read }
 }
@@ -222,7 +222,7 @@ fn letter(number: u64) -> char {
     char::from_u32('a' as u32 + number as u32).expect("a letter")
 }
 
-/// Done, or up to two pieces.
+/// Returns the possible responses: done, or a string of up to two pieces.
 fn texts_read(op: &KeyValueOp, pieces: u64) -> Vec<KeyValueRet> {
     if !matches!(op, KeyValueOp::Get(_)) {
         return vec![KeyValueRet::Done];

@@ -1,13 +1,13 @@
-//! What the weak guarantees promise, word for word, over every order of a few transactions.
+//! The definitions of the weak guarantees, checked by brute force over a few transactions.
 
 use crate::txn::{Fate, Mop, Txn};
 use checkers::isolation::Guarantee;
 use std::collections::BTreeMap;
 
-/// Of a read: who read, which key, and who wrote it; nobody, if it was never written.
+/// A read's transaction, its key, and its writer, if the key was written.
 type Read = (usize, char, Option<usize>);
 
-/// A history of registers whose values all differ.
+/// A register history with unique values.
 struct Seen<'a> {
     txns: &'a [Txn],
     reads: Vec<Read>,
@@ -23,7 +23,7 @@ fn writes(txn: &Txn, key: char) -> impl DoubleEndedIterator<Item = u32> {
 }
 
 impl<'a> Seen<'a> {
-    /// `None` if something was read that breaks the guarantee in whatever order.
+    /// Returns `None` if a read violates the guarantee in every order.
     fn new(txns: &'a [Txn], whole: bool) -> Option<Self> {
         let writer = |key, value| {
             (0..txns.len()).find(|&txn| writes(&txns[txn], key).any(|other| other == value))
@@ -80,7 +80,7 @@ impl<'a> Seen<'a> {
         self.reads.contains(&(reader, key, Some(writer)))
     }
 
-    /// Whether the process of `b` has read from `a`, up to `b` itself.
+    /// Returns whether `b`'s process has read from `a`, up to and including `b`.
     fn observed(&self, a: usize, b: usize) -> bool {
         let up_to = |t: &&usize| **t == b || self.same_process(**t, b);
         self.real.iter().filter(up_to).any(|t| self.read_from(a, *t))
@@ -93,7 +93,7 @@ impl<'a> Seen<'a> {
                 && self.real.iter().any(|t| self.causes(a, *t, 0) && self.causes(*t, b, steps - 1))
     }
 
-    /// Whether `b` must see what `a` wrote to the key.
+    /// Returns whether `b` must see `a`'s write to the key.
     fn must_see(&self, guarantee: Guarantee, a: usize, b: usize, key: char) -> bool {
         let any = |wanted: &dyn Fn(usize) -> bool| self.real.iter().any(|t| wanted(*t));
         match guarantee {
@@ -117,7 +117,7 @@ impl<'a> Seen<'a> {
         }
     }
 
-    /// Whether the reads of a process, or of all, fit an order.
+    /// Returns whether the reads of one process, or of all, are consistent with an order.
     fn fits(&self, guarantee: Guarantee, of: Option<u32>, order: &[usize]) -> bool {
         let at = |txn: usize| order.iter().position(|other| *other == txn);
         let mut pairs = order.iter().flat_map(|a| order.iter().map(move |b| (*a, *b)));
@@ -153,8 +153,8 @@ impl<'a> Seen<'a> {
     }
 }
 
-/// Whether the history keeps the guarantee, by trying every order: for all processes together
-/// where it is one of transactions, and for each alone where it is one of sessions.
+/// Returns whether some order satisfies the guarantee: one order for all processes if it is a
+/// transactional guarantee, or one for each if it is a session guarantee.
 pub fn keeps(txns: &[Txn], guarantee: Guarantee) -> bool {
     let whole = matches!(guarantee, Guarantee::ReadAtomic | Guarantee::Causal);
     let Some(seen) = Seen::new(txns, whole) else { return false };

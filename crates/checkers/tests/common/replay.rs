@@ -1,4 +1,5 @@
-//! Independent truth about small histories of transactions: definitions that run, and no graph.
+//! An independent oracle for small transaction histories. It executes the definitions of the
+//! isolation levels, without a dependency graph.
 #![allow(dead_code)]
 
 use crate::txn::{Fate, Mop, Txn};
@@ -8,8 +9,8 @@ use std::collections::BTreeMap;
 /// The versions of every key, oldest first.
 type Store = BTreeMap<char, Vec<u32>>;
 
-/// Whether a read that returned `values` may have met `state`: in a list all versions are seen, in
-/// a register the newest.
+/// Returns whether a read of `state` could return `values`. A list shows all versions, and a
+/// register the newest.
 fn meets(values: &[u32], state: &[u32], lists: bool) -> bool {
     if lists { values == state } else { values.last() == state.last() }
 }
@@ -18,12 +19,13 @@ fn get<'a>(store: &'a Store, key: &char) -> &'a [u32] {
     store.get(key).map_or(&[], Vec::as_slice)
 }
 
-/// Runs a transaction on a state, and says whether its reads fit; those of an unknown one do.
+/// Applies a transaction to a state, and returns whether its reads match. Reads of a transaction
+/// with an unknown outcome always do.
 fn run(txn: &Txn, state: &mut Store, lists: bool) -> bool {
     run_some(txn, state, lists, true)
 }
 
-/// The same, where reads of what it wrote itself fit always, unless `own`.
+/// Like [`run`], but checks reads of the transaction's own writes only if `own` is set.
 fn run_some(txn: &Txn, state: &mut Store, lists: bool, own: bool) -> bool {
     let mut written: Vec<char> = Vec::new();
     txn.mops.iter().all(|mop| match mop {
@@ -74,9 +76,9 @@ pub fn snapshots(txns: &[Txn], claimed: &[(u32, Moment)], order: Order, lists: b
     fits && search.complete()
 }
 
-/// Whether the history is of that level, by trying everything; `None` for read uncommitted, which
-/// has no definition by states, and where the weaker levels hold but for reads of own writes: those
-/// need not be right there, yet others may follow from them.
+/// Decides an isolation level by brute force. Returns `None` for read uncommitted, which has no
+/// state-based definition, and if a weak level depends on reads of own writes, which it does not
+/// constrain.
 pub fn brute_force(txns: &[Txn], level: Level, lists: bool) -> Option<bool> {
     let order = level.order;
     let serial = |any_state, own| Serial { txns, order, lists, any_state, own }.search();
@@ -97,7 +99,7 @@ struct Serial<'a> {
     txns: &'a [Txn],
     order: Order,
     lists: bool,
-    /// Whether each read may meet any earlier state between transactions, as under read committed.
+    /// Whether a read may see any earlier committed state, as under read committed.
     any_state: bool,
     /// Whether a transaction must see its own writes.
     own: bool,
@@ -159,15 +161,15 @@ impl Serial<'_> {
     }
 }
 
-/// A store under snapshot isolation: a transaction reads what was committed when it started, and
-/// commits if nobody has written in the meantime what it writes.
+/// A store under snapshot isolation: a transaction reads the state at its start, and commits unless
+/// a concurrent one wrote the same key.
 #[derive(Clone)]
 struct Snapshots<'a> {
     txns: &'a [Txn],
     order: Order,
     lists: bool,
     committed: Store,
-    /// For each running one, what it sees and how many versions each key had when it started.
+    /// For each running transaction, its view and the store at its start.
     running: Vec<Option<(Store, Store)>>,
     done: Vec<bool>,
 }

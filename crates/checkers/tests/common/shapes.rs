@@ -1,7 +1,7 @@
-//! Histories of the shapes that the speed table names, right or with one thing wrong.
+//! Generates the histories of the speed benchmark, valid or with one error.
 //!
-//! At every step a client is picked at random and moves on by one of invoke, effect, return, so an
-//! operation lasts about two steps for every client.
+//! At each step a random client invokes, applies or completes its operation, so an operation lasts
+//! about two steps per client.
 
 #[path = "numbers.rs"]
 mod numbers;
@@ -11,20 +11,19 @@ use history::{Actor, Event, History, What};
 pub use numbers::Numbers;
 use std::collections::VecDeque;
 
-/// What a history looks like.
+/// The parameters of a generated history.
 #[derive(Clone, Debug)]
 pub struct Shape {
     pub operations: usize,
     pub clients: usize,
     pub keys: u64,
-    /// How many values there are; 0 if every write has its own.
+    /// The number of distinct values, or 0 for unique ones.
     pub values: u64,
-    /// Of a thousand operations so many lose their answer before they take effect, and as many
-    /// after.
+    /// The operations per thousand that time out before taking effect. As many time out afterwards.
     pub lost: u64,
-    /// After so many in a hundred lines a read is stale, or a lock is acquired twice.
+    /// The position, in percent, of a stale read or a double acquisition.
     pub wrong_at: Option<usize>,
-    /// Reads, writes and compare-and-sets in a hundred.
+    /// The percentages of reads, writes and compare-and-sets.
     pub mix: [u64; 3],
     pub seed: u64,
 }
@@ -36,11 +35,11 @@ impl Shape {
     }
 }
 
-/// Lines on their way into a history.
+/// A history under construction.
 struct Recorder<Op, Ret> {
     events: Vec<Event<Op, Ret>>,
     begun: u32,
-    /// The process of each client, and the next new one.
+    /// Each client's process, and the next unused one.
     processes: Vec<u32>,
     next: u32,
 }
@@ -78,7 +77,7 @@ enum Phase<Op, Ret> {
 
 pub type Registers = History<(u64, RegisterOp), RegisterRet>;
 
-/// Registers that begin at 0, which nobody writes.
+/// Returns a history of registers that start at 0, a value that is never written.
 pub fn registers(shape: &Shape) -> Registers {
     let mut numbers = Numbers(shape.seed);
     let mut recorder = Recorder::new(shape);
@@ -164,8 +163,8 @@ pub fn registers(shape: &Shape) -> Registers {
     history
 }
 
-/// Has a read answer what a write wrote that another one had overwritten before the read began:
-/// the first that can, after so many in a hundred lines.
+/// Makes the first suitable read after `percent` of the history return a value that was overwritten
+/// before it began.
 fn make_stale(history: &mut Registers, percent: usize) {
     let operations = history.operations();
     let from = history.events.len() * percent / 100;
@@ -191,12 +190,12 @@ fn make_stale(history: &mut Registers, percent: usize) {
     panic!("no read can be stale");
 }
 
-/// One register of them.
+/// Returns a history of one register.
 pub fn register(shape: &Shape) -> History<RegisterOp, RegisterRet> {
     registers(shape).project(|(_, op)| Some(op.clone()), |_, ret| Some(ret.clone()))
 }
 
-/// A lock. Who waits for it waits, and at the end some may wait for ever.
+/// Returns a history of a blocking lock. Some clients may still be waiting at the end.
 pub fn lock(shape: &Shape) -> History<MutexOp, MutexRet> {
     let mut numbers = Numbers(shape.seed);
     let mut recorder = Recorder::new(shape);
@@ -223,7 +222,7 @@ pub fn lock(shape: &Shape) -> History<MutexOp, MutexRet> {
                 Phase::Invoked(recorder.invoke(who, op), op)
             }
             Phase::Invoked(number, op @ MutexOp::Acquire(_)) if holder.is_some() => {
-                // Somebody holds it for certain, and will not have let go before this returns.
+                // The lock is certainly held until this call returns.
                 let certain = holder
                     .is_some_and(|other| holds[other] && matches!(clients[other], Phase::Idle));
                 if certain && wrong_after.is_some_and(|after| recorder.begun as usize >= after) {
@@ -248,7 +247,7 @@ pub fn lock(shape: &Shape) -> History<MutexOp, MutexRet> {
     }
 }
 
-/// A queue, half of the operations enqueues.
+/// Returns a queue history in which half of the operations are enqueues.
 pub fn queue(shape: &Shape) -> History<QueueOp, QueueRet> {
     let mut numbers = Numbers(shape.seed);
     let mut recorder = Recorder::new(shape);

@@ -1,12 +1,12 @@
-//! What the procedures of the models are held against: histories of every kind, every permutation,
-//! and a validator of orders.
+//! The oracle for the model-specific algorithms: a history generator, brute force, and a validator
+//! of orders.
 
 use checkers::{Decision, Model};
 use history::{Actor, Event, History, Operation, Outcome, What};
 use std::fmt::Debug;
 use std::mem::discriminant;
 
-/// Numbers that look random and are the same for the same seed.
+/// A seeded random number generator.
 pub struct Dice(pub u64);
 
 impl Dice {
@@ -19,23 +19,23 @@ impl Dice {
     }
 }
 
-/// An object, what to ask of it, and what it might answer.
+/// A model, with generators for its operations and responses.
 pub struct Object<M: Model> {
     pub model: M,
-    /// An operation, for a client; the number is new each time, from 1.
+    /// Generates a client's operation, from a unique number that starts at 1.
     pub op: fn(&mut Dice, u64, u64) -> M::Op,
-    /// Every answer that the operation might get, where so many numbers were used.
+    /// Returns every possible response to an operation, given how many numbers were used.
     pub rets: fn(&M::Op, u64) -> Vec<M::Ret>,
 }
 
-/// How large and how wild histories are.
+/// The size and error rates of generated histories.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     pub operations: u64,
     pub clients: u64,
-    /// In how many of a hundred the outcome stays unknown.
+    /// The percentage of operations with an unknown outcome.
     pub unknown: u64,
-    /// How many changes are made to a right history.
+    /// The number of mutations applied to a valid history.
     pub wrong: u64,
 }
 
@@ -45,7 +45,7 @@ struct Call<Op, Ret> {
     client: u64,
 }
 
-/// The calls of a history, and its events: which call, and whether it ends.
+/// A history's calls, and its events as (call, whether it is the completion).
 struct Draft<M: Model> {
     calls: Vec<Call<M::Op, M::Ret>>,
     events: Vec<(usize, bool)>,
@@ -58,7 +58,7 @@ enum Phase {
     Done(usize),
 }
 
-/// A history: right, but for as many changes as the shape says.
+/// Generates a valid history, then mutates it `shape.wrong` times.
 pub fn history<M>(object: &Object<M>, shape: Shape, dice: &mut Dice) -> History<M::Op, M::Ret>
 where
     M: Model<Op: Clone, Ret: Clone>,
@@ -79,7 +79,7 @@ where
     let mut phases = vec![Phase::Idle; shape.clients as usize];
     let mut ghosts: Vec<usize> = Vec::new();
     let mut states: Vec<(M::Key, M::State)> = Vec::new();
-    // Those that wait for a lock may wait for ever.
+    // Bounds the loop, because a client may wait for a lock forever.
     let mut patience = 20 * (shape.operations + shape.clients);
     loop {
         let begun = draft.calls.len() as u64;
@@ -146,7 +146,7 @@ where
     }
 }
 
-/// Changes an answer, exchanges two, or makes an operation shorter.
+/// Changes a response, swaps two, or shortens an operation.
 fn spoil<M>(object: &Object<M>, draft: &mut Draft<M>, dice: &mut Dice)
 where
     M: Model<Op: Clone, Ret: Clone>,
@@ -200,7 +200,7 @@ fn finish<M: Model>(draft: Draft<M>) -> History<M::Op, M::Ret> {
     History { events: events.into_iter().enumerate().map(line).collect() }
 }
 
-/// The operations of one object, as they are handed to a procedure.
+/// The operations of one object, as an algorithm receives them.
 pub type Operations<'a, M> = Vec<Operation<'a, <M as Model>::Op, <M as Model>::Ret>>;
 
 fn ret<'a, Op, Ret>(operation: &Operation<'a, Op, Ret>) -> Option<&'a Ret> {
@@ -210,7 +210,7 @@ fn ret<'a, Op, Ret>(operation: &Operation<'a, Op, Ret>) -> Option<&'a Ret> {
     }
 }
 
-/// The same operation again; deriving it would ask for operations that can be copied.
+/// Copies an operation. A derived `Clone` would require `Op: Clone`.
 pub fn copy<'a, Op, Ret>(operation: &Operation<'a, Op, Ret>) -> Operation<'a, Op, Ret> {
     let Operation { id, actor, call, op, ref outcome, invoked, completed } = *operation;
     let outcome = match outcome {
@@ -221,7 +221,7 @@ pub fn copy<'a, Op, Ret>(operation: &Operation<'a, Op, Ret>) -> Operation<'a, Op
     Operation { id, actor, call, op, outcome, invoked, completed }
 }
 
-/// Whether some order of all completed operations, and of any others, fits the model.
+/// Returns whether the model accepts some order of all completed operations and any of the others.
 pub fn brute_force<M: Model>(model: &M, state: &M::State, rest: &mut Operations<'_, M>) -> bool {
     if rest.iter().all(|operation| ret(operation).is_none()) {
         return true;
@@ -242,8 +242,8 @@ pub fn brute_force<M: Model>(model: &M, state: &M::State, rest: &mut Operations<
     false
 }
 
-/// Replays an order: every completed operation once, others at most once, in real time, with the
-/// answers that were seen.
+/// Validates an order: it has each completed operation once and others at most once, respects real
+/// time, and gives the observed responses.
 pub fn validate<M: Model>(
     model: &M,
     initial: M::State,
@@ -269,7 +269,7 @@ pub fn validate<M: Model>(
     missing.map_or(Ok(()), |place| Err(format!("operation {place} is missing")))
 }
 
-/// What a procedure said, in numbers: orders, conflicts, no answer.
+/// The counts of an algorithm's results: orders, conflicts and undecided histories.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tally {
     pub orders: u64,
@@ -285,8 +285,8 @@ impl std::ops::AddAssign for Tally {
     }
 }
 
-/// Holds what the model's procedure says of a history against `truth`, and each order and each
-/// conflict against what it claims.
+/// Compares the model-specific algorithm's verdict with `truth`, and validates its order or
+/// conflict.
 pub fn judge<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,
@@ -327,7 +327,7 @@ pub fn judge<M: Model>(
     Ok(tally)
 }
 
-/// A history as lines to read.
+/// Formats a history, one event per line.
 pub fn show<Op: Debug, Ret: Debug>(history: &History<Op, Ret>) -> String {
     history
         .operations()
@@ -342,7 +342,7 @@ pub fn show<Op: Debug, Ret: Debug>(history: &History<Op, Ret>) -> String {
         .collect()
 }
 
-/// Judges so many small histories by the procedure and by every permutation.
+/// Compares the algorithm with brute force on this many small histories.
 pub fn differ<M>(object: &Object<M>, seed: u64, histories: u64) -> Tally
 where
     M: Model<Op: Clone, Ret: Clone>,

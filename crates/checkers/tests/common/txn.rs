@@ -1,11 +1,11 @@
-//! Transactions as tests write them, and a generator of histories good and bad.
+//! A text notation for transactions, and a generator of valid and invalid histories.
 #![allow(dead_code)]
 
 use checkers::isolation::{ListHistory, ListOp, RwHistory, RwOp};
 use history::{Actor, Event, History, What};
 
-/// What a micro-operation does, in either kind of history: `Read` holds all versions up to the one
-/// that was read, oldest first.
+/// A micro-operation on a list or a register. `Read` holds all versions up to the one that was
+/// read, oldest first.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Mop {
     Write(char, u32),
@@ -60,7 +60,7 @@ fn line(line: &str) -> Txn {
     Txn { process, begin, end, fate, mops: mops.collect() }
 }
 
-/// The text that [`parse`] reads.
+/// Formats transactions in the notation of [`parse`].
 pub fn show(txns: &[Txn]) -> String {
     let mop = |mop: &Mop| match mop {
         Mop::Write(key, value) => format!(" w{key}{value}"),
@@ -91,8 +91,7 @@ pub fn registers(txns: &[Txn]) -> RwHistory<char, u32> {
     })
 }
 
-/// Operations are numbered by invocation, so [`sorted`] must have been applied for their numbers to
-/// be places in `txns`.
+/// Builds a history. Operation ids equal indices into `txns` only after [`sorted`].
 fn history<M>(txns: &[Txn], mop: impl Fn(&Mop, bool) -> M) -> History<Vec<M>, Vec<M>> {
     let mut lines: Vec<(u32, usize, bool)> = Vec::new();
     for (number, txn) in txns.iter().enumerate() {
@@ -123,7 +122,7 @@ fn history<M>(txns: &[Txn], mop: impl Fn(&Mop, bool) -> M) -> History<Vec<M>, Ve
     History { events }
 }
 
-/// By invocation, as histories number operations.
+/// Sorts by invocation, the order in which histories number operations.
 pub fn sorted(mut txns: Vec<Txn>) -> Vec<Txn> {
     txns.sort_by_key(|txn| txn.begin);
     txns
@@ -146,23 +145,22 @@ impl Dice {
     }
 }
 
-/// How many transactions a small history has at most.
+/// The maximum number of transactions in a small history.
 pub const SMALL: u32 = 5;
 
-/// A history of at most so many transactions, for comparisons that cost little.
+/// Generates a history for comparisons that need no brute force.
 pub fn medium(dice: &mut Dice) -> Vec<Txn> {
     let most = 6 + dice.below(50);
     random(dice, most)
 }
 
-/// A history that brute force can judge.
+/// Generates a history that is small enough for brute force.
 pub fn small(dice: &mut Dice) -> Vec<Txn> {
     random(dice, SMALL)
 }
 
-/// A history of at most so many transactions: some run on a store that is serializable, some on
-/// snapshots that may be stale, some read anything, and some of each are spoilt afterwards. Sorted
-/// by invocation.
+/// Generates up to `most` transactions, sorted by invocation. They run on a serializable store, on
+/// possibly stale snapshots, or with arbitrary reads, and some histories are then mutated.
 fn random(dice: &mut Dice, most: u32) -> Vec<Txn> {
     let mut txns = shapes(dice, most);
     let unseen = |txn: &Txn, dice: &mut Dice| match txn.fate {
@@ -241,7 +239,7 @@ fn shapes(dice: &mut Dice, most: u32) -> Vec<Txn> {
             number[process] += processes;
         }
     }
-    // Two lines at one time would make the order of the history depend on the numbering.
+    // Equal timestamps would make the order of events depend on the numbering.
     for (at, txn) in txns.iter_mut().enumerate() {
         (txn.begin, txn.end) = (txn.begin * 64 + at as u32, txn.end * 64 + at as u32);
     }

@@ -113,11 +113,11 @@ fn register() -> (Vec<RegisterOp>, Vec<RegisterRet>) {
     )
 }
 
-/// How many operations a history has at most, and how many of them are open at once.
+/// The maximum number of operations in a short history, and of concurrent ones.
 const SHORT: (u64, u64) = (7, 4);
 const LONG: (u64, u64) = (25, 7);
 
-/// What a method may take for a long one.
+/// Each method's budget for a long history.
 const BUDGET: Budget = Budget { steps: Some(5_000), memory: 16 << 20 };
 
 fn run<M>(name: &str, model: &M, ops: &[M::Op], rets: &[M::Ret])
@@ -136,7 +136,7 @@ where
             check(model, &history, &Options { method, budget, orders: true, ..Options::default() })
         };
         let reports = [by(None), by(Some(Method::JustInTime)), by(Some(Method::DepthFirst))];
-        // An order that can be replayed is proof enough.
+        // A replayable order is sufficient proof.
         let holds = match long {
             true => reports.iter().any(|report| report.verdict.holds()),
             false => brute_force(model, &history, usize::MAX),
@@ -166,12 +166,12 @@ where
     println!("{name}: {held} hold, {refused} do not, none in disagreement, {undecided} undecided");
 }
 
-/// An operation that is open: its number, itself, and once it took effect how it ends.
+/// A pending operation: its id, the operation, and its outcome once it has taken effect.
 type Open<M> = (u32, <M as Model>::Op, Option<What<<M as Model>::Op, <M as Model>::Ret>>);
 
-/// Operations, answered by an object that takes them one after the other while others are open;
-/// then, in half of the histories, one answer is changed. Up to half of the outcomes are unknown.
-/// Each history draws its operations from a few: so those meet that make trouble together.
+/// Generates concurrent operations on a correct object, and changes one response in half of the
+/// histories. Up to half of the outcomes are unknown. Each history draws from only a few
+/// operations, so that conflicting ones meet.
 fn generate<M>(
     model: &M,
     ops: &[M::Op],

@@ -39,7 +39,7 @@ where
     );
 }
 
-/// The model without its procedure.
+/// A model without its model-specific algorithm.
 struct Plain<'a, M>(&'a M);
 
 impl<M: Model> Model for Plain<'_, M> {
@@ -96,7 +96,7 @@ where
     tally
 }
 
-/// A history of these operations.
+/// Rebuilds a history from these operations.
 fn again<M>(operations: &Operations<'_, M>) -> History<M::Op, M::Ret>
 where
     M: Model<Op: Clone, Ret: Clone>,
