@@ -18,13 +18,12 @@ mod vdso;
 use core::arch::{asm, global_asm};
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, RESUME};
-use protocol::{CONTEXT_WORDS, INTERRUPT, SLOTS, Shared, Slot, VDSO};
+use protocol::{CONTEXT_WORDS, INTERRUPT, SLOTS, STACK_SIZE, Shared, Slot, VDSO};
 
 /// The address of the shared memory.
 const SHARED: usize = VDSO + 0x1000_0000;
 /// The address of the stacks on which traps are handled. Each slot has one.
 const STACKS: usize = VDSO + 0x2000_0000;
-const STACK_SIZE: usize = 32 << 10;
 
 /// System call numbers.
 mod nr {

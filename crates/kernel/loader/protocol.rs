@@ -10,6 +10,8 @@ use core::sync::atomic::{AtomicU8, AtomicU32, AtomicU64};
 pub const VDSO: usize = 0x6e00_0000_0000;
 /// The number of threads that a process and its forks can have at once.
 pub const SLOTS: usize = 2048;
+/// The size of the stack on which a thread handles its traps.
+pub const STACK_SIZE: usize = 32 << 10;
 /// The number of words in a thread's saved context: those of `gregset_t`, followed by one for the
 /// address of the vector registers.
 pub const CONTEXT_WORDS: usize = 24;
@@ -44,6 +46,8 @@ pub struct Shared {
     pub clocks: [AtomicU64; 2],
     /// The number of times that the thread has read each clock since it was resumed.
     pub reads: [AtomicU64; 2],
+    /// The core on which the running thread appears to run.
+    pub core: AtomicU32,
     /// The NUL-terminated path of the file for [`MAP`].
     pub path: [AtomicU8; 64],
     /// One slot per thread. The main thread uses slot 0.

@@ -111,6 +111,7 @@ extern "C" fn time(result: Option<&mut u64>) -> u64 {
 }
 
 extern "C" fn getcpu(cpu: Option<&mut u32>, node: Option<&mut u32>) -> isize {
-    cpu.into_iter().chain(node).for_each(|number| *number = 0);
+    cpu.into_iter().for_each(|cpu| *cpu = shared().core.load(Relaxed));
+    node.into_iter().for_each(|node| *node = 0);
     0
 }

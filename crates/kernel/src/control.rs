@@ -93,9 +93,9 @@ pub fn slow_link(from: Id, to: Id, nanos: u64) {
     with_kernel(|kernel| kernel.net.extra_latency.insert((from, to), nanos));
 }
 
-/// Sets a machine's clocks.
+/// Sets a machine's clocks. Waits and timers for a time on its wall clock follow the change.
 pub fn set_clock(machine: Id, clock: Clock) {
-    with_kernel(|kernel| kernel.machines[machine.0].clock = clock);
+    with_kernel(|kernel| kernel.set_clock(machine, clock));
 }
 
 /// Sets where a machine's threads are preempted.

@@ -22,7 +22,7 @@ use std::ops::RangeInclusive;
 /// The lowest descriptor for closures. Lower ones, such as stdout, belong to the real process.
 const FIRST_FD: i32 = 100;
 
-/// `RLIMIT_NOFILE`. A descriptor that a program requests, as with `dup2`, must be below this.
+/// The default and the maximum of `RLIMIT_NOFILE`.
 pub(crate) const FD_LIMIT: i32 = 1 << 20;
 
 /// The index of an open file. It is never reused within a simulation.
@@ -130,6 +130,21 @@ impl Descriptors {
     /// Returns an open file. Fails with `EBADF` if it was closed.
     pub(crate) fn file(&mut self, id: FileId) -> Result<&mut OpenFile, Errno> {
         self.files[id.0].as_mut().ok_or(Errno(libc::EBADF))
+    }
+
+    /// Iterates over all open files.
+    pub(crate) fn files(&self) -> impl Iterator<Item = (FileId, &OpenFile)> {
+        self.files.iter().enumerate().filter_map(|(id, file)| Some((FileId(id), file.as_ref()?)))
+    }
+
+    /// Returns how many of the caller's descriptors in `lowest..limit` are free. A closure's are
+    /// counted as if they directly followed the standard streams.
+    pub(crate) fn available(&mut self, here: Id, lowest: i32, limit: i32) -> usize {
+        match self.table() {
+            Some(_) if lowest >= limit => 0,
+            Some(table) => (limit - lowest) as usize - table.range(lowest..limit).count(),
+            None => (limit as usize).saturating_sub(3 + self.owned_by(here, 0..=u32::MAX).len()),
+        }
     }
 
     /// Opens a file at the lowest free descriptor. `flags` may include `O_CLOEXEC`.

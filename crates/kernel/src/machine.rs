@@ -1,5 +1,6 @@
 //! Simulated machines: their addresses, clocks and incarnations.
 
+use crate::resources::Resources;
 use crate::scheduler::Schedule;
 use node::{Dice, mix};
 use std::collections::BTreeMap;
@@ -31,6 +32,8 @@ pub(crate) struct Machine {
     pub(crate) paused: bool,
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
+    /// The resources of its closure. A program's processes have their own.
+    pub(crate) resources: Resources,
     /// The number of draws in this incarnation, for each purpose.
     draws: BTreeMap<u64, u64>,
 }
@@ -56,6 +59,7 @@ impl Machine {
             paused: false,
             clock: Clock::default(),
             schedule: Schedule::default(),
+            resources: Resources::default(),
             draws: BTreeMap::new(),
         }
     }
@@ -78,8 +82,12 @@ impl Machine {
 
     /// Returns the simulation's time at which its wall or monotonic clock will show `reading`.
     pub(crate) fn when(&self, now: u64, wall: bool, reading: u64) -> u64 {
-        let current = if wall { self.clock.wall(now) } else { self.monotonic(now) };
-        self.after(now, reading.saturating_sub(current))
+        if !wall {
+            return self.after(now, reading.saturating_sub(self.monotonic(now)));
+        }
+        let left = reading.saturating_sub(self.clock.wall(now));
+        let at_wall_rate = Clock { rate_ppm: self.clock.wall_ppm, ..Clock::default() };
+        at_wall_rate.global(at_wall_rate.local(now).saturating_add(left)).max(now)
     }
 
     /// Returns an RNG seed that is specific to this incarnation.
@@ -103,6 +111,7 @@ impl Machine {
         self.incarnation += 1;
         self.threads = 0;
         self.paused = false;
+        self.resources = Resources::default();
         self.draws.clear();
     }
 }

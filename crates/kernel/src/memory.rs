@@ -44,6 +44,9 @@ pub(crate) struct Mapping<'a> {
 pub(crate) trait AddressSpace {
     fn page_size(&self) -> usize;
 
+    /// Fails with `ENOMEM` unless all of a range is mapped. `address` must be page-aligned.
+    fn check_mapped(&self, address: Addr, len: usize) -> SysResult<()>;
+
     /// Carries out the caller's `mmap`. Only the handler of that system call may use this.
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr>;
 

@@ -10,6 +10,7 @@ use crate::log::Activity;
 use crate::machine::Id;
 use crate::memory::Addr;
 use crate::program::Pid;
+use crate::resources::Attributes;
 use crate::state::{Event, Kernel, TimerId};
 use node::Dice;
 use std::collections::VecDeque;
@@ -69,6 +70,8 @@ pub(crate) enum Channel {
     File(FileId),
     /// The release of any file lock.
     FileLock,
+    /// A closed TCP connection may have delivered all its data.
+    Linger,
     /// The end of a thread.
     Thread(ThreadId),
     /// The exit of any process.
@@ -102,7 +105,12 @@ pub(crate) struct Thread {
     pub(crate) machine: Id,
     /// Its number within its process.
     pub(crate) ordinal: u32,
+    /// The id of the real thread behind a closure's thread.
+    pub(crate) host_id: Pid,
     pub(crate) status: Status,
+    pub(crate) attributes: Attributes,
+    /// Its CPU time, in nanoseconds.
+    pub(crate) cpu: u64,
     /// Whether its last wait ended at the deadline.
     pub(crate) timed_out: bool,
     pub(crate) timer: Option<TimerId>,
@@ -148,7 +156,10 @@ impl Kernel {
         self.scheduler.threads.push(Thread {
             machine,
             ordinal,
+            host_id: 0,
             status: Status::Runnable,
+            attributes: Attributes::default(),
+            cpu: 0,
             timed_out: false,
             timer: None,
             futex_value: 0,
@@ -280,7 +291,9 @@ impl Kernel {
         thread.calls = thread.calls.saturating_add(1);
         thread.slice += 1;
         thread.idle_calls = if idle { thread.idle_calls.saturating_add(1) } else { 0 };
-        self.now += if thread.idle_calls > SPIN_AFTER { SPIN_TIME } else { CALL_TIME };
+        let time = if thread.idle_calls > SPIN_AFTER { SPIN_TIME } else { CALL_TIME };
+        self.now += time;
+        self.use_cpu(id, time);
     }
 
     /// Preempts a thread before or after its current call, if that is due. Returns whether it was.

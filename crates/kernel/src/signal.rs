@@ -6,6 +6,7 @@
 
 use crate::memory::plain;
 use crate::scheduler::ThreadId;
+use crate::state::Kernel;
 use std::collections::BTreeMap;
 
 plain! {
@@ -17,16 +18,24 @@ impl Action {
     pub(crate) fn has(&self, flag: i32) -> bool {
         self.flags & u64::from(flag as u32) != 0
     }
+
+    /// Returns the signals that are blocked in addition while this handles `signal`.
+    pub(crate) fn blocks(&self, signal: i32) -> u64 {
+        self.mask | if self.has(libc::SA_NODEFER) { 0 } else { bit(signal) }
+    }
 }
 
 pub(crate) const MAX_SIGNAL: i32 = 64;
+/// The first real-time signal. Several instances of such a signal can be pending at once.
+pub(crate) const FIRST_REAL_TIME: i32 = 32;
 
 #[derive(Default)]
 pub(crate) struct Signals {
     actions: BTreeMap<i32, Action>,
     /// The blocked signals of each thread, as bits.
     pub(crate) masks: BTreeMap<ThreadId, u64>,
-    pub(crate) pending: Vec<(ThreadId, i32)>,
+    /// The pending signals of closures, each with its thread and its `si_code`.
+    pub(crate) pending: Vec<(ThreadId, i32, i32)>,
 }
 
 /// Returns a signal's bit in a mask.
@@ -43,6 +52,9 @@ impl Signals {
 
     pub(crate) fn set_action(&mut self, signal: i32, action: Action) {
         self.actions.insert(signal, action);
+        if action.handler == libc::SIG_IGN {
+            self.pending.retain(|(_, pending, _)| *pending != signal);
+        }
     }
 
     pub(crate) fn mask(&self, thread: ThreadId) -> u64 {
@@ -53,15 +65,30 @@ impl Signals {
         self.masks.insert(thread, mask & !(bit(libc::SIGKILL) | bit(libc::SIGSTOP)));
     }
 
-    /// Takes a signal that the thread must handle now, with its action.
-    pub(crate) fn take_pending(&mut self, thread: ThreadId) -> Option<(i32, Action)> {
-        let due =
-            |&(to, signal): &(ThreadId, i32)| to == thread && self.mask(to) & bit(signal) == 0;
-        let (_, signal) = self.pending.remove(self.pending.iter().position(due)?);
+    /// Takes a signal that the thread must handle now, with its `si_code` and its action.
+    pub(crate) fn take_pending(&mut self, thread: ThreadId) -> Option<(i32, i32, Action)> {
+        let pending = self.pending.iter().enumerate();
+        let due = pending.filter(|(_, it)| it.0 == thread && self.mask(thread) & bit(it.1) == 0);
+        let (position, _) = due.min_by_key(|(_, it)| it.1)?;
+        let (_, signal, code) = self.pending.remove(position);
         let action = self.action(signal);
         if action.has(libc::SA_RESETHAND) {
             self.actions.remove(&signal);
         }
-        (action.handler > libc::SIG_IGN).then_some((signal, action))
+        Some((signal, code, action))
+    }
+}
+
+/// Returns whether a signal's default action is to do nothing.
+pub(crate) fn is_ignored_by_default(signal: i32) -> bool {
+    matches!(signal, libc::SIGCHLD | libc::SIGCONT | libc::SIGURG | libc::SIGWINCH)
+}
+
+impl Kernel {
+    /// Applies a pending signal of a closure whose handler has since been removed.
+    pub(crate) fn apply_default_action(&mut self, thread: ThreadId, signal: i32) {
+        if !is_ignored_by_default(signal) {
+            self.exit(self.scheduler.threads[thread].machine, Some(128 + signal));
+        }
     }
 }

@@ -36,6 +36,16 @@ pub(crate) struct Kernel {
     pub(crate) exits: VecDeque<(Id, Option<i32>)>,
     timers: BTreeMap<TimerId, Event>,
     timers_set: u64,
+    /// The timers that follow a wall clock, by their `order`.
+    wall_timers: BTreeMap<u64, WallTimer>,
+}
+
+/// A pending timer for the moment at which a machine's wall clock shows `reading`.
+struct WallTimer {
+    machine: Id,
+    reading: u64,
+    /// The time for which it is set now, which may differ from that in its [`TimerId`].
+    at: u64,
 }
 
 /// What happens when a timer fires.
@@ -75,6 +85,7 @@ impl Kernel {
             exits: VecDeque::new(),
             timers: BTreeMap::new(),
             timers_set: 0,
+            wall_timers: BTreeMap::new(),
             config,
         };
         kernel.add_machine(Ipv4Addr::new(10, 1, 255, 255), "test");
@@ -139,13 +150,39 @@ impl Kernel {
         id
     }
 
+    /// Sets a timer for when a machine's wall or monotonic clock will show `reading`.
+    pub(crate) fn set_clock_timer(
+        &mut self,
+        machine: Id,
+        wall: bool,
+        reading: u64,
+        event: Event,
+    ) -> TimerId {
+        let id = self.set_timer(self.machines[machine.0].when(self.now, wall, reading), event);
+        if wall {
+            self.wall_timers.insert(id.order, WallTimer { machine, reading, at: id.at });
+        }
+        id
+    }
+
+    /// Reschedules the timers that follow a machine's wall clock, after that has changed.
+    pub(crate) fn move_wall_timers(&mut self, machine: Id) {
+        for (&order, timer) in self.wall_timers.iter_mut().filter(|(_, it)| it.machine == machine) {
+            let event = self.timers.remove(&TimerId { at: timer.at, order });
+            timer.at = self.machines[machine.0].when(self.now, true, timer.reading);
+            self.timers.extend(event.map(|event| (TimerId { at: timer.at, order }, event)));
+        }
+    }
+
     pub(crate) fn cancel_timer(&mut self, id: TimerId) {
-        self.timers.remove(&id);
+        let at = self.wall_timers.remove(&id.order).map_or(id.at, |timer| timer.at);
+        self.timers.remove(&TimerId { at, ..id });
     }
 
     /// Fires the timers that are due.
     pub(crate) fn fire_timers(&mut self) {
         while let Some(timer) = self.timers.first_entry().filter(|t| t.key().at <= self.now) {
+            self.wall_timers.remove(&timer.key().order);
             match timer.remove() {
                 Event::Timeout(thread) => self.time_out(thread),
                 Event::Net(event) => self.on_net_event(event),

@@ -22,6 +22,10 @@ pub(crate) struct TimerFd {
     /// The number of expirations since the last read.
     ticks: u64,
     pending: Option<TimerId>,
+    /// Whether it was set with `TFD_TIMER_CANCEL_ON_SET`.
+    watches_steps: bool,
+    /// Whether it watches for steps of the wall clock, and there was one since the last read.
+    cancelled: bool,
 }
 
 /// A timer's setting, in nanoseconds. `value` is the time until it expires, or 0 if it is disarmed.
@@ -32,13 +36,17 @@ pub(crate) struct Setting {
     pub(crate) interval: u64,
 }
 
+impl Setting {
+    pub(crate) const DISARMED: Self = Self { value: 0, interval: 0 };
+}
+
 impl TimerFd {
     pub(crate) fn new(machine: Id, wall: bool) -> Self {
         Self { machine, wall, ..Self::default() }
     }
 
     pub(crate) fn readiness(&self) -> Events {
-        when(self.ticks > 0, IN)
+        when(self.ticks > 0 || self.cancelled, IN)
     }
 }
 
@@ -64,7 +72,9 @@ impl Kernel {
         if at <= self.now {
             self.expire_timerfd(file);
         } else {
-            self.timerfd(file)?.pending = Some(self.set_timer(at, Event::TimerFd(file)));
+            let timer =
+                self.set_clock_timer(machine, expires_on_wall, expiry, Event::TimerFd(file));
+            self.timerfd(file)?.pending = Some(timer);
         }
         Ok(())
     }
@@ -74,6 +84,19 @@ impl Kernel {
             timer.pending = None;
             timer.ticks += 1;
             self.notify(file, IN);
+        }
+    }
+
+    /// Reports a step of a machine's wall clock to the timers that watch for one.
+    pub(crate) fn cancel_timerfds(&mut self, machine: Id) {
+        for file in self.descriptors.files().map(|(id, _)| id).collect::<Vec<_>>() {
+            if let Ok(timer) = self.timerfd(file)
+                && timer.machine == machine
+                && timer.watches_steps
+            {
+                timer.cancelled = true;
+                self.notify(file, IN);
+            }
         }
     }
 
@@ -98,18 +121,25 @@ impl Kernel {
         &mut self,
         file: FileId,
         setting: Setting,
-        absolute: bool,
+        flags: i32,
     ) -> Result<Setting, Errno> {
+        let absolute = flags & libc::TFD_TIMER_ABSTIME != 0;
         let old = self.get_timerfd(file)?;
         let timer = self.timerfd(file)?;
         (timer.ticks, timer.interval) = (0, setting.interval);
         timer.expires_on_wall = timer.wall && absolute;
+        timer.watches_steps = timer.expires_on_wall && flags & libc::TFD_TIMER_CANCEL_ON_SET != 0;
+        let cancelled = std::mem::take(&mut timer.cancelled) && timer.watches_steps;
         if let Some(pending) = timer.pending.take() {
             self.cancel_timer(pending);
         }
         if setting.value > 0 {
             let start = if absolute { 0 } else { self.timerfd_clock(file)? };
             self.arm_timerfd(file, start.saturating_add(setting.value))?;
+            // Linux reports a step that has not been read, but arms the timer all the same.
+            if cancelled {
+                return fail(libc::ECANCELED);
+            }
         }
         Ok(old)
     }
@@ -117,7 +147,9 @@ impl Kernel {
     /// Takes the number of expirations since the last read.
     pub(crate) fn read_timerfd(&mut self, file: FileId) -> Result<u64, Errno> {
         self.get_timerfd(file)?;
-        match std::mem::take(&mut self.timerfd(file)?.ticks) {
+        let timer = self.timerfd(file)?;
+        match std::mem::take(&mut timer.ticks) {
+            _ if std::mem::take(&mut timer.cancelled) => fail(libc::ECANCELED),
             0 => fail(libc::EAGAIN),
             ticks => Ok(ticks),
         }

@@ -211,3 +211,63 @@ fn files_work_without_traps() {
     });
     assert_eq!(listed.unwrap().unwrap(), [std::path::Path::new("/tribunal/server/copy")]);
 }
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn a_closure_is_held_to_its_limits_until_it_restarts() {
+    use rustix::process::{Resource, Rlimit, setrlimit};
+    let seen = kernel::simulate(seeded(0), || {
+        let machine = server();
+        let file = control::disk(machine).join("file");
+        let open =
+            || (0..64).map_while(|_| std::fs::File::open("/dev/null").ok()).collect::<Vec<_>>();
+        let limited = run_on(machine, move || {
+            let limit = |it| Rlimit { current: Some(it), maximum: Some(it) };
+            setrlimit(Resource::Nofile, limit(32))
+                .and(setrlimit(Resource::Fsize, limit(3)))
+                .unwrap();
+            // SAFETY: ignoring a signal runs no code.
+            unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
+            let error = std::fs::write(&file, "too long").unwrap_err().raw_os_error();
+            (error, std::fs::read_to_string(&file).unwrap(), open().len())
+        });
+        control::crash(machine);
+        (limited, run_on(machine, move || open().len()))
+    });
+    assert_eq!(seen, Ok(((Some(libc::EFBIG), "too".to_owned(), 29), 64)));
+}
+
+#[test]
+fn what_cannot_be_enforced_is_named() {
+    fn lower(resource: u32) {
+        // SAFETY: the pointer is to a live value.
+        unsafe {
+            libc::setrlimit(resource, &libc::rlimit { rlim_cur: 1 << 20, rlim_max: 1 << 20 })
+        };
+    }
+    let summary = |body| halted(body).summary;
+    assert!(summary(|| lower(libc::RLIMIT_AS)).contains("setrlimit(RLIMIT_AS)"));
+    assert!(summary(|| lower(libc::RLIMIT_RTTIME)).contains("setrlimit(RLIMIT_RTTIME)"));
+    let misaligned = || {
+        use std::{io::Write as _, os::unix::fs::OpenOptionsExt as _};
+        let mut options = std::fs::File::options();
+        let file = options.write(true).create(true).custom_flags(libc::O_DIRECT).open("/tmp/file");
+        file.unwrap().write_all(b"short").unwrap();
+    };
+    assert!(summary(misaligned).contains("O_DIRECT"));
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn a_closure_that_restores_sigpipe_dies_of_it() {
+    let exit = kernel::simulate(seeded(0), || {
+        kernel::start(server(), || {
+            // SAFETY: the default action runs no code.
+            unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };
+            let (_, mut writer) = std::io::pipe().unwrap();
+            drop(std::io::Write::write(&mut writer, b"a"));
+        });
+        kernel::exited(Some(1_000_000_000)).and_then(|(_, status)| status)
+    });
+    assert_eq!(exit, Ok(Some(128 + libc::SIGPIPE)));
+}

@@ -3,6 +3,8 @@
 use super::Ino;
 use crate::descriptor::FileId;
 use crate::program::Pid;
+use crate::scheduler::ThreadId;
+use std::collections::BTreeMap;
 
 /// The owner of a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,9 +36,13 @@ impl Lock {
     }
 }
 
-/// The locks that are held. Those of one owner never overlap.
 #[derive(Default)]
-pub(crate) struct Locks(Vec<Lock>);
+pub(crate) struct Locks {
+    /// The locks that are held. Those of one owner never overlap.
+    held: Vec<Lock>,
+    /// The lock for which each thread has last waited.
+    pub(crate) wanted: BTreeMap<ThreadId, Lock>,
+}
 
 impl Locks {
     /// Returns the first lock that prevents `wanted`.
@@ -48,14 +54,28 @@ impl Locks {
                 && is_flock(held) == is_flock(wanted)
                 && (held.exclusive || wanted.exclusive)
         };
-        self.0.iter().filter(conflicts).min_by_key(|held| held.start).copied()
+        self.held.iter().filter(conflicts).min_by_key(|held| held.start).copied()
+    }
+
+    /// Returns whether waiting for a POSIX lock would close a cycle of processes that wait for each
+    /// other. `waiting` has the threads that wait for a lock now. Like Linux, this follows only one
+    /// conflict of each process, and ignores the other kinds of locks.
+    pub(crate) fn would_deadlock(&self, lock: &Lock, waiting: &[ThreadId]) -> bool {
+        let wanted = || waiting.iter().filter_map(|thread| self.wanted.get(thread));
+        let blocker = |lock: &Lock| {
+            let owner = self.conflict(lock)?.owner;
+            matches!(owner, Owner::Process(_)).then_some(owner)
+        };
+        let next = |owner: &Owner| blocker(wanted().find(|it| it.owner == *owner)?);
+        let mut chain = std::iter::successors(blocker(lock), next).take(waiting.len() + 1);
+        chain.any(|owner| owner == lock.owner)
     }
 
     /// Takes a lock. It replaces its owner's locks in that range, and merges with adjacent ones.
     pub(crate) fn insert(&mut self, mut lock: Lock) {
         self.remove(&lock);
         let kind = (lock.inode, lock.owner, lock.exclusive);
-        self.0.retain(|held| {
+        self.held.retain(|held| {
             let merges = (held.inode, held.owner, held.exclusive) == kind
                 && (held.end == lock.start || held.start == lock.end);
             if merges {
@@ -63,20 +83,20 @@ impl Locks {
             }
             !merges
         });
-        self.0.push(lock);
+        self.held.push(lock);
     }
 
     /// Unlocks the range of `lock` for its owner.
     pub(crate) fn remove(&mut self, lock: &Lock) {
         let affected = |held: &mut Lock| held.owner == lock.owner && held.overlaps(lock);
-        for held in self.0.extract_if(.., affected).collect::<Vec<_>>() {
+        for held in self.held.extract_if(.., affected).collect::<Vec<_>>() {
             let parts = [Lock { end: lock.start, ..held }, Lock { start: lock.end, ..held }];
-            self.0.extend(parts.into_iter().filter(|part| part.start < part.end));
+            self.held.extend(parts.into_iter().filter(|part| part.start < part.end));
         }
     }
 
     /// Drops whole locks, and returns whether there were any.
     pub(crate) fn release(&mut self, released: impl Fn(&Lock) -> bool) -> bool {
-        self.0.extract_if(.., |lock| released(lock)).count() > 0
+        self.held.extract_if(.., |lock| released(lock)).count() > 0
     }
 }

@@ -5,7 +5,7 @@ use super::inode::{ProcLink, Slot};
 use super::{Body, Directory, File, FileSystem, Ino, LONG_AGO, Mount, Write};
 use crate::machine::Id;
 use crate::program::Pid;
-use crate::program::memory::STACK;
+use crate::resources::Limit;
 use crate::state::Kernel;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -15,18 +15,13 @@ use std::path::{Path, PathBuf};
 const HIDDEN: [&str; 5] =
     ["/etc/localtime", "/etc/timezone", "/etc/gai.conf", "/etc/host.conf", "/etc/ld.so.preload"];
 
-const FIXED: [(&str, &str); 9] = [
+const FIXED: [(&str, &str); 8] = [
     ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\nservices: files\n"),
     ("/etc/resolv.conf", "nameserver 127.0.0.1\n"),
     ("/etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh\n"),
     ("/etc/group", "root:x:0:\nuser:x:1000:\n"),
     ("/proc/self/smaps", ""),
     ("/proc/self/io", "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\n"),
-    (
-        "/proc/self/limits",
-        "Limit                     Soft Limit           Hard Limit           Units\n\
-         Max open files            1048576              1048576              files\n",
-    ),
     ("/proc/sys/vm/overcommit_memory", "1\n"),
     ("/proc/version", "Linux version 6.1.0 #1 SMP\n"),
 ];
@@ -54,7 +49,8 @@ impl Kernel {
             return None;
         }
         let path = String::from_utf8(self.fs.slot_path(slot)).ok()?;
-        let image = self.programs.processes.get(&pid).map(|process| &process.image);
+        let process = self.programs.processes.get(&pid);
+        let image = process.map(|process| &process.image);
         let (name, descriptor) = (&self.machines[here.0].name, |fd| ProcLink::Descriptor(fd));
         let body = match &*path {
             path if HIDDEN.contains(&path) => return Some(None),
@@ -73,7 +69,15 @@ impl Kernel {
             "/proc/self/auxv" => file(image?.auxiliary.clone()),
             // C libraries read this to find the first thread's stack.
             "/proc/self/maps" => {
-                file(format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", STACK.start, STACK.end))
+                let stack = process?.space.stack();
+                file(format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", stack.start, stack.end))
+            }
+            "/proc/self/limits" => {
+                let Limit { soft, hard } = process?.resources.limits[libc::RLIMIT_NOFILE as usize];
+                file(format!(
+                    "Limit                     Soft Limit           Hard Limit           Units\n\
+                     Max open files            {soft:<21}{hard:<21}files\n"
+                ))
             }
             path => file(FIXED.iter().find(|(fixed, _)| *fixed == path)?.1),
         };

@@ -2,7 +2,7 @@
 
 use super::memory::LocalMemory;
 use super::simulation::{Reason, halt, is_out_of_time};
-use super::threads::{InKernel, Locked, current};
+use super::threads::{InKernel, Locked, current, with_kernel};
 use super::{raw, stacks};
 use crate::errno::{Errno, Stop};
 use crate::signal::Action;
@@ -31,15 +31,31 @@ pub(super) unsafe fn system_call(inside: InKernel, number: i64, registers: [usiz
         simulation = simulation.preempt(true);
     }
     simulation.threads[thread].call = None;
-    let signal = simulation.kernel.signals.take_pending(thread);
+    let has_signals = !simulation.kernel.signals.pending.is_empty();
     drop(simulation);
     drop(inside);
-    if let Some((signal, action)) = signal {
-        // SAFETY: the program has installed this handler, and has raised the signal itself.
-        unsafe { run_handler(signal, action) };
+    if has_signals {
+        handle_signals();
     }
     raw::set_errno(errno);
     result
+}
+
+/// Runs the handlers of the signals that this thread has pending and has not blocked.
+fn handle_signals() {
+    let thread = current();
+    while let Some((signal, code, action)) = with_kernel(|it| it.signals.take_pending(thread)) {
+        if action.handler == libc::SIG_DFL {
+            with_kernel(|kernel| kernel.apply_default_action(thread, signal));
+            continue;
+        }
+        let mask = with_kernel(|kernel| kernel.signals.mask(thread));
+        with_kernel(|kernel| kernel.signals.set_mask(thread, mask | action.blocks(signal)));
+        // SAFETY: the program has installed this handler, and its own call has raised the signal.
+        // Ignored signals are never pending.
+        unsafe { run_handler(signal, code, action) };
+        with_kernel(|kernel| kernel.signals.set_mask(thread, mask));
+    }
 }
 
 /// Attempts a call until it no longer blocks.
@@ -90,12 +106,12 @@ pub(super) fn guarded<T>(model: impl FnOnce() -> T) -> Result<T, Reason> {
 ///
 /// # Safety
 /// `action.handler` must be a signal handler that can run here.
-unsafe fn run_handler(signal: i32, action: Action) {
+unsafe fn run_handler(signal: i32, code: i32, action: Action) {
     // SAFETY: all zeros is a valid `siginfo_t` and `ucontext_t`. A handler without `SA_SIGINFO`
     // takes only the signal, and the calling conventions let it ignore the other arguments.
     unsafe {
         let (mut info, mut context): (libc::siginfo_t, libc::ucontext_t) = std::mem::zeroed();
-        info.si_signo = signal;
+        (info.si_signo, info.si_code) = (signal, code);
         let handler = std::ptr::with_exposed_provenance::<()>(action.handler);
         let handler = std::mem::transmute::<*const (), raw::SignalHandler>(handler);
         handler(signal, &raw mut info, (&raw mut context).cast());

@@ -1,6 +1,7 @@
 //! Maps files into this process.
 
 use super::memory::LocalMemory;
+use super::raw;
 use crate::errno::{SysResult, fail};
 use crate::memory::{Addr, AddressSpace, Mapping};
 use libc::c_void;
@@ -13,6 +14,15 @@ impl AddressSpace for LocalMemory {
     fn page_size(&self) -> usize {
         // SAFETY: the call takes no pointers. It only reads the process's auxiliary vector.
         unsafe { libc::getauxval(libc::AT_PAGESZ) as usize }
+    }
+
+    fn check_mapped(&self, address: Addr, len: usize) -> SysResult<()> {
+        let arguments = [address.0, len, libc::MS_ASYNC as usize, 0, 0, 0];
+        // SAFETY: with `MS_ASYNC`, Linux only checks the range.
+        match unsafe { raw::syscall(libc::SYS_msync, arguments) } {
+            0 => Ok(()),
+            errno => fail(-errno as i32),
+        }
     }
 
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {

@@ -10,7 +10,7 @@ use crate::state::Kernel;
 use libc::{c_int, c_void, pthread_attr_t, pthread_t};
 use std::cell::Cell;
 use std::ops::{Deref, DerefMut};
-use std::sync::atomic::{AtomicI32, AtomicU8, Ordering, compiler_fence};
+use std::sync::atomic::{AtomicI32, AtomicU8, AtomicU32, Ordering, compiler_fence};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -176,9 +176,11 @@ impl Locked {
             }
             std::thread::sleep(Duration::from_millis(25));
             self.kernel.wake_changed_futexes(|address, expected| {
-                let word = std::ptr::with_exposed_provenance::<u32>(address.0);
-                // SAFETY: a thread is blocked in `futex` on this word, so it is still allocated.
-                unsafe { word.read_volatile() != expected }
+                let word = std::ptr::with_exposed_provenance_mut::<u32>(address.0);
+                // SAFETY: a thread is blocked in `futex` on this word, so it is aligned and still
+                // allocated. Other threads access a futex word only atomically, and a relaxed load
+                // of this size is allowed even if the memory is read-only.
+                unsafe { AtomicU32::from_ptr(word) }.load(Ordering::Relaxed) != expected
             });
         }
         halt(self, Reason::Deadlock)
@@ -214,6 +216,7 @@ pub(super) fn run_first<T>(mut kernel: Kernel, body: impl FnOnce() -> T) -> T {
     CURRENT.set(kernel.spawn(Id::TEST));
     kernel.next_thread();
     let first = RealThread { id: raw::thread_id(), ..RealThread::default() };
+    kernel.scheduler.threads[current()].host_id = first.id;
     RUNNING.store(first.id, Ordering::Relaxed);
     *Locked::new().0 = Some(Box::new(Simulation { kernel, threads: vec![first] }));
     begin();
@@ -255,6 +258,9 @@ pub(super) unsafe fn create(
     let mut simulation = inside.lock();
     let machine = SPAWN_ON.take().unwrap_or(simulation.machine());
     let thread = simulation.kernel.spawn(machine);
+    if machine == simulation.machine() {
+        simulation.kernel.inherit(current(), thread);
+    }
     simulation.threads.resize_with(thread + 1, RealThread::default);
     let gate = simulation.threads[thread].gate.clone();
     let launch = Box::into_raw(Box::new(Launch { thread, gate, routine, argument }));
@@ -270,7 +276,13 @@ pub(super) unsafe fn create(
         halt(simulation, Reason::Failure(format!("the host cannot create a thread: {error}")));
     }
     // SAFETY: `pthread_create` has just initialised it.
-    simulation.threads[thread].handle = Some(unsafe { *handle });
+    let handle = unsafe { *handle };
+    simulation.threads[thread].handle = Some(handle);
+    let mut clock = 0;
+    // SAFETY: the thread waits at its gate, so its handle is valid, and `clock` is local.
+    unsafe { libc::pthread_getcpuclockid(handle, &raw mut clock) };
+    // The id of a thread's CPU clock encodes the thread's id.
+    simulation.kernel.scheduler.threads[thread].host_id = !(clock >> 3);
     if simulation.kernel.begin_call(current(), libc::SYS_clone, [0; 6]) {
         drop(simulation.preempt(true));
     }

@@ -1,7 +1,7 @@
 //! Catches the instructions that bypass the C library on x86-64: `syscall` and `rdtsc`.
 
 use super::entry::system_call;
-use super::threads::{InKernel, SELECTOR};
+use super::threads::{InKernel, SELECTOR, current};
 use super::{raw, vdso};
 use libc::{c_int, c_void, siginfo_t, ucontext_t};
 use std::sync::OnceLock;
@@ -109,11 +109,7 @@ unsafe extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, context: *mut
     let opcodes: [&[u8]; 2] = [&[0x0f, 0x31], &[0x0f, 0x01, 0xf9]];
     if let Some(opcode) = opcodes.into_iter().find(|opcode| code == libc::SI_KERNEL && is(opcode)) {
         // Inside the kernel, only the dynamic linker's statistics read the counter.
-        let ticks = inside.as_ref().map_or(0, |inside| {
-            let mut simulation = inside.lock();
-            let machine = simulation.machine();
-            simulation.kernel.read_tsc(machine)
-        });
+        let ticks = inside.as_ref().map_or(0, |inside| inside.lock().kernel.read_tsc(current()));
         registers[libc::REG_RAX as usize] = (ticks & 0xffff_ffff) as i64;
         registers[libc::REG_RDX as usize] = (ticks >> 32) as i64;
         if opcode.len() == 3 {

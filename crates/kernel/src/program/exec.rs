@@ -4,7 +4,7 @@ use super::elf::{Elf, Loaded};
 use super::memory::{EXECUTABLE, LINKER, PAGE, Remote, STACK, Space};
 use super::registers::Registers;
 use super::signals::SignalStack;
-use super::timers::ALARM;
+use crate::descriptor::{Kind, OpenFile};
 use crate::errno::{SysResult, fail};
 use crate::fs::{File, Ino};
 use crate::host::child;
@@ -19,6 +19,7 @@ use std::sync::Arc;
 #[derive(Default)]
 pub(crate) struct Image {
     pub(crate) executable: Vec<u8>,
+    pub(crate) inode: Option<Ino>,
     pub(crate) arguments: Vec<Vec<u8>>,
     pub(crate) environment: Vec<Vec<u8>>,
     /// The auxiliary vector.
@@ -41,8 +42,22 @@ impl Kernel {
         let start = self.origin(here, path)?;
         let inode = self.find(here, start, path, true)?;
         self.fs[inode].permit(libc::X_OK)?;
+        let writes = |file: &OpenFile| {
+            matches!(file.kind, Kind::Inode(handle) if handle.inode == inode)
+                && matches!(file.flags & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
+        };
+        if self.descriptors.files().any(|(_, file)| file.machine == here && writes(file)) {
+            return fail(libc::ETXTBSY);
+        }
         self.fs.note_input(inode);
         self.fs[inode].file().map(|file| (inode, file)).or(fail(libc::EACCES))
+    }
+
+    /// Fails with `ETXTBSY` if a process on the machine is executing a file.
+    pub(crate) fn check_not_running(&self, here: Id, inode: Ino) -> SysResult<()> {
+        let mut live = self.programs.processes.values().filter(|it| it.status.is_none());
+        let is_running = live.any(|it| it.machine == here && it.image.inode == Some(inode));
+        if is_running { fail(libc::ETXTBSY) } else { Ok(()) }
     }
 
     /// Reads an executable. For a `#!` script, reads its interpreter and updates the arguments.
@@ -55,7 +70,7 @@ impl Kernel {
             let start = file.read(0, MAX_LINE)?;
             let Some(script) = start.strip_prefix(b"#!") else {
                 let elf = Elf::parse(file)?;
-                image.executable = self.fs.path(inode);
+                (image.executable, image.inode) = (self.fs.path(inode), Some(inode));
                 return Ok(elf);
             };
             let line = script.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
@@ -103,23 +118,31 @@ impl Kernel {
     pub(crate) fn exec(&mut self, thread: ThreadId, path: &[u8], image: Image) -> SysResult<()> {
         let here = self.scheduler.threads[thread].machine;
         let Launched { real, registers, space, image, name } = self.launch(here, path, image)?;
+        let pid = self.programs.task(thread).pid;
+        for other in self.programs.process(pid).threads.clone() {
+            self.release_robust_mutexes(other);
+            if other != thread {
+                self.remove_task(other);
+                self.hand_over_children(pid, other);
+            }
+        }
         let task = self.programs.task(thread);
         (task.tid, task.real, task.registers, task.name) = (task.pid, real, registers, name);
         (task.clear_tid, task.signal_stack) = (Addr(0), SignalStack::DISABLED);
         task.saved_vectors.clear();
-        let pid = task.pid;
         let process = self.programs.process(pid);
         (process.space, process.image, process.suspends_parent) = (space, image, false);
         process.actions.retain(|_, action| action.handler == libc::SIG_IGN);
         let ignore = Action { handler: libc::SIG_IGN, ..Action::default() };
         process.actions.values_mut().for_each(|action| *action = ignore);
-        let (parent, threads) = (process.parent, process.threads.clone());
-        threads.into_iter().filter(|it| *it != thread).for_each(|other| self.remove_task(other));
-        self.delete_timers(pid, |id| id != ALARM);
+        (process.has_executed, process.resources.dumpable, process.resources.barriers) =
+            (true, true, 0);
+        let parent = process.parent;
+        self.delete_timers(pid, |id| id >= 0);
         self.close_on_exec(pid);
         self.release_program_maps(pid);
         self.wake_all(Channel::Children(parent));
-        Ok(())
+        self.limit_memory(pid)
     }
 }
 

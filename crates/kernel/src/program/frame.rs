@@ -6,7 +6,6 @@ use super::signals::{Effect, Info, SignalStack};
 use crate::errno::{Errno, Stop, SysResult, unsupported};
 use crate::memory::{Addr, Memory, Plain};
 use crate::scheduler::ThreadId;
-use crate::signal::bit;
 use crate::state::Kernel;
 
 /// The offsets in a frame, which starts with the handler's return address.
@@ -33,6 +32,14 @@ fn read_vectors(memory: &dyn Memory, address: Addr) -> Result<Vec<u8>, Errno> {
     let mut bytes = vec![0; (len as usize).clamp(512, MAX_LEN)];
     memory.read(address, &mut bytes)?;
     Ok(bytes)
+}
+
+/// Sets the x87 and SSE control and status words to their defaults, and empties the x87 stack.
+fn reset_floating_point(memory: &dyn Memory, vectors: Addr) -> Result<(), Errno> {
+    const X87_CONTROL_STATUS_TAGS: [u8; 5] = [0x7f, 0x03, 0, 0, 0];
+    const MXCSR_OFFSET: usize = 24;
+    memory.put(vectors, &X87_CONTROL_STATUS_TAGS)?;
+    memory.put(vectors.offset(MXCSR_OFFSET), &0x1f80_u32)
 }
 
 impl Kernel {
@@ -85,12 +92,12 @@ impl Kernel {
         memory.write(Addr(start), &frame)?;
 
         task.saved_vectors.insert(start, vectors);
+        reset_floating_point(&memory, registers.address(Vectors))?;
         let arguments = [info.signal as usize, start + INFO, start + CONTEXT];
         [registers[Rdi], registers[Rsi], registers[Rdx]] = arguments.map(|word| word as u64);
         (registers[Rip], registers[Rsp], registers[Rax]) = (action.handler as u64, start as u64, 0);
         registers[Flags] &= !DIRECTION_AND_TRAP_FLAGS;
-        let own = if action.has(libc::SA_NODEFER) { 0 } else { bit(info.signal) };
-        self.signals.set_mask(thread, mask | action.mask | own);
+        self.signals.set_mask(thread, mask | action.blocks(info.signal));
         Ok(())
     }
 

@@ -1,8 +1,12 @@
 //! A program's address space. We choose every address, so they are the same in every run.
 
+use super::Pid;
+use super::registers::Register;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::host::child;
 use crate::memory::{Addr, AddressSpace, Mapping, Memory};
+use crate::resources::Resources;
+use crate::state::Kernel;
 use libc::{MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE};
 use std::cell::RefCell;
 use std::ops::Range;
@@ -17,7 +21,7 @@ const HEAP: Range<usize> = 0x5600_0000_0000..0x5700_0000_0000;
 pub(super) const LINKER: Range<usize> = 0x5f00_0000_0000..0x6000_0000_0000;
 /// The range for `mmap`. No address in it is used twice.
 const MAPS: Range<usize> = 0x6000_0000_0000..0x6c00_0000_0000;
-/// The first thread's stack.
+/// The first thread's stack, with the default `RLIMIT_STACK`.
 pub(crate) const STACK: Range<usize> = 0x6d00_0000_0000..0x6d00_0080_0000;
 /// The alignment of file maps. With it, addresses rarely depend on the size of a host's file.
 const FILE_ALIGNMENT: usize = 2 << 20;
@@ -33,13 +37,23 @@ pub(crate) struct Space {
 struct Layout {
     next_map: usize,
     brk: usize,
+    /// The lowest address of the first thread's stack.
+    stack: usize,
+    /// Whether `RLIMIT_AS` or `RLIMIT_DATA` has been lowered.
+    is_limited: bool,
     /// The anonymous shared maps, each with the id of the space that made it.
     shared: Vec<(Range<usize>, u64)>,
 }
 
 impl Space {
     pub(super) fn new(id: u64) -> Self {
-        let layout = Layout { next_map: MAPS.start, brk: HEAP.start, shared: Vec::new() };
+        let layout = Layout {
+            next_map: MAPS.start,
+            brk: HEAP.start,
+            stack: STACK.start,
+            is_limited: false,
+            shared: Vec::new(),
+        };
         Self { id, layout: Mutex::new(layout) }
     }
 
@@ -56,6 +70,20 @@ impl Space {
         let layout = self.layout();
         let shared = layout.shared.iter().rfind(|(range, _)| range.contains(&address));
         shared.map_or(self.id, |(_, owner)| *owner)
+    }
+
+    /// Returns the addresses of the first thread's stack.
+    pub(crate) fn stack(&self) -> Range<usize> {
+        self.layout().stack..STACK.end
+    }
+
+    /// Keeps `allocate` from handing out addresses that the program has chosen itself.
+    fn claim(&self, start: usize, len: usize) -> usize {
+        if MAPS.contains(&start) {
+            let next = &mut self.layout().next_map;
+            *next = (start + len).next_multiple_of(PAGE).max(*next);
+        }
+        start
     }
 
     fn allocate(&self, len: usize, alignment: usize) -> SysResult<Addr> {
@@ -101,7 +129,10 @@ impl Remote {
         }
         let (old, new) = (current.next_multiple_of(PAGE), wanted.next_multiple_of(PAGE));
         if new > old {
-            self.map_zeros(old..new, PROT_READ | PROT_WRITE)?;
+            match self.map_zeros(old..new, PROT_READ | PROT_WRITE) {
+                Err(Stop::Error(_)) => return Ok(current),
+                result => result?,
+            }
         } else if new < old {
             self.thread.call(libc::SYS_munmap, [new, old - new, 0, 0, 0, 0])?;
         }
@@ -112,7 +143,7 @@ impl Remote {
     fn place(&self, mapping: &Mapping<'_>) -> SysResult {
         let Mapping { address: Addr(hint), len, flags, file, .. } = *mapping;
         if flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) != 0 {
-            return self.thread.map(mapping);
+            return self.thread.map(mapping).map(|start| self.space.claim(start, len));
         }
         let flags = flags | MAP_FIXED_NOREPLACE;
         if hint >= PAGE && hint.saturating_add(len) < HEAP.start {
@@ -158,6 +189,11 @@ impl AddressSpace for Remote {
         PAGE
     }
 
+    fn check_mapped(&self, address: Addr, len: usize) -> SysResult<()> {
+        let arguments = [address.0, len, libc::MS_ASYNC as usize, 0, 0, 0];
+        self.thread.call(libc::SYS_msync, arguments).map(drop)
+    }
+
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {
         /// If a map below this size fails, blame the host's lack of memory, not the program.
         const PLAUSIBLE_LEN: usize = 1 << 30;
@@ -169,7 +205,9 @@ impl AddressSpace for Remote {
             return fail(libc::ENOMEM);
         }
         let start = match self.place(&mapping) {
-            Err(Stop::Error(Errno(libc::ENOMEM))) if mapping.len < PLAUSIBLE_LEN => {
+            Err(Stop::Error(Errno(libc::ENOMEM)))
+                if mapping.len < PLAUSIBLE_LEN && !self.space.layout().is_limited =>
+            {
                 return Err(Stop::Failure("the host has no memory for a program's map".into()));
             }
             result => result?,
@@ -180,8 +218,8 @@ impl AddressSpace for Remote {
         Ok(Addr(start))
     }
 
-    /// Carries out `mremap`. A map that grows is always moved, because growing in place could take
-    /// addresses that `allocate` will hand out later.
+    /// Carries out `mremap`. A map that grows and may move is always moved, so that the real kernel
+    /// never chooses an address.
     fn remap(
         &self,
         Addr(address): Addr,
@@ -191,13 +229,51 @@ impl AddressSpace for Remote {
         mut target: Addr,
     ) -> SysResult<Addr> {
         let grows = len.div_ceil(PAGE) > old_len.div_ceil(PAGE);
-        if flags & libc::MREMAP_FIXED == 0 && (grows || flags & libc::MREMAP_DONTUNMAP != 0) {
-            if flags & libc::MREMAP_MAYMOVE == 0 {
-                return fail(libc::ENOMEM);
-            }
+        let moves = flags & (libc::MREMAP_FIXED | libc::MREMAP_MAYMOVE) == libc::MREMAP_MAYMOVE;
+        if moves && (grows || flags & libc::MREMAP_DONTUNMAP != 0) {
             (flags, target) = (flags | libc::MREMAP_FIXED, self.space.allocate(len, PAGE)?);
         }
         let arguments = [address, old_len, len, flags as usize, target.0, 0];
-        self.thread.call(libc::SYS_mremap, arguments).map(Addr)
+        self.thread
+            .call(libc::SYS_mremap, arguments)
+            .map(|start| Addr(self.space.claim(start, len)))
+    }
+}
+
+impl Kernel {
+    /// Applies a process's `RLIMIT_STACK`, `RLIMIT_AS` and `RLIMIT_DATA` to its real process.
+    pub(crate) fn limit_memory(&mut self, pid: Pid) -> SysResult<()> {
+        /// The size of an unlimited stack.
+        const MAX_STACK: u64 = 1 << 30;
+        /// The part of the stack that Linux maps before a program starts.
+        const INITIAL_STACK: usize = 128 << 10;
+        let process = self.programs.process(pid);
+        let (resources, Some(&thread)) = (process.resources, process.threads.first()) else {
+            return Ok(());
+        };
+        let memory = self.programs.memory(thread);
+        let (old, size) =
+            (memory.space.stack(), resources.limit(libc::RLIMIT_STACK).min(MAX_STACK));
+        let pointer = self.programs.task(thread).registers.address(Register::Rsp).0;
+        let in_use = if old.contains(&pointer) { pointer } else { STACK.end };
+        let start = (STACK.end - size as usize).min((in_use - INITIAL_STACK).max(old.start));
+        let start = start / PAGE * PAGE;
+        let limits = [libc::RLIMIT_AS, libc::RLIMIT_DATA].map(|it| (it, resources.limit(it)));
+        let lowered = limits.iter().any(|(it, limit)| *limit < Resources::default().limit(*it));
+        memory.space.layout().is_limited |= lowered;
+        if memory.space.layout().is_limited {
+            // The whole stack is mapped here, while Linux counts only the part that has been used.
+            for (resource, limit) in limits {
+                let bytes = limit.saturating_add((STACK.end - start) as u64);
+                memory.thread.limit_memory(resource, bytes)?;
+            }
+        }
+        if start < old.start {
+            memory.map_zeros(start..old.start, PROT_READ | PROT_WRITE)?;
+        } else if start > old.start {
+            memory.thread.call(libc::SYS_munmap, [old.start, start - old.start, 0, 0, 0, 0])?;
+        }
+        memory.space.layout().stack = start;
+        Ok(())
     }
 }

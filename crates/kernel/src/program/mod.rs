@@ -14,6 +14,7 @@ mod frame;
 pub(crate) mod memory;
 mod output;
 pub(crate) mod registers;
+pub(crate) mod robust;
 pub(crate) mod signals;
 mod start;
 mod step;
@@ -27,6 +28,7 @@ use crate::errno::SysResult;
 use crate::host::child;
 use crate::machine::Id;
 use crate::memory::Addr;
+use crate::resources::Resources;
 use crate::scheduler::{Channel, FutexKey, ThreadId};
 use crate::signal::Action;
 use crate::state::Kernel;
@@ -63,6 +65,8 @@ pub(crate) struct Programs {
 pub(crate) struct Process {
     pub(crate) machine: Id,
     pub(crate) parent: Pid,
+    /// The thread of its parent that it is a child of, unless the parent is [`INIT`].
+    pub(crate) parent_thread: Option<ThreadId>,
     pub(crate) group: Pid,
     pub(crate) session: Pid,
     /// Its wait status, once it is a zombie.
@@ -76,10 +80,13 @@ pub(crate) struct Process {
     /// The signals that any of its threads may take.
     pub(crate) pending: Vec<Info>,
     pub(crate) timers: BTreeMap<i32, timers::Timer>,
+    /// The id of the next timer that `timer_create` makes.
+    pub(crate) next_timer: i32,
     /// Whether its parent is suspended in `vfork`.
     pub(crate) suspends_parent: bool,
-    /// The signal that it gets when its parent exits, or 0.
-    pub(crate) death_signal: i32,
+    /// Whether it has called `execve` since it was forked.
+    pub(crate) has_executed: bool,
+    pub(crate) resources: Resources,
     /// Its output since the last newline.
     line: Vec<u8>,
 }
@@ -96,6 +103,8 @@ pub(crate) struct Task {
     pub(crate) name: [u8; 16],
     /// The word to clear and wake when the thread exits.
     pub(crate) clear_tid: Addr,
+    /// The head of the list of robust mutexes that it holds.
+    pub(crate) robust_list: Addr,
     /// The signals that only this thread may take.
     pub(crate) pending: Vec<Info>,
     pub(crate) signal_stack: SignalStack,
@@ -116,6 +125,7 @@ impl Task {
             spins: 0,
             name: [0; 16],
             clear_tid: Addr(0),
+            robust_list: Addr(0),
             pending: Vec::new(),
             signal_stack: SignalStack::DISABLED,
             saved_mask: None,
@@ -129,6 +139,7 @@ impl Process {
         Self {
             machine,
             parent: INIT,
+            parent_thread: None,
             group: pid,
             session: pid,
             status: None,
@@ -139,7 +150,9 @@ impl Process {
             pending: Vec::new(),
             timers: BTreeMap::new(),
             suspends_parent: false,
-            death_signal: 0,
+            next_timer: 0,
+            has_executed: false,
+            resources: Resources::default(),
             line: Vec::new(),
         }
     }
@@ -216,6 +229,10 @@ impl Kernel {
     ) -> SysResult<ThreadId> {
         let has = |flag| options.flags & flag != 0;
         let machine = self.scheduler.threads[parent].machine;
+        let limit = self.resources(machine, self.pid_of(parent)).limit(libc::RLIMIT_NPROC);
+        if limit != libc::RLIM_INFINITY && self.count_tasks(machine) as u64 >= limit {
+            return crate::errno::fail(libc::EAGAIN);
+        }
         let (tid, thread) = (self.next_id(machine)?, self.spawn(machine));
         let original = self.programs.task(parent);
         let real = original.real.duplicate(options.flags, options.thread_pointer)?;
@@ -227,24 +244,31 @@ impl Kernel {
         if !is_thread {
             task.signal_stack = original.signal_stack;
             task.saved_vectors = original.saved_vectors.clone();
-            self.fork(parent_pid, tid, has(libc::CLONE_VM)).suspends_parent =
-                has(libc::CLONE_VFORK);
+            let child = self.fork(parent_pid, tid, has(libc::CLONE_VM));
+            (child.parent_thread, child.suspends_parent) = (Some(parent), has(libc::CLONE_VFORK));
         }
         self.programs.add_task(thread, task);
-        self.signals.masks.insert(thread, self.signals.mask(parent));
+        self.inherit(parent, thread);
         Ok(thread)
+    }
+
+    /// Returns the number of threads and zombies on a machine.
+    fn count_tasks(&self, machine: Id) -> usize {
+        let own = self.programs.processes.values().filter(|it| it.machine == machine);
+        own.map(|process| process.threads.len().max(1)).sum()
     }
 
     fn fork(&mut self, parent: Pid, pid: Pid, shares_memory: bool) -> &mut Process {
         self.descriptors.fork(parent, pid);
         self.fs.fork(parent, pid);
         let id = self.programs.next_space();
-        let Process { machine, group, session, image, space, actions, .. } =
+        let Process { machine, group, session, image, space, actions, resources, .. } =
             self.programs.process(parent);
         let space = if shares_memory { space.clone() } else { Arc::new(space.fork(id)) };
         let (group, session, actions) = (*group, *session, actions.clone());
+        let resources = resources.inherited();
         let process = Process::new(*machine, pid, image.clone(), space);
-        let process = Process { parent, group, session, actions, ..process };
+        let process = Process { parent, group, session, actions, resources, ..process };
         self.programs.processes.entry(pid).or_insert(process)
     }
 
@@ -255,6 +279,7 @@ impl Kernel {
             self.exit_process(pid, (code & 0xff) << 8);
             return Ok(());
         }
+        self.release_robust_mutexes(thread);
         let memory: &dyn crate::memory::Memory = &self.programs.memory(thread);
         if memory.put(clear_tid, &0_u32).is_ok() {
             let key = FutexKey::Memory(self.programs.process(pid).space.id, clear_tid);
@@ -263,7 +288,24 @@ impl Kernel {
         self.programs.task(thread).real.exit()?;
         self.remove_task(thread);
         self.offer_signals(pid);
+        self.hand_over_children(pid, thread);
         Ok(())
+    }
+
+    /// Gives the children of a thread that has ended to another thread of its process. As on Linux,
+    /// each gets its parent-death signal.
+    fn hand_over_children(&mut self, pid: Pid, ended: ThreadId) {
+        let heir = self.programs.process(pid).threads.first().copied();
+        let mut signals = Vec::new();
+        for (child, process) in &mut self.programs.processes {
+            if process.parent_thread == Some(ended) {
+                process.parent_thread = heir;
+                signals.push((*child, process.resources.death_signal));
+            }
+        }
+        for (child, signal) in signals.into_iter().filter(|(_, signal)| *signal != 0) {
+            self.signal_process(child, Info::sent(signal, pid));
+        }
     }
 
     fn remove_task(&mut self, thread: ThreadId) {
@@ -289,8 +331,8 @@ impl Kernel {
         let children = self.programs.processes.iter().filter(|(_, child)| child.parent == pid);
         for orphan in children.map(|(pid, _)| *pid).collect::<Vec<_>>() {
             let Some(process) = self.programs.processes.get_mut(&orphan) else { continue };
-            process.parent = INIT;
-            match (process.status, process.death_signal) {
+            (process.parent, process.parent_thread) = (INIT, None);
+            match (process.status, process.resources.death_signal) {
                 (Some(_), _) => drop(self.programs.processes.remove(&orphan)),
                 (None, 0) => {}
                 (None, signal) => self.signal_process(orphan, Info::sent(signal, pid)),
@@ -309,6 +351,7 @@ impl Kernel {
     fn release_process(&mut self, pid: Pid) {
         self.flush_output(pid);
         for thread in self.programs.process(pid).threads.clone() {
+            self.release_robust_mutexes(thread);
             self.remove_task(thread);
         }
         self.delete_timers(pid, |_| true);

@@ -1,13 +1,10 @@
 //! Sends signals to programs. A thread takes a signal only when it returns from a trap.
 
-use super::{Pid, Process};
+use super::{Pid, Process, Programs};
 use crate::memory::{Addr, plain};
 use crate::scheduler::ThreadId;
-use crate::signal::{Action, bit};
+use crate::signal::{Action, FIRST_REAL_TIME, bit, is_ignored_by_default};
 use crate::state::Kernel;
-
-/// The first real-time signal. Several instances of such a signal can be pending at once.
-const FIRST_REAL_TIME: i32 = 32;
 
 plain! {
     /// The start of `siginfo_t`. The meaning of the last two fields depends on `code`.
@@ -20,6 +17,16 @@ impl Info {
     /// Describes a signal from `kill`.
     pub(crate) fn sent(signal: i32, sender: Pid) -> Self {
         Self { signal, code: libc::SI_USER, source: 1000 << 32 | sender as u64, ..Self::default() }
+    }
+
+    /// Describes a signal that has no sender.
+    pub(crate) fn from_kernel(signal: i32) -> Self {
+        Self { signal, code: libc::SI_KERNEL, ..Self::default() }
+    }
+
+    /// Returns the id of the POSIX timer that has sent this signal, if any.
+    pub(super) fn timer(&self) -> Option<i32> {
+        (self.code == libc::SI_TIMER).then_some(self.source as i32)
     }
 
     /// Describes the end of a child with a wait status.
@@ -67,11 +74,10 @@ impl Process {
     }
 
     pub(crate) fn effect(&self, signal: i32) -> Effect {
-        use libc::{SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGWINCH};
+        use libc::{SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU};
         match (self.action(signal).handler, signal) {
-            (libc::SIG_IGN, _) | (libc::SIG_DFL, SIGCHLD | SIGCONT | SIGURG | SIGWINCH) => {
-                Effect::Ignore
-            }
+            (libc::SIG_IGN, _) => Effect::Ignore,
+            (libc::SIG_DFL, _) if is_ignored_by_default(signal) => Effect::Ignore,
             (libc::SIG_DFL, SIGSTOP | SIGTSTP | SIGTTIN | SIGTTOU) => Effect::Stop,
             (libc::SIG_DFL, _) => Effect::Terminate,
             _ => Effect::Handle,
@@ -79,9 +85,19 @@ impl Process {
     }
 }
 
-/// Adds a signal to a queue, unless it merges with one that is there.
+impl Programs {
+    /// Iterates over the pending signals of a process and of its threads.
+    pub(crate) fn pending_signals(&self, pid: Pid) -> impl Iterator<Item = &Info> {
+        self.processes.get(&pid).into_iter().flat_map(|process| {
+            let tasks = process.threads.iter().filter_map(|thread| self.find(*thread));
+            tasks.flat_map(|task| &task.pending).chain(&process.pending)
+        })
+    }
+}
+
+/// Adds a signal to a queue, unless it merges with one that is there. Each timer has its own entry.
 fn enqueue(queue: &mut Vec<Info>, info: Info) {
-    let queues = info.signal >= FIRST_REAL_TIME && info.code != libc::SI_TIMER;
+    let queues = info.signal >= FIRST_REAL_TIME || info.timer().is_some();
     if queues || queue.iter().all(|pending| pending.signal != info.signal) {
         queue.push(info);
     }
@@ -147,12 +163,24 @@ impl Kernel {
     /// Takes a pending signal of a thread or of its process, among those in a set.
     pub(crate) fn take_signal(&mut self, thread: ThreadId, set: u64) -> Option<Info> {
         let task = self.programs.task(thread);
-        if let Some(position) = next_in(&task.pending, set) {
-            return Some(task.pending.remove(position));
-        }
         let pid = task.pid;
-        let shared = &mut self.programs.process(pid).pending;
-        next_in(shared, set).map(|position| shared.remove(position))
+        let take = |queue: &mut Vec<Info>| next_in(queue, set).map(|at| queue.remove(at));
+        let own = take(&mut task.pending);
+        let mut info = own.or_else(|| take(&mut self.programs.process(pid).pending))?;
+        if let Some(overruns) = info.timer().and_then(|id| self.rearm_program_timer(pid, id)) {
+            info.source |= (overruns as u64) << 32;
+        }
+        Some(info)
+    }
+
+    /// Removes some of the pending signals of a process and its threads, and returns them.
+    pub(super) fn discard_signals(&mut self, pid: Pid, which: impl Fn(&Info) -> bool) -> Vec<Info> {
+        let process = self.programs.process(pid);
+        let mut removed: Vec<_> = process.pending.extract_if(.., |info| which(info)).collect();
+        for thread in process.threads.clone() {
+            removed.extend(self.programs.task(thread).pending.extract_if(.., |info| which(info)));
+        }
+        removed
     }
 
     /// Takes the next signal that a thread has not blocked, and drops those that it ignores.
@@ -171,9 +199,9 @@ impl Kernel {
         let process = self.programs.process(pid);
         process.actions.insert(signal, action);
         if process.effect(signal) == Effect::Ignore {
-            process.pending.retain(|info| info.signal != signal);
-            for thread in process.threads.clone() {
-                self.programs.task(thread).pending.retain(|info| info.signal != signal);
+            let discarded = self.discard_signals(pid, |info| info.signal == signal);
+            for id in discarded.iter().filter_map(Info::timer) {
+                self.rearm_program_timer(pid, id);
             }
         }
     }

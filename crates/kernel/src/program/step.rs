@@ -76,19 +76,25 @@ impl Kernel {
     fn run_to_trap(&mut self, thread: ThreadId) -> SysResult<bool> {
         const SYS_USER_DISPATCH: i32 = 2;
         const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+        self.check_cpu_time(self.pid_of(thread));
+        if self.programs.find(thread).is_none() {
+            return Err(Stop::Exit);
+        }
         while let Some(info) = self.take_due_signal(thread) {
             self.deliver_signal(thread, info)?;
         }
         let machine = &self.machines[self.scheduler.threads[thread].machine.0];
         let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
         let task = self.programs.task(thread);
-        let trap = task.real.resume(&mut task.registers.0, clocks)?;
+        let core = self.scheduler.threads[thread].attributes.core();
+        let trap = task.real.resume(&mut task.registers.0, clocks, core)?;
         let registers = task.registers;
         let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));
         if monotonic + wall > 0 {
             self.uses.clock |= monotonic > 0;
             self.uses.wall |= wall > 0;
             self.now = machine.after(self.now, (monotonic + wall) * READ_TIME);
+            self.use_cpu(thread, (monotonic + wall) * READ_TIME);
         }
         if trap.spins {
             return self.suspend_spinner(thread);
@@ -125,6 +131,7 @@ impl Kernel {
         }
         let delay = FIRST_DELAY << task.spins;
         task.spins += 1;
+        self.use_cpu(thread, delay);
         self.block(thread, &[], Some(self.now + delay));
         Ok(false)
     }
@@ -151,8 +158,7 @@ impl Kernel {
             }
         };
         // The dynamic linker reads the counter only for its statistics.
-        let here = self.scheduler.threads[thread].machine;
-        let ticks = if LINKER.contains(&instruction.0) { 0 } else { self.read_tsc(here) };
+        let ticks = if LINKER.contains(&instruction.0) { 0 } else { self.read_tsc(thread) };
         let registers = &mut self.programs.task(thread).registers;
         (registers[Rax], registers[Rdx]) = (ticks & 0xffff_ffff, ticks >> 32);
         if len == 3 {

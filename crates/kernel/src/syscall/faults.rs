@@ -80,7 +80,10 @@ impl Faulting {
 /// Makes one attempt at a system call, with the faults that are placed at it.
 pub(crate) fn attempt(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -> SysResult {
     let earlier = call.progress.faults.result.take();
-    let result = earlier.unwrap_or_else(|| super::table::dispatch(call, number, registers));
+    let result = earlier.unwrap_or_else(|| match call.kernel.current() {
+        Some(_) => super::table::dispatch(call, number, registers),
+        None => super::signals::dispatch_for_closure(call, number, registers),
+    });
     call.kernel.add_crash_point();
     if !call.progress.faults.stops.is_empty() && matches!(result, Ok(_) | Err(Stop::Error(_))) {
         call.progress.faults.result = Some(result);

@@ -4,6 +4,7 @@ use super::Call;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, Timespec};
 use crate::scheduler::{Channel, FutexKey};
+use crate::state::Kernel;
 
 pub(super) fn futex(
     call: &mut Call<'_>,
@@ -15,8 +16,18 @@ pub(super) fn futex(
     extra: u32,
 ) -> SysResult {
     let wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
-    let key = channel(call, word, operation);
+    let key = channel(call, word, operation)?;
     match operation & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
+        libc::FUTEX_WAIT
+        | libc::FUTEX_WAKE
+        | libc::FUTEX_WAKE_BITSET
+        | libc::FUTEX_REQUEUE
+        | libc::FUTEX_CMP_REQUEUE
+            if wall =>
+        {
+            fail(libc::ENOSYS)
+        }
+        libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET if extra == 0 => fail(libc::EINVAL),
         libc::FUTEX_WAIT => wait(call, (word, key), value, timeout, None),
         libc::FUTEX_WAIT_BITSET if extra == u32::MAX => {
             wait(call, (word, key), value, timeout, Some(wall))
@@ -25,7 +36,7 @@ pub(super) fn futex(
         libc::FUTEX_WAKE_BITSET if extra == u32::MAX => wake(call, key, value),
         libc::FUTEX_CMP_REQUEUE if call.memory.get::<u32>(word)? != extra => fail(libc::EAGAIN),
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-            let other = channel(call, other_word, operation);
+            let other = channel(call, other_word, operation)?;
             let woken = call.kernel.wake(key, value as usize);
             let waiters = call.kernel.scheduler.waiters.iter_mut();
             let rest = waiters.filter(|(channel, _)| *channel == key);
@@ -37,18 +48,29 @@ pub(super) fn futex(
     }
 }
 
-/// Returns the channel on which threads wait for a word.
-fn channel(call: &mut Call<'_>, word: Addr, operation: i32) -> Channel {
-    let Some(pid) = call.kernel.current() else { return Channel::Futex(word) };
-    let space = &call.kernel.programs.processes[&pid].space;
-    if operation & libc::FUTEX_PRIVATE_FLAG != 0 {
-        return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
+fn channel(call: &Call<'_>, word: Addr, operation: i32) -> SysResult<Channel> {
+    if !word.0.is_multiple_of(align_of::<u32>()) {
+        return fail(libc::EINVAL);
     }
-    let mut maps = call.kernel.maps_within(word.0..word.0.saturating_add(1));
-    Channel::ProgramFutex(match maps.find(|map| map.shared) {
-        Some(map) => FutexKey::File(map.inode, map.offset + (word.0 - map.addresses.start) as u64),
-        None => FutexKey::Memory(space.owner(word), word),
-    })
+    Ok(call.kernel.futex_channel(word, operation & libc::FUTEX_PRIVATE_FLAG != 0))
+}
+
+impl Kernel {
+    /// Returns the channel on which threads wait for a word of the current process.
+    pub(crate) fn futex_channel(&self, word: Addr, private: bool) -> Channel {
+        let Some(pid) = self.current() else { return Channel::Futex(word) };
+        let space = &self.programs.processes[&pid].space;
+        if private {
+            return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
+        }
+        let mut maps = self.maps_within(word.0..word.0.saturating_add(1));
+        Channel::ProgramFutex(match maps.find(|map| map.shared) {
+            Some(map) => {
+                FutexKey::File(map.inode, map.offset + (word.0 - map.addresses.start) as u64)
+            }
+            None => FutexKey::Memory(space.owner(word), word),
+        })
+    }
 }
 
 /// Waits on a futex word. `absolute` is `None` for a relative timeout, `Some(true)` for a deadline
@@ -68,13 +90,11 @@ fn wait(
     if call.memory.get::<u32>(word)? != expected {
         return fail(libc::EAGAIN);
     }
-    let now = call.kernel.now;
-    let deadline = timeout.map(|time| match absolute {
-        Some(wall) => call.machine().when(now, wall, time),
-        None => call.after(time),
-    });
     call.kernel.scheduler.threads[call.thread].futex_value = expected;
-    call.block(&[key], deadline)
+    match (timeout, absolute) {
+        (Some(time), Some(wall)) => call.block_until(&[key], wall, time),
+        _ => call.block(&[key], timeout.map(|time| call.after(time))),
+    }
 }
 
 fn wake(call: &mut Call<'_>, key: Channel, limit: u32) -> SysResult {

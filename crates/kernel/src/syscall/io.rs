@@ -1,9 +1,10 @@
 //! The calls that work on any descriptor.
 
 use super::{Call, files, sockets};
-use crate::descriptor::{FD_LIMIT, FileId, Kind};
+use crate::descriptor::{FileId, Kind};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
-use crate::memory::{Addr, Buffers, Plain};
+use crate::memory::{Addr, Buffers, Plain, SECOND};
+use crate::net::Socket;
 use crate::payload::Payload;
 use crate::readiness::{IN, OUT};
 use crate::scheduler::Channel;
@@ -169,11 +170,20 @@ pub(super) fn write_all(
 }
 
 pub(super) fn close(call: &mut Call<'_>, fd: i32) -> SysResult {
-    if !is_shared_stream(call, fd) {
-        call.kernel.descriptors.resolve(fd)?;
+    if call.progress.lingering.is_none() && !is_shared_stream(call, fd) {
+        let file = call.kernel.descriptors.resolve(fd)?;
+        if let Kind::Socket(Socket::Tcp(id)) = call.kernel.descriptors.file(file)?.kind {
+            call.progress.lingering = Some(id);
+        }
         call.kernel.close(fd);
     }
-    Ok(0)
+    let Some(id) = call.progress.lingering else { return Ok(0) };
+    let (lingers, seconds) = call.kernel.net.common(Socket::Tcp(id)).options.linger;
+    if !lingers || !call.kernel.is_closing(id) || call.timed_out() {
+        return Ok(0);
+    }
+    let deadline = u64::try_from(seconds).ok().map(|seconds| call.after(seconds * SECOND));
+    call.block_uninterruptibly(&[Channel::Linger], deadline)
 }
 
 /// Closes a range of descriptors. This affects only the caller's own, not those of other machines
@@ -195,7 +205,9 @@ pub(super) fn close_range(call: &mut Call<'_>, first: u32, last: u32, flags: u32
 }
 
 pub(super) fn dup(call: &mut Call<'_>, fd: i32) -> SysResult {
-    fcntl(call, fd, libc::F_DUPFD, 0)
+    let file = call.kernel.descriptors.resolve(fd)?;
+    call.check_descriptors(1)?;
+    Ok(call.kernel.descriptors.duplicate(file, call.here, 0, false) as usize)
 }
 
 #[cfg(target_arch = "x86_64")]
@@ -210,7 +222,7 @@ pub(super) fn dup3(call: &mut Call<'_>, old: i32, new: i32, flags: i32) -> SysRe
     if old == new || flags & !libc::O_CLOEXEC != 0 {
         return fail(libc::EINVAL);
     }
-    if !(0..FD_LIMIT).contains(&new) {
+    if !(0..call.descriptor_bound()).contains(&new) {
         return fail(libc::EBADF);
     }
     match call.kernel.descriptors.resolve(old) {
@@ -232,10 +244,16 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize)
     let file = descriptors.file(id)?;
     let is_inode = matches!(file.kind, Kind::Inode(_));
     match (command, &file.kind) {
-        (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) if (0..FD_LIMIT).contains(&value) => {
-            Ok(descriptors.duplicate(id, call.here, value, command != libc::F_DUPFD) as usize)
+        (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) => {
+            if !(0..call.descriptor_bound()).contains(&value) {
+                return fail(libc::EINVAL);
+            }
+            if call.free_descriptors(value) == 0 {
+                return fail(libc::EMFILE);
+            }
+            let cloexec = command != libc::F_DUPFD;
+            Ok(call.kernel.descriptors.duplicate(id, call.here, value, cloexec) as usize)
         }
-        (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) => fail(libc::EINVAL),
         (libc::F_GETFD, _) => Ok(usize::from(*descriptors.cloexec(fd)?)),
         (libc::F_SETFD, _) => {
             *descriptors.cloexec(fd)? = value & libc::FD_CLOEXEC != 0;

@@ -4,10 +4,12 @@ mod faults;
 mod files;
 mod futex;
 mod io;
+mod limits;
 mod names;
 mod poll;
 mod process;
 pub(crate) mod program;
+mod sched;
 mod signals;
 mod sockets;
 mod special;
@@ -18,11 +20,12 @@ pub use faults::{Action, Trigger};
 pub(crate) use faults::{Triggers, attempt};
 pub(crate) use table::name;
 
-use crate::errno::{Stop, SysResult};
+use crate::errno::{Stop, SysResult, fail};
 use crate::machine::{Id, Machine};
 use crate::memory::{Addr, Memory};
+use crate::program::Pid;
 use crate::scheduler::{Channel, ThreadId};
-use crate::state::Kernel;
+use crate::state::{Event, Kernel};
 
 /// One attempt at a system call. A call that blocks is attempted again when its thread wakes.
 pub(crate) struct Call<'a> {
@@ -48,12 +51,24 @@ pub(crate) struct Progress {
     sync: Option<crate::fs::Mark>,
     /// Whether the call has already changed its file, so that only the sync remains.
     has_written: bool,
+    /// The TCP socket that `close` waits for, under `SO_LINGER`.
+    lingering: Option<usize>,
     faults: faults::Faulting,
 }
 
 impl Call<'_> {
     pub(crate) fn machine(&mut self) -> &mut Machine {
         &mut self.kernel.machines[self.here.0]
+    }
+
+    /// Returns the process on the caller's machine that has this id, or a thread with this id.
+    fn process_of(&self, id: Pid) -> SysResult<Pid> {
+        let process = self.kernel.programs.processes.get(&id);
+        if id == self.pid() || process.is_some_and(|it| it.machine == self.here) {
+            return Ok(id);
+        }
+        let thread = self.kernel.find_thread(self.here, id);
+        thread.map_or(fail(libc::ESRCH), |thread| Ok(self.kernel.pid_of(thread)))
     }
 
     /// Returns the simulation's time at which `nanos` will have passed on the caller's machine.
@@ -66,6 +81,17 @@ impl Call<'_> {
     pub(crate) fn block<T>(&mut self, channels: &[Channel], deadline: Option<u64>) -> SysResult<T> {
         self.progress.interruptible = true;
         self.block_uninterruptibly(channels, deadline)
+    }
+
+    /// Like [`block`](Self::block), until the wall or monotonic clock shows `reading`.
+    fn block_until<T>(&mut self, channels: &[Channel], wall: bool, reading: u64) -> SysResult<T> {
+        let (now, event) = (self.kernel.now, Event::Timeout(self.thread));
+        self.progress.deadline = None;
+        let blocked = self.block(channels, None);
+        self.progress.deadline = Some(self.machine().when(now, wall, reading));
+        let timer = self.kernel.set_clock_timer(self.here, wall, reading, event);
+        self.kernel.scheduler.threads[self.thread].timer = Some(timer);
+        blocked
     }
 
     /// Like [`block`](Self::block), for a wait that no signal ends.

@@ -4,15 +4,15 @@
 const NAMES: &str = "\
     30:shmat 31:shmctl 65:semop 66:semctl 67:shmdt 69:msgsnd 70:msgrcv 71:msgctl 103:syslog \
     113:setreuid 114:setregid 116:setgroups 122:setfsuid 123:setfsgid 126:capset \
-    129:rt_sigqueueinfo 135:personality 148:sched_rr_get_interval 153:vhangup 154:modify_ldt \
+    135:personality 148:sched_rr_get_interval 153:vhangup 154:modify_ldt \
     155:pivot_root 163:acct 166:umount2 167:swapon 168:swapoff 169:reboot 170:sethostname \
     171:setdomainname 172:iopl 173:ioperm 175:init_module 176:delete_module 179:quotactl \
     207:io_destroy 208:io_getevents 209:io_submit 210:io_cancel 216:remap_file_pages \
-    219:restart_syscall 220:semtimedop 225:timer_getoverrun 241:mq_unlink 242:mq_timedsend \
+    219:restart_syscall 220:semtimedop 241:mq_unlink 242:mq_timedsend \
     243:mq_timedreceive 244:mq_notify 245:mq_getsetattr 246:kexec_load 248:add_key \
-    249:request_key 250:keyctl 252:ioprio_get 254:inotify_add_watch 255:inotify_rm_watch \
+    249:request_key 250:keyctl 254:inotify_add_watch 255:inotify_rm_watch \
     256:migrate_pages 274:get_robust_list 276:tee 278:vmsplice 279:move_pages 282:signalfd \
-    297:rt_tgsigqueueinfo 301:fanotify_mark 304:open_by_handle_at 308:setns 310:process_vm_readv \
+    301:fanotify_mark 304:open_by_handle_at 308:setns 310:process_vm_readv \
     311:process_vm_writev 312:kcmp 313:finit_module 314:sched_setattr 315:sched_getattr \
     320:kexec_file_load 322:execveat 329:pkey_mprotect 331:pkey_free 333:io_pgetevents \
     424:pidfd_send_signal 426:io_uring_enter 427:io_uring_register 428:open_tree 429:move_mount \

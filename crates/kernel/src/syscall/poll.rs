@@ -6,7 +6,7 @@
 use super::Call;
 use super::io::with_file;
 use super::special::open_anonymous;
-use crate::descriptor::{FD_LIMIT, FileId, Kind};
+use crate::descriptor::{FileId, Kind};
 use crate::epoll::{Epoll, EpollEvent, Target};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, Plain, SECOND, Timespec, plain};
@@ -164,7 +164,7 @@ fn write_remaining<T: Plain>(call: &Call<'_>, timeout: Addr, convert: fn(u64) ->
 }
 
 fn poll_array(call: &mut Call<'_>, array: Addr, count: u32, timeout: Option<u64>) -> SysResult {
-    if count > FD_LIMIT as u32 {
+    if u64::from(count) > call.limit(libc::RLIMIT_NOFILE) {
         return fail(libc::EINVAL);
     }
     let (mut channels, mut ready) = (Vec::new(), 0);

@@ -1,10 +1,12 @@
 //! Calls about the process and its machine. Every machine has two cores and 8 GiB of memory.
 
 use super::Call;
-use crate::descriptor::FD_LIMIT;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::machine::{Id, Purpose};
-use crate::memory::{Addr, Buffers, SECOND, Timeval, plain};
+use crate::memory::{Addr, Buffers, SECOND, plain};
+use crate::program::Pid;
+use crate::resources::Attributes;
+use crate::signal::MAX_SIGNAL;
 
 const MEMORY: u64 = 8 << 30;
 /// Copies the auxiliary vector, as `rustix` does to find the vDSO.
@@ -24,6 +26,11 @@ pub(super) fn getpid(call: &mut Call<'_>) -> SysResult {
 
 pub(super) fn gettid(call: &mut Call<'_>) -> SysResult {
     Ok(getpid(call)? + call.kernel.scheduler.threads[call.thread].ordinal as usize)
+}
+
+/// Handles `getpgid` and `getsid`. A closure leads its own group and session.
+pub(super) fn getpgid(call: &mut Call<'_>, pid: Pid) -> SysResult {
+    if pid == 0 { getpid(call) } else { Ok(call.process_of(pid)? as usize) }
 }
 
 pub(super) fn getppid(_: &mut Call<'_>) -> SysResult {
@@ -46,9 +53,9 @@ pub(super) fn getresuid(
     Ok(0)
 }
 
-/// Returns the default priority, in the system call's encoding.
-pub(super) fn getpriority(_: &mut Call<'_>) -> SysResult {
-    Ok(20)
+/// The user belongs to no supplementary groups.
+pub(super) fn getgroups(_: &mut Call<'_>, len: i32) -> SysResult {
+    if len < 0 { fail(libc::EINVAL) } else { Ok(0) }
 }
 
 pub(super) fn uname(call: &mut Call<'_>, buffer: Addr) -> SysResult {
@@ -64,7 +71,11 @@ pub(super) fn uname(call: &mut Call<'_>, buffer: Addr) -> SysResult {
     Ok(0)
 }
 
-pub(super) fn getrandom(call: &mut Call<'_>, buffer: Addr, len: usize) -> SysResult {
+pub(super) fn getrandom(call: &mut Call<'_>, buffer: Addr, len: usize, flags: u32) -> SysResult {
+    const SOURCES: u32 = libc::GRND_RANDOM | libc::GRND_INSECURE;
+    if flags & !(SOURCES | libc::GRND_NONBLOCK) != 0 || flags & SOURCES == SOURCES {
+        return fail(libc::EINVAL);
+    }
     let (seed, buffers) = (call.kernel.config.seed, Buffers::single(buffer, len));
     let mut dice = call.machine().dice(seed, Purpose::Program);
     for done in (0..buffers.len()).step_by(256) {
@@ -80,75 +91,6 @@ pub(super) fn sched_yield(call: &mut Call<'_>) -> SysResult {
     }
     call.kernel.yield_thread(call.thread);
     Err(Stop::Block)
-}
-
-pub(super) fn sched_getaffinity(call: &mut Call<'_>, _pid: i32, len: u32, mask: Addr) -> SysResult {
-    if len == 0 || !len.is_multiple_of(8) {
-        return fail(libc::EINVAL);
-    }
-    call.memory.put(mask, &0b11_u64)?;
-    Ok(8)
-}
-
-pub(super) fn sched_getparam(call: &mut Call<'_>, _pid: i32, priority: Addr) -> SysResult {
-    call.memory.put(priority, &0_i32)?;
-    Ok(0)
-}
-
-pub(super) fn getcpu(call: &mut Call<'_>, cpu: Addr, node: Addr) -> SysResult {
-    call.memory.put_optional(cpu, &0_u32)?;
-    call.memory.put_optional(node, &0_u32)?;
-    Ok(0)
-}
-
-plain! {
-    /// `struct rlimit`.
-    struct Limit { soft: u64, hard: u64 }
-}
-
-/// Reads a resource limit. A new one is accepted, but limits are never enforced.
-pub(super) fn prlimit(
-    call: &mut Call<'_>,
-    _pid: i32,
-    resource: u32,
-    new: Addr,
-    old: Addr,
-) -> SysResult {
-    let (soft, hard) = match resource {
-        libc::RLIMIT_NOFILE => (FD_LIMIT as u64, FD_LIMIT as u64),
-        libc::RLIMIT_STACK => (8 << 20, libc::RLIM_INFINITY),
-        libc::RLIMIT_CORE => (0, libc::RLIM_INFINITY),
-        ..=libc::RLIMIT_RTTIME => (libc::RLIM_INFINITY, libc::RLIM_INFINITY),
-        _ => return fail(libc::EINVAL),
-    };
-    match call.memory.get_optional::<Limit>(new)? {
-        Some(new) if new.soft > new.hard => return fail(libc::EINVAL),
-        Some(new) if new.hard > hard => return fail(libc::EPERM),
-        _ => call.memory.put_optional(old, &Limit { soft, hard })?,
-    }
-    Ok(0)
-}
-
-pub(super) fn getrlimit(call: &mut Call<'_>, resource: u32, old: Addr) -> SysResult {
-    prlimit(call, 0, resource, Addr(0), old)
-}
-
-pub(super) fn setrlimit(call: &mut Call<'_>, resource: u32, new: Addr) -> SysResult {
-    prlimit(call, 0, resource, new, Addr(0))
-}
-
-pub(super) fn getrusage(call: &mut Call<'_>, _who: i32, usage: Addr) -> SysResult {
-    call.memory.put(usage, &[0; size_of::<libc::rusage>()])?;
-    call.memory.put(usage, &Timeval::from_nanos(call.kernel.now))?;
-    Ok(0)
-}
-
-pub(super) fn times(call: &mut Call<'_>, usage: Addr) -> SysResult {
-    const TICK: u64 = SECOND / 100;
-    let now = call.kernel.now;
-    call.memory.put_optional(usage, &[0; size_of::<libc::tms>()])?;
-    call.memory.put_optional(usage, &(now / TICK))?;
-    Ok((call.machine().monotonic(now) / TICK) as usize)
 }
 
 plain! {
@@ -168,14 +110,29 @@ pub(super) fn sysinfo(call: &mut Call<'_>, buffer: Addr) -> SysResult {
     Ok(0)
 }
 
-pub(super) fn prctl(_: &mut Call<'_>, option: i32) -> SysResult {
+pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize) -> SysResult {
+    let slack = &mut call.kernel.scheduler.threads[call.thread].attributes.timer_slack;
     match option {
-        libc::PR_SET_NAME | libc::PR_GET_NAME | libc::PR_SET_VMA | PR_GET_AUXV => Err(Stop::Native),
-        libc::PR_SET_PDEATHSIG
-        | libc::PR_SET_DUMPABLE
-        | libc::PR_SET_TIMERSLACK
-        | libc::PR_SET_THP_DISABLE
-        | libc::PR_GET_THP_DISABLE => Ok(0),
-        _ => unsupported(format!("prctl option {option}")),
+        libc::PR_SET_NAME | libc::PR_GET_NAME | libc::PR_SET_VMA | PR_GET_AUXV => {
+            return Err(Stop::Native);
+        }
+        libc::PR_GET_TIMERSLACK => return Ok(*slack),
+        libc::PR_SET_TIMERSLACK if argument == 0 => *slack = Attributes::default().timer_slack,
+        libc::PR_SET_TIMERSLACK => *slack = argument,
+        libc::PR_GET_PDEATHSIG => {
+            call.memory.put(Addr(argument), &{ call.resources().death_signal })?
+        }
+        libc::PR_SET_PDEATHSIG if argument > MAX_SIGNAL as usize => return fail(libc::EINVAL),
+        libc::PR_SET_PDEATHSIG => call.resources().death_signal = argument as i32,
+        libc::PR_GET_DUMPABLE => return Ok(call.resources().dumpable.into()),
+        libc::PR_SET_DUMPABLE if argument > 1 => return fail(libc::EINVAL),
+        libc::PR_SET_DUMPABLE => call.resources().dumpable = argument == 1,
+        libc::PR_GET_THP_DISABLE => return Ok(call.resources().no_huge_pages.into()),
+        libc::PR_SET_THP_DISABLE => call.resources().no_huge_pages = argument != 0,
+        libc::PR_GET_NO_NEW_PRIVS => return Ok(call.resources().no_new_privileges.into()),
+        libc::PR_SET_NO_NEW_PRIVS if argument != 1 => return fail(libc::EINVAL),
+        libc::PR_SET_NO_NEW_PRIVS => call.resources().no_new_privileges = true,
+        _ => return unsupported(format!("prctl option {option}")),
     }
+    Ok(0)
 }

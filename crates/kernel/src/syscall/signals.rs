@@ -1,9 +1,16 @@
 //! Signal calls.
 
+use super::program::interrupts;
 use super::{Call, process};
-use crate::errno::{SysResult, fail, unsupported};
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::Addr;
-use crate::signal::{Action, MAX_SIGNAL, bit};
+use crate::program::signals::Info;
+use crate::signal::{Action, FIRST_REAL_TIME, MAX_SIGNAL, bit, is_ignored_by_default};
+
+/// Fails with `EINVAL` unless `len` is the size of the kernel's `sigset_t`.
+pub(super) fn check_set_len(len: usize) -> SysResult<()> {
+    if len == size_of::<u64>() { Ok(()) } else { fail(libc::EINVAL) }
+}
 
 /// Checks the arguments of `rt_sigaction`, and reads the new action if there is one.
 pub(super) fn read_action(call: &Call<'_>, signal: i32, new: Addr) -> SysResult<Option<Action>> {
@@ -15,7 +22,14 @@ pub(super) fn read_action(call: &Call<'_>, signal: i32, new: Addr) -> SysResult<
     Ok(new)
 }
 
-pub(super) fn sigaction(call: &mut Call<'_>, signal: i32, new: Addr, old: Addr) -> SysResult {
+pub(super) fn sigaction(
+    call: &mut Call<'_>,
+    signal: i32,
+    new: Addr,
+    old: Addr,
+    len: usize,
+) -> SysResult {
+    check_set_len(len)?;
     let new = read_action(call, signal, new)?;
     call.memory.put_optional(old, &call.kernel.signals.action(signal))?;
     if let Some(new) = new {
@@ -24,7 +38,14 @@ pub(super) fn sigaction(call: &mut Call<'_>, signal: i32, new: Addr, old: Addr) 
     Ok(0)
 }
 
-pub(super) fn sigprocmask(call: &mut Call<'_>, how: i32, set: Addr, old: Addr) -> SysResult {
+pub(super) fn sigprocmask(
+    call: &mut Call<'_>,
+    how: i32,
+    set: Addr,
+    old: Addr,
+    len: usize,
+) -> SysResult {
+    check_set_len(len)?;
     let mask = call.kernel.signals.mask(call.thread);
     let new = match (how, call.memory.get_optional::<u64>(set)?) {
         (_, None) => mask,
@@ -39,37 +60,78 @@ pub(super) fn sigprocmask(call: &mut Call<'_>, how: i32, set: Addr, old: Addr) -
 }
 
 pub(super) fn kill(call: &mut Call<'_>, pid: i32, signal: i32) -> SysResult {
-    if pid != call.machine().pid() {
+    if call.process_of(pid).is_err() {
         return unsupported("a signal to another process (kill)");
     }
-    raise(call, signal)
-}
-
-pub(super) fn tgkill(call: &mut Call<'_>, _pid: i32, thread: i32, signal: i32) -> SysResult {
-    if thread as usize != process::gettid(call)? {
-        return unsupported("a signal to another thread (tgkill)");
+    let blocks = |thread| call.kernel.signals.mask(thread) & bit(signal) != 0;
+    if (1..=MAX_SIGNAL).contains(&signal)
+        && blocks(call.thread)
+        && !call.kernel.threads_on(call.here).all(blocks)
+    {
+        return unsupported("a signal that another thread would take (kill)");
     }
-    raise(call, signal)
+    send(call, signal, libc::SI_USER)
 }
 
-/// Sends a signal to the calling thread.
-fn raise(call: &mut Call<'_>, signal: i32) -> SysResult {
+pub(super) fn tgkill(call: &mut Call<'_>, pid: i32, tid: i32, signal: i32) -> SysResult {
+    match call.kernel.find_thread(call.here, tid).filter(|_| pid == call.pid()) {
+        _ if pid <= 0 || tid <= 0 => fail(libc::EINVAL),
+        None => fail(libc::ESRCH),
+        Some(thread) if thread == call.thread || signal == 0 => send(call, signal, libc::SI_TKILL),
+        Some(_) => unsupported("a signal to another thread (tgkill)"),
+    }
+}
+
+/// Sends the caller a signal that its own call has caused, such as `SIGPIPE`.
+pub(super) fn raise(call: &mut Call<'_>, signal: i32) -> SysResult {
+    let Some(pid) = call.kernel.current() else { return send(call, signal, libc::SI_USER) };
+    call.kernel.signal_thread(call.thread, Info::sent(signal, pid));
+    call.kernel.programs.find(call.thread).map_or(Err(Stop::Exit), |_| Ok(0))
+}
+
+/// Makes one attempt at a closure's call, with the effects on signals that `program::step` has for
+/// programs.
+pub(super) fn dispatch_for_closure(
+    call: &mut Call<'_>,
+    number: i64,
+    registers: [usize; 6],
+) -> SysResult {
+    let pending = call.kernel.signals.pending.iter().filter(|it| it.0 == call.thread);
+    let pending = pending.fold(0, |set, (_, signal, _)| set | bit(*signal));
+    if pending != 0
+        && let Some(mask) = interrupts::temporary_mask(call.memory, number, registers)?
+        && pending & !mask != 0
+    {
+        return unsupported(format!("{} that unblocks a pending signal", super::name(number)));
+    }
+    let result = super::table::dispatch(call, number, registers);
+    if matches!(result, Err(Stop::Error(Errno(libc::EPIPE))))
+        && interrupts::raises_sigpipe(number, registers)
+    {
+        raise(call, libc::SIGPIPE)?;
+    }
+    result
+}
+
+/// Sends a signal to the calling thread of a closure.
+fn send(call: &mut Call<'_>, signal: i32, code: i32) -> SysResult {
     if !(1..=MAX_SIGNAL).contains(&signal) {
         return if signal == 0 { Ok(0) } else { fail(libc::EINVAL) };
     }
     let signals = &mut call.kernel.signals;
     let blocked = signals.mask(call.thread) & bit(signal) != 0;
     match (signals.action(signal).handler, signal) {
-        (libc::SIG_IGN, _)
-        | (libc::SIG_DFL, libc::SIGCHLD | libc::SIGCONT | libc::SIGURG | libc::SIGWINCH) => Ok(0),
+        (libc::SIG_IGN, _) => Ok(0),
+        (libc::SIG_DFL, _) if is_ignored_by_default(signal) => Ok(0),
         (libc::SIG_DFL, libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => {
             unsupported("a process that stops itself")
         }
         (libc::SIG_DFL, _) if blocked => unsupported("a blocked signal without a handler"),
         (libc::SIG_DFL, _) => process::exit(call, 128 + signal),
         _ => {
-            if !signals.pending.contains(&(call.thread, signal)) {
-                signals.pending.push((call.thread, signal));
+            let merges = signals.pending.iter().any(|it| (it.0, it.1) == (call.thread, signal));
+            if signal >= FIRST_REAL_TIME || !merges {
+                signals.pending.push((call.thread, signal, code));
             }
             Ok(0)
         }

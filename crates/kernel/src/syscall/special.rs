@@ -32,6 +32,7 @@ pub(super) fn open_anonymous(call: &mut Call<'_>, kind: Kind, flags: i32) -> Sys
     if flags & !OPEN_FLAGS != 0 {
         return fail(libc::EINVAL);
     }
+    call.check_descriptors(1)?;
     Ok(call.kernel.descriptors.open(call.here, kind, flags | libc::O_RDWR).0 as usize)
 }
 
@@ -47,6 +48,7 @@ pub(super) fn pipe2(call: &mut Call<'_>, fds: Addr, flags: i32) -> SysResult {
     if flags & libc::O_DIRECT != 0 {
         return unsupported("pipe2(O_DIRECT)");
     }
+    call.check_descriptors(2)?;
     let [first, second] = call.kernel.open_pipe(call.here, flags);
     call.memory.put(fds, &FdPair { first, second })?;
     Ok(0)
@@ -88,11 +90,8 @@ pub(super) fn timerfd_settime(
     if flags & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) != 0 {
         return fail(libc::EINVAL);
     }
-    if flags & libc::TFD_TIMER_CANCEL_ON_SET != 0 {
-        return unsupported("timerfd_settime(TFD_TIMER_CANCEL_ON_SET)");
-    }
     let file = call.kernel.descriptors.resolve(fd)?;
-    let previous = call.kernel.set_timerfd(file, setting, flags != 0)?;
+    let previous = call.kernel.set_timerfd(file, setting, flags)?;
     call.memory.put_optional(old, &TimerSpec::from(previous))?;
     Ok(0)
 }

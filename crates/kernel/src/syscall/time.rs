@@ -1,7 +1,8 @@
 //! Clocks and sleeps, and the virtual time that calls take.
 
 use super::Call;
-use crate::errno::{SysResult, fail};
+use crate::clock::Clock;
+use crate::errno::{SysResult, fail, unsupported};
 use crate::machine::Id;
 use crate::memory::{Addr, Timespec, Timeval};
 use crate::scheduler::ThreadId;
@@ -60,7 +61,14 @@ impl Kernel {
                 return false;
             }
         }
-        let idle = reads_wall || matches!(number, libc::SYS_clock_gettime | libc::SYS_sched_yield);
+        let idle = reads_wall
+            || matches!(
+                number,
+                libc::SYS_clock_gettime
+                    | libc::SYS_sched_yield
+                    | libc::SYS_getrusage
+                    | libc::SYS_times
+            );
         self.charge(thread, idle);
         if reads_wall {
             self.scheduler.threads[thread].wall_reads.0 = self.now;
@@ -68,34 +76,64 @@ impl Kernel {
         true
     }
 
-    /// Reads a machine's time-stamp counter, which runs at 1 GHz.
-    pub(crate) fn read_tsc(&mut self, machine: Id) -> u64 {
-        self.now += 10;
+    /// Reads a thread's time-stamp counter, which runs at 1 GHz.
+    pub(crate) fn read_tsc(&mut self, thread: ThreadId) -> u64 {
+        const READ_TIME: u64 = 10;
+        let machine = self.scheduler.threads[thread].machine;
+        self.now += READ_TIME;
+        self.use_cpu(thread, READ_TIME);
         self.uses.clock |= machine != Id::TEST;
         self.machines[machine.0].monotonic(self.now)
     }
 }
 
-fn read(call: &mut Call<'_>, clock: i32) -> SysResult<u64> {
-    let (now, counts) = (call.kernel.now, call.here != Id::TEST);
-    match clock {
-        _ if is_wall(clock) => {
-            call.kernel.uses.wall |= counts;
-            Ok(call.machine().clock.wall(now))
+/// Returns the clock with this id.
+pub(super) fn find_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
+    /// A negative id holds the complement of a process or thread id, above these bits.
+    const KIND: i32 = 3;
+    const PER_THREAD: i32 = 4;
+    let clock = match (id, !(id >> 3)) {
+        _ if is_wall(id) => Some(Clock::Wall),
+        (
+            libc::CLOCK_MONOTONIC
+            | libc::CLOCK_MONOTONIC_COARSE
+            | libc::CLOCK_MONOTONIC_RAW
+            | libc::CLOCK_BOOTTIME,
+            _,
+        ) => Some(Clock::Monotonic),
+        (libc::CLOCK_PROCESS_CPUTIME_ID, _) => Some(Clock::ProcessCpu(call.pid())),
+        (libc::CLOCK_THREAD_CPUTIME_ID, _) => Some(Clock::ThreadCpu(call.thread)),
+        // The last kind stands for a descriptor of a clock device.
+        _ if id >= 0 || id & KIND == KIND => None,
+        (_, 0) if id & PER_THREAD != 0 => Some(Clock::ThreadCpu(call.thread)),
+        (_, 0) => Some(Clock::ProcessCpu(call.pid())),
+        (_, tid) if id & PER_THREAD != 0 => {
+            let thread = call.kernel.find_thread(call.here, tid);
+            thread.filter(|it| call.kernel.pid_of(*it) == call.pid()).map(Clock::ThreadCpu)
         }
-        libc::CLOCK_MONOTONIC
-        | libc::CLOCK_MONOTONIC_COARSE
-        | libc::CLOCK_MONOTONIC_RAW
-        | libc::CLOCK_BOOTTIME => {
-            call.kernel.uses.clock |= counts;
-            Ok(call.machine().monotonic(now))
+        (_, pid) => (call.process_of(pid) == Ok(pid)).then_some(Clock::ProcessCpu(pid)),
+    };
+    clock.map_or(fail(libc::EINVAL), Ok)
+}
+
+/// Like [`find_clock`], for a sleep or a timer, which the raw and coarse clocks do not support.
+pub(super) fn find_timer_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
+    match id {
+        libc::CLOCK_MONOTONIC_RAW | libc::CLOCK_MONOTONIC_COARSE | libc::CLOCK_REALTIME_COARSE => {
+            fail(libc::EOPNOTSUPP)
         }
-        // Negative ids are the CPU clocks of particular threads. Computing takes no virtual time,
-        // so there is nothing better to report than the time that has passed.
-        libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Ok(now),
-        _ if clock < 0 => Ok(now),
-        _ => fail(libc::EINVAL),
+        libc::CLOCK_REALTIME_ALARM | libc::CLOCK_BOOTTIME_ALARM => unsupported("an alarm clock"),
+        _ => find_clock(call, id),
     }
+}
+
+fn read(call: &mut Call<'_>, id: i32) -> SysResult<u64> {
+    let clock = find_clock(call, id)?;
+    if call.here != Id::TEST {
+        call.kernel.uses.wall |= clock == Clock::Wall;
+        call.kernel.uses.clock |= clock == Clock::Monotonic;
+    }
+    Ok(call.kernel.read_clock(call.here, clock))
 }
 
 pub(super) fn clock_gettime(call: &mut Call<'_>, clock: i32, time: Addr) -> SysResult {
@@ -137,13 +175,12 @@ pub(super) fn clock_nanosleep(
     if call.progress.restarted {
         return Ok(0);
     }
-    if !is_wall(clock) && !matches!(clock, libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME) {
-        return fail(libc::EINVAL);
+    let clock = find_timer_clock(call, clock)?;
+    let time = call.memory.get::<Timespec>(time)?.to_nanos()?;
+    match clock {
+        Clock::ThreadCpu(thread) if thread == call.thread => fail(libc::EINVAL),
+        Clock::ThreadCpu(_) | Clock::ProcessCpu(_) => unsupported("clock_nanosleep on a CPU clock"),
+        _ if flags & libc::TIMER_ABSTIME != 0 => call.block_until(&[], clock == Clock::Wall, time),
+        _ => call.block(&[], Some(call.after(time))),
     }
-    let (now, time) = (call.kernel.now, call.memory.get::<Timespec>(time)?.to_nanos()?);
-    let deadline = match flags & libc::TIMER_ABSTIME {
-        0 => call.after(time),
-        _ => call.machine().when(now, is_wall(clock), time),
-    };
-    call.block(&[], Some(deadline))
 }

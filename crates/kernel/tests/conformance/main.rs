@@ -7,6 +7,8 @@
 mod harness;
 mod program;
 
+mod directories;
+
 mod files;
 
 #[cfg(target_arch = "x86_64")]

@@ -3,7 +3,7 @@
 //! That process is this test binary. It runs the same test up to the same comparison, writes what
 //! the body has seen to a file, and exits.
 
-use kernel::{Config, Program, control};
+use kernel::{Config, Id, Program, control};
 use std::cell::Cell;
 use std::fmt::Debug;
 use std::net::Ipv4Addr;
@@ -59,12 +59,18 @@ fn on_linux() -> String {
 
 /// Returns what the body sees as a simulated program, or `None` if this host cannot run one.
 pub fn simulated() -> Option<String> {
+    simulated_while(|_| {})
+}
+
+/// Like [`simulated`], and runs `harness` with the program's machine once the program has started.
+pub fn simulated_while(harness: impl FnOnce(Id) + Send) -> Option<String> {
     kernel::programs_are_supported().ok()?;
     let (command, deadline) = (command(), Some(Duration::from_secs(120)));
     let seen = kernel::simulate(Config { deadline, ..Config::default() }, || {
         let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
         let home = control::disk(machine);
         control::run(machine, &Program::new(&command, &home))?;
+        harness(machine);
         kernel::exited(None);
         std::fs::read_to_string(home.join(RESULT)).or(Err(control::last_output(machine).join("\n")))
     });

@@ -174,3 +174,113 @@ fn interval_timers_are_a_gap() {
     // SAFETY: `alarm(0)` only cancels a timer.
     known_gap("a closure gets no asynchronous signals", |_| unsafe { libc::alarm(0) });
 }
+
+fn read_clock(clock: i32) -> Option<Duration> {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the pointer is to a local.
+    let failed = errno(unsafe { libc::clock_gettime(clock, &mut time) }).is_some();
+    (!failed).then(|| Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
+}
+
+#[test]
+fn a_thread_uses_cpu_time_only_while_it_runs() {
+    let seen = compare(|_| {
+        let mut own = 0;
+        // SAFETY: the thread is alive, and the pointer is to a local.
+        unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &mut own) };
+        let used = || read_clock(libc::CLOCK_THREAD_CPUTIME_ID).unwrap();
+        let start = used();
+        sleep(40 * TICK);
+        let asleep = used() - start;
+        while used() < start + TICK {}
+        let from_outside = scope(|scope| scope.spawn(|| read_clock(own)).join().unwrap());
+        [
+            asleep < 20 * TICK,
+            from_outside >= Some(start + TICK),
+            read_clock(!0x7ff_ffff << 3 | 6).is_none(),
+        ]
+    });
+    assert_eq!(seen, [true; 3]);
+}
+
+#[test]
+fn scheduling_attributes_read_back_and_are_inherited() {
+    fn probe() -> impl PartialEq + std::fmt::Debug + Send {
+        // SAFETY: the calls affect only these threads, and every pointer is to a local.
+        unsafe {
+            let (mut cores, mut param): (libc::cpu_set_t, libc::sched_param) = std::mem::zeroed();
+            let (len, own) = (size_of_val(&cores), libc::pthread_self());
+            let mut seen = vec![errno(libc::sched_setaffinity(0, len, &cores))];
+            libc::sched_getaffinity(0, len, &mut cores);
+            let last = (0..1024).rfind(|core| libc::CPU_ISSET(*core, &cores)).unwrap();
+            libc::CPU_ZERO(&mut cores);
+            libc::CPU_SET(last, &mut cores);
+            seen.extend([
+                Some(libc::pthread_setaffinity_np(own, len, &cores)),
+                errno(libc::sched_getaffinity(i32::MAX, len, &mut { cores })),
+                errno(libc::setpriority(libc::PRIO_PROCESS, 0, 100)),
+                errno(libc::sched_setscheduler(0, libc::SCHED_BATCH, &param)),
+                errno(libc::sched_setscheduler(0, libc::SCHED_FIFO, &param)),
+                errno(libc::prctl(libc::PR_SET_TIMERSLACK, 1234_usize)),
+            ]);
+            param.sched_priority = 1;
+            seen.push(errno(libc::sched_setparam(0, &param)));
+            let inherited = || {
+                libc::sched_getaffinity(0, len, &mut cores);
+                let (nice, slack) = (libc::getpriority(0, 0), libc::prctl(libc::PR_GET_TIMERSLACK));
+                let is_pinned = libc::sched_getcpu() == last as i32;
+                (libc::CPU_COUNT(&cores), is_pinned, nice, libc::sched_getscheduler(0), slack)
+            };
+            (seen, scope(|scope| scope.spawn(inherited).join().unwrap()))
+        }
+    }
+    compare(|_| scope(|scope| scope.spawn(probe).join().unwrap()));
+}
+
+#[test]
+fn invalid_flags_are_errors() {
+    // SAFETY: every pointer is null or to a local of the right size.
+    compare(|_| unsafe {
+        let (word, mut buffer, null) = (AtomicU32::new(0), [0_u64; 32], 0_usize);
+        let futex = |at: usize, operation: i32| {
+            errno(libc::syscall(libc::SYS_futex, at, operation, 1, null, null, 0))
+        };
+        let (at, to) = (word.as_ptr() as usize, buffer.as_mut_ptr());
+        [
+            futex(at + 1, libc::FUTEX_WAKE),
+            futex(at, libc::FUTEX_WAIT | libc::FUTEX_CLOCK_REALTIME),
+            futex(at, libc::FUTEX_WAIT_BITSET),
+            errno(libc::getrandom(to.cast(), 1, 64) as i64),
+            errno(libc::getrusage(7, to.cast())),
+            errno(libc::getpgid(i32::MAX)),
+            errno(libc::getgroups(-1, null_mut())),
+            errno(libc::prctl(libc::PR_SET_DUMPABLE, 7_usize)),
+            errno(libc::statx(libc::AT_FDCWD, c"/".as_ptr(), 0, 1 << 31, to.cast())),
+            Some(libc::clock_nanosleep(libc::CLOCK_MONOTONIC_RAW, 0, to.cast(), null_mut())),
+        ]
+    });
+}
+
+#[test]
+fn real_time_signals_queue_and_a_handler_blocks_its_own_signal() {
+    let seen = compare(|_| {
+        static DEPTH: AtomicI32 = AtomicI32::new(0);
+        static DEEPEST: AtomicI32 = AtomicI32::new(0);
+        static RUNS: AtomicI32 = AtomicI32::new(0);
+        extern "C" fn handle(signal: i32) {
+            DEEPEST.fetch_max(DEPTH.fetch_add(1, SeqCst) + 1, SeqCst);
+            if RUNS.fetch_add(1, SeqCst) == 0 {
+                // SAFETY: `raise` is async-signal-safe.
+                unsafe { (libc::raise(signal), libc::raise(signal)) };
+            }
+            DEPTH.fetch_sub(1, SeqCst);
+        }
+        // SAFETY: the handler uses only atomics and `raise`.
+        unsafe {
+            libc::signal(libc::SIGRTMIN() + 3, handle as *const () as usize);
+            libc::raise(libc::SIGRTMIN() + 3);
+        }
+        (RUNS.swap(0, SeqCst), DEEPEST.swap(0, SeqCst))
+    });
+    assert_eq!(seen, (3, 1));
+}

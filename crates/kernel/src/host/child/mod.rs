@@ -14,7 +14,7 @@ use super::raw;
 use super::simulation::is_out_of_time;
 use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::memory::{Addr, Mapping};
-use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, SLOTS, Shared, Slot};
+use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, SLOTS, STACK_SIZE, Shared, Slot};
 use spin::Watch;
 use std::io::{self, PipeWriter};
 use std::os::fd::{AsFd as _, AsRawFd as _};
@@ -234,9 +234,16 @@ impl Thread {
         Ok(())
     }
 
-    /// Runs the thread until its next trap. `clocks` has the monotonic time and the wall time.
-    pub(crate) fn resume(&self, context: &mut Context, clocks: [u64; 2]) -> SysResult<Trap> {
+    /// Runs the thread until its next trap. `clocks` has the monotonic time and the wall time,
+    /// and `core` is the result of `getcpu`.
+    pub(crate) fn resume(
+        &self,
+        context: &mut Context,
+        clocks: [u64; 2],
+        core: u32,
+    ) -> SysResult<Trap> {
         let shared = self.family.shared();
+        shared.core.store(core, Relaxed);
         for (clock, reading) in clocks.into_iter().enumerate() {
             shared.clocks[clock].store(reading, Relaxed);
             shared.reads[clock].store(0, Relaxed);
@@ -303,6 +310,23 @@ impl Thread {
         };
         let process = if is_thread { self.process.clone() } else { Arc::new(Child(id)) };
         Ok(Self { process, family: self.family.clone(), slot, id })
+    }
+
+    /// Sets the soft `RLIMIT_AS` or `RLIMIT_DATA` of the real process, to `bytes` more than the
+    /// loader needs, or as near to that as the host allows.
+    pub(crate) fn limit_memory(&self, resource: u32, bytes: u64) -> SysResult<()> {
+        let prlimit = |new: *const [u64; 2], old: *mut [u64; 2]| {
+            let arguments = [self.id as usize, resource as usize, new as usize, old as usize, 0, 0];
+            // SAFETY: each pointer is null, or to a local with the layout of `struct rlimit`.
+            match unsafe { raw::syscall(libc::SYS_prlimit64, arguments) } {
+                0 => Ok(()),
+                errno => Err(refused("limit memory", &io::Error::from_raw_os_error(-errno as i32))),
+            }
+        };
+        let mut old = [0; 2];
+        prlimit(std::ptr::null(), &raw mut old)?;
+        let soft = bytes.saturating_add((SLOTS * STACK_SIZE) as u64).min(old[1]);
+        prlimit(&[soft, old[1]], null_mut())
     }
 
     /// Ends the thread, and leaves the rest of its process alive.

@@ -123,8 +123,8 @@ replace! {
     }
 
     /// Hides the real CPU number, which the original reads from memory without a system call.
-    fn sched_getcpu(_) -> c_int {
-        0
+    fn sched_getcpu(inside) -> c_int {
+        inside.lock().kernel.scheduler.threads[threads::current()].attributes.core() as c_int
     }
 
     fn sched_getaffinity(inside, pid: c_int, len: usize, mask: *mut u8) -> c_int {

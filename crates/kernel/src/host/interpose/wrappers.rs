@@ -193,6 +193,13 @@ wrappers! {
     getpid() -> Int = SYS_getpid();
     gettid() -> Int = SYS_gettid();
     uname(buf: Ptr) -> Int = SYS_uname(buf);
+    getrlimit | getrlimit64(resource: u32, old: Ptr) -> Int = SYS_prlimit64(0, resource, 0, old);
+    setrlimit | setrlimit64(resource: u32, new: Ptr) -> Int = SYS_prlimit64(0, resource, new, 0);
+    prlimit | prlimit64(pid: Int, resource: u32, new: Ptr, old: Ptr) -> Int =
+        SYS_prlimit64(pid, resource, new, old);
+    getrusage(who: Int, usage: Ptr) -> Int = SYS_getrusage(who, usage);
+    sched_setaffinity(tid: Int, len: usize, mask: Ptr) -> Int =
+        SYS_sched_setaffinity(tid, len, mask);
     sched_yield() -> Int = SYS_sched_yield();
     // If this call were trapped, returning from the signal handler would undo it.
     sigaltstack(new: Ptr, old: Ptr) -> Int = SYS_sigaltstack(new, old);

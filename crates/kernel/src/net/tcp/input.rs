@@ -4,6 +4,7 @@ use super::output::{Content, Flow, Segment};
 use super::{Phase, State, Tcp};
 use crate::machine::Id;
 use crate::readiness::{ANY, READABLE, WRITABLE};
+use crate::scheduler::Channel;
 use crate::state::Kernel;
 
 impl Kernel {
@@ -126,6 +127,10 @@ impl Kernel {
         sender.window_end = sender.window_end.max(window_end);
         let (file, finished) =
             (socket.common.file, sender.fin.is_some_and(|fin| acknowledged > fin));
+        if finished {
+            self.wake_all(Channel::Linger);
+        }
+        let socket = &mut self.net.tcp[id];
         match socket.state {
             State::LastAck if finished => return self.end_connection(id, None),
             State::Closing if finished => return self.enter_time_wait(id),

@@ -17,6 +17,7 @@ use crate::log::Activity;
 use crate::machine::Id;
 use crate::payload::Payload;
 use crate::readiness::{ANY, Events, HUP, READABLE, WRITABLE, when};
+use crate::scheduler::Channel;
 use crate::state::Kernel;
 use output::{Content, Flow};
 use std::collections::{BTreeMap, VecDeque};
@@ -356,6 +357,7 @@ impl Kernel {
         socket.common.shutdown = Shutdown::BOTH;
         socket.common.error = error.map(Errno).or(socket.common.error);
         let file = socket.common.file;
+        self.wake_all(Channel::Linger);
         self.notify(file, ANY);
     }
 
@@ -449,6 +451,12 @@ impl Kernel {
             State::FinWait2 => self.restart_timer(id),
             _ => self.finish_sending(id),
         }
+    }
+
+    /// Returns whether a socket has been closed, and its peer has not acknowledged that yet.
+    pub(crate) fn is_closing(&self, id: usize) -> bool {
+        let Tcp { common, state, .. } = &self.net.tcp[id];
+        common.file.is_none() && matches!(state, State::FinWait1 | State::Closing | State::LastAck)
     }
 
     /// Ends a machine's connections without telling their peers.

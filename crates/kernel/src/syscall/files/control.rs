@@ -124,7 +124,7 @@ fn lock_whole_file(call: &mut Call<'_>, file: FileId, operation: i32, wait: bool
 
 fn acquire(call: &mut Call<'_>, lock: Lock, wait: bool) -> SysResult {
     if call.kernel.fs.locks.conflict(&lock).is_some() {
-        return if wait { call.block(&[Channel::FileLock], None) } else { fail(libc::EAGAIN) };
+        return if wait { wait_for_lock(call, lock) } else { fail(libc::EAGAIN) };
     }
     call.kernel.fs.locks.insert(lock);
     // A shared lock may have replaced an exclusive one.
@@ -132,6 +132,16 @@ fn acquire(call: &mut Call<'_>, lock: Lock, wait: bool) -> SysResult {
         call.kernel.wake_all(Channel::FileLock);
     }
     Ok(0)
+}
+
+fn wait_for_lock(call: &mut Call<'_>, lock: Lock) -> SysResult {
+    let waiters = call.kernel.scheduler.waiters.iter();
+    let waiting: Vec<_> = waiters.filter(|it| it.0 == Channel::FileLock).map(|it| it.1).collect();
+    if call.kernel.fs.locks.would_deadlock(&lock, &waiting) {
+        return fail(libc::EDEADLK);
+    }
+    call.kernel.fs.locks.wanted.insert(call.thread, lock);
+    call.block(&[Channel::FileLock], None)
 }
 
 fn release(call: &mut Call<'_>, lock: &Lock) -> usize {

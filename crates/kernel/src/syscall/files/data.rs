@@ -3,8 +3,8 @@
 use super::sync::{change_file, wait_for_write};
 use super::{Call, Opened, unsigned, with_opened};
 use crate::descriptor::FileId;
-use crate::errno::{Stop, SysResult, fail};
-use crate::fs::{Body, Device, PAGE, Write};
+use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::fs::{Body, Device, Ino, PAGE, Write};
 use crate::host;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
@@ -137,6 +137,9 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
         let bytes = read_device(call, device, len);
         return Ok(buffers.scatter(call.memory, 0, &bytes)?);
     }
+    if offset < call.kernel.fs[opened.inode].file()?.len() {
+        check_alignment(opened, offset, len)?;
+    }
     call.enter_disk(Syscall::Read, opened.inode)?;
     let mut bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
     if call.progress.faults.error == Some(IoError::Short) && bytes.len() > 1 {
@@ -195,6 +198,11 @@ pub(super) fn store(
     mut bytes: Vec<u8>,
     at: Option<u64>,
 ) -> SysResult {
+    if call.progress.faults.stored == 0 {
+        let offset = write_offset(call, opened, at)?;
+        check_alignment(opened, offset, bytes.len())?;
+        bytes.truncate((call.check_file_size(offset.saturating_add(1))? - offset) as usize);
+    }
     let count = bytes.len();
     // A retried copy reads its source again, and the source may have shrunk meanwhile.
     let stored = call.progress.faults.stored.min(count);
@@ -247,6 +255,24 @@ fn checked_end(offset: u64, len: u64) -> SysResult<u64> {
     offset.checked_add(len).filter(|end| *end <= MAX_SIZE).map_or(fail(libc::EFBIG), Ok)
 }
 
+/// Enforces `RLIMIT_FSIZE`, if a file is to grow to `len` bytes.
+fn check_growth(call: &mut Call<'_>, inode: Ino, len: u64) -> SysResult<()> {
+    if len > call.kernel.fs[inode].file()?.len() {
+        call.check_file_size(len)?;
+    }
+    Ok(())
+}
+
+/// Ends the simulation at an `O_DIRECT` transfer that is not aligned to sectors. Some file systems
+/// refuse it, and others use the page cache.
+fn check_alignment(opened: Opened, offset: u64, len: usize) -> SysResult<()> {
+    const SECTOR: u64 = 512;
+    if opened.has(libc::O_DIRECT) && !(offset | len as u64).is_multiple_of(SECTOR) {
+        return unsupported("an O_DIRECT read or write that is not aligned to 512 bytes");
+    }
+    Ok(())
+}
+
 pub(crate) fn lseek(call: &mut Call<'_>, fd: i32, offset: i64, whence: i32) -> SysResult {
     let opened = call.opened_fd(fd, libc::ESPIPE)?;
     let relative = |base: u64| unsigned((base as i64).checked_add(offset).unwrap_or(-1));
@@ -271,6 +297,8 @@ pub(crate) fn truncate(call: &mut Call<'_>, path: Addr, len: i64) -> SysResult {
     let (len, inode) = (unsigned(len)?, call.inode_at(libc::AT_FDCWD, path, 0)?);
     call.kernel.fs[inode].file()?;
     call.kernel.fs[inode].permit(libc::W_OK)?;
+    call.kernel.check_not_running(call.here, inode)?;
+    check_growth(call, inode, len)?;
     wait_for_write(call, inode)?;
     call.kernel.write_file(call.here, inode, Write::Length(checked_end(0, len)?))?;
     Ok(0)
@@ -286,6 +314,7 @@ fn resize(call: &mut Call<'_>, opened: Opened, len: u64) -> SysResult {
     if !opened.is_writable() || call.kernel.fs[opened.inode].file().is_err() {
         return fail(libc::EINVAL);
     }
+    check_growth(call, opened.inode, len)?;
     change_file(call, opened, |call| {
         call.kernel.write_file(call.here, opened.inode, Write::Length(checked_end(0, len)?))?;
         Ok(0)
@@ -315,6 +344,7 @@ fn allocate(call: &mut Call<'_>, opened: Opened, mode: i32, at: i64, len: i64) -
         return fail(libc::ENODEV);
     }
     let end = checked_end(start, len)?;
+    check_growth(call, inode, if keep_size { 0 } else { end })?;
     change_file(call, opened, |call| {
         if reserves {
             call.kernel.fs.check_space(call.here, inode)?;

@@ -30,6 +30,9 @@ pub(crate) fn mmap(
     fd: i32,
     offset: u64,
 ) -> SysResult {
+    if flags & libc::MAP_LOCKED != 0 {
+        call.check_lockable(len, libc::EAGAIN)?;
+    }
     let file = match flags & MAP_ANONYMOUS {
         0 => call.opened_fd(fd, libc::ENODEV),
         _ => Err(Stop::Native),
@@ -143,7 +146,7 @@ pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i3
     let of_file = call.kernel.maps_within(addresses).next().is_some();
     match advice {
         // Linux frees such pages only when memory is short, which never happens here.
-        libc::MADV_FREE if !of_file => Ok(0),
+        libc::MADV_FREE if !of_file => call.memory.check_mapped(address, len).map(|()| 0),
         libc::MADV_REMOVE if of_file => unsupported("madvise(MADV_REMOVE) on a file"),
         _ => Err(Stop::Native),
     }
@@ -174,6 +177,33 @@ pub(crate) fn msync(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) 
 /// Reports every page as resident, so that the host's swapping cannot affect a run.
 pub(crate) fn mincore(call: &mut Call<'_>, address: Addr, len: usize, vector: Addr) -> SysResult {
     let count = pages(call, address, len)?.len() / call.memory.page_size();
+    call.memory.check_mapped(address, len)?;
     (0..count).try_for_each(|page| call.memory.put(vector.offset(page), &1_u8))?;
     Ok(0)
+}
+
+/// Nothing is ever swapped out, so locking and unlocking memory only check their arguments.
+pub(crate) fn munlock(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult {
+    let skew = address.0 % call.memory.page_size();
+    let range = pages(call, Addr(address.0 - skew), len.saturating_add(skew))?;
+    call.memory.check_mapped(Addr(range.start), range.len())?;
+    Ok(0)
+}
+
+pub(crate) fn mlock(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult {
+    mlock2(call, address, len, 0)
+}
+
+pub(crate) fn mlock2(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) -> SysResult {
+    check_flags(flags, libc::MLOCK_ONFAULT as i32)?;
+    call.check_lockable(len, libc::ENOMEM)?;
+    munlock(call, address, len)
+}
+
+pub(crate) fn mlockall(call: &mut Call<'_>, flags: i32) -> SysResult {
+    check_flags(flags, libc::MCL_CURRENT | libc::MCL_FUTURE | libc::MCL_ONFAULT)?;
+    if flags & !libc::MCL_ONFAULT == 0 {
+        return fail(libc::EINVAL);
+    }
+    call.check_lockable(0, libc::ENOMEM).map(|()| 0)
 }

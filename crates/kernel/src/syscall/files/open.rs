@@ -46,6 +46,7 @@ pub(crate) fn openat(
         return fail(libc::EINVAL);
     }
     let (path, mode, here) = (call.path(path)?, mode & 0o7777, call.here);
+    call.check_descriptors(1)?;
     if let Some(fd) = reopen_pipe(call, &path, flags) {
         return Ok(fd as usize);
     }
@@ -107,6 +108,9 @@ fn open_existing(call: &mut Call<'_>, inode: Ino, flags: i32) -> SysResult<Ino> 
         _ => node.permit(access)?,
     }
     let truncates = flags & O_TRUNC != 0 && node.file().is_ok();
+    if access & libc::W_OK != 0 {
+        call.kernel.check_not_running(call.here, inode)?;
+    }
     call.enter_disk(if truncates { Syscall::Write } else { Syscall::Open }, inode)?;
     if truncates {
         call.kernel.write_file(call.here, inode, Write::Length(0))?;
@@ -134,7 +138,11 @@ pub(crate) fn memfd_create(call: &mut Call<'_>, name: Addr, flags: u32) -> SysRe
     if name.len() > MAX_NAME {
         return fail(libc::EINVAL);
     }
+    call.check_descriptors(1)?;
     let inode = call.kernel.create_anonymous(call.here, &name);
+    if flags & libc::MFD_NOEXEC_SEAL != 0 {
+        call.kernel.fs[inode].mode &= !0o111;
+    }
     let cloexec = if flags & libc::MFD_CLOEXEC == 0 { 0 } else { O_CLOEXEC };
     Ok(install(call, inode, None, libc::O_RDWR | O_LARGEFILE | cloexec))
 }

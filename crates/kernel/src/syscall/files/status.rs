@@ -167,9 +167,13 @@ pub(crate) fn statx(
     directory: i32,
     path: Addr,
     flags: i32,
-    _mask: u32,
+    mask: u32,
     buffer: Addr,
 ) -> SysResult {
+    const RESERVED: u32 = 1 << 31;
+    if mask & RESERVED != 0 || flags & libc::AT_STATX_SYNC_TYPE == libc::AT_STATX_SYNC_TYPE {
+        return fail(libc::EINVAL);
+    }
     let mut bytes = [0; 256];
     status_at(call, directory, path, flags)?.encode(&mut bytes[..Statx::SIZE]);
     call.memory.put(buffer, &bytes)?;
@@ -286,7 +290,13 @@ fn set_owner(call: &mut Call<'_>, inode: Option<Ino>, user: u32, group: u32) -> 
         return fail(libc::EPERM);
     }
     if let Some(inode) = inode {
-        call.kernel.fs[inode].changed = call.kernel.timestamp(call.here);
+        let now = call.kernel.timestamp(call.here);
+        let inode = &mut call.kernel.fs[inode];
+        inode.changed = now;
+        if !inode.is_directory() {
+            let group = if inode.mode & libc::S_IXGRP == 0 { 0 } else { libc::S_ISGID };
+            inode.mode &= !(libc::S_ISUID | group);
+        }
     }
     Ok(0)
 }

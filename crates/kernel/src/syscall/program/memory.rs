@@ -39,7 +39,9 @@ pub(crate) fn mremap(
 pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i32) -> SysResult {
     match advice {
         // The real kernel's answers to these hints depend on its configuration.
-        libc::MADV_HUGEPAGE | libc::MADV_NOHUGEPAGE | libc::MADV_MERGEABLE => Ok(0),
+        libc::MADV_HUGEPAGE | libc::MADV_NOHUGEPAGE | libc::MADV_MERGEABLE => {
+            call.memory.check_mapped(address, len).map(|()| 0)
+        }
         _ => files::madvise(call, address, len, advice),
     }
 }

@@ -2,9 +2,11 @@
 
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, Memory, Plain};
+use crate::program::robust::RobustList;
 use crate::program::signals::Info;
 use crate::program::{CloneOptions, Image, Pid, Process};
 use crate::scheduler::Channel;
+use crate::syscall::limits::Usage;
 use crate::syscall::{Call, process};
 use libc::{CLONE_FILES, CLONE_FS, CLONE_SIGHAND, CLONE_THREAD, CLONE_VFORK, CLONE_VM};
 
@@ -100,26 +102,45 @@ pub(crate) fn exit_group(call: &mut Call<'_>, code: i32) -> SysResult {
     Err(Stop::Exit)
 }
 
-/// Waits for a matching child to exit, and returns its pid and status. Stopped processes are not
-/// modelled.
+/// The options of both `wait4` and `waitid`.
+const WAIT_OPTIONS: i32 = libc::WNOHANG
+    | libc::WSTOPPED
+    | libc::WCONTINUED
+    | libc::__WNOTHREAD
+    | libc::__WCLONE
+    | libc::__WALL;
+
+/// Waits for a matching child to exit, writes its resource usage, and returns its pid and status.
+/// Stopped processes are not modelled.
 fn wait(
     call: &mut Call<'_>,
     options: i32,
+    usage: Addr,
     matches: impl Fn(Pid, &Process) -> bool,
 ) -> SysResult<Option<(Pid, i32)>> {
-    let (parent, processes) = (call.pid(), &mut call.kernel.programs.processes);
-    let children = processes.iter().filter(|(pid, it)| it.parent == parent && matches(**pid, it));
+    let (parent, thread, has) = (call.pid(), Some(call.thread), |option| options & option != 0);
+    let children = call.kernel.programs.processes.iter().filter(|(pid, child)| {
+        child.parent == parent
+            && matches(**pid, child)
+            && (child.parent_thread == thread || !has(libc::__WNOTHREAD))
+            // Every child reports its end with `SIGCHLD`, so none counts as a clone.
+            && (has(libc::__WALL) || !has(libc::__WCLONE))
+    });
     let children: Vec<_> = children.map(|(pid, child)| (*pid, child.status)).collect();
     let ended = children.iter().find_map(|(pid, status)| Some((*pid, (*status)?)));
-    match ended.filter(|_| options & libc::WEXITED != 0) {
+    match ended.filter(|_| has(libc::WEXITED)) {
         Some((pid, status)) => {
-            if options & libc::WNOWAIT == 0 {
-                processes.remove(&pid);
+            let resources = &call.kernel.programs.process(pid).resources;
+            let cpu = resources.cpu + resources.children_cpu;
+            if !has(libc::WNOWAIT) {
+                call.kernel.programs.processes.remove(&pid);
+                call.resources().children_cpu += cpu;
             }
+            call.memory.put_optional(usage, &Usage::new(cpu))?;
             Ok(Some((pid, status)))
         }
-        None if children.is_empty() => fail(libc::ECHILD),
-        None if options & libc::WNOHANG != 0 => Ok(None),
+        None if children.iter().all(|(_, status)| status.is_some()) => fail(libc::ECHILD),
+        None if has(libc::WNOHANG) => Ok(None),
         None => call.block(&[Channel::Children(parent)], None),
     }
 }
@@ -131,14 +152,15 @@ pub(crate) fn wait4(
     options: i32,
     usage: Addr,
 ) -> SysResult {
-    if options & (libc::WEXITED | libc::WNOWAIT) != 0 {
+    if options & !WAIT_OPTIONS != 0 {
         return fail(libc::EINVAL);
     }
     let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
     let matches = |pid, child: &Process| id == -1 || id == pid || child.group == group;
-    let Some((pid, result)) = wait(call, options | libc::WEXITED, matches)? else { return Ok(0) };
+    let Some((pid, result)) = wait(call, options | libc::WEXITED, usage, matches)? else {
+        return Ok(0);
+    };
     call.memory.put_optional(status, &result)?;
-    call.memory.put_optional(usage, &[0; size_of::<libc::rusage>()])?;
     Ok(pid as usize)
 }
 
@@ -148,12 +170,18 @@ pub(crate) fn waitid(
     id: Pid,
     info: Addr,
     options: i32,
+    usage: Addr,
 ) -> SysResult {
-    if kind > libc::P_PGID || options & (libc::WEXITED | libc::WSTOPPED | libc::WCONTINUED) == 0 {
+    let is_valid =
+        matches!((kind, id), (libc::P_ALL, _) | (libc::P_PID, 1..) | (libc::P_PGID, 0..));
+    if !is_valid
+        || options & !(WAIT_OPTIONS | libc::WEXITED | libc::WNOWAIT) != 0
+        || options & (libc::WEXITED | libc::WSTOPPED | libc::WCONTINUED) == 0
+    {
         return fail(libc::EINVAL);
     }
     let group = if id == 0 { call.process().group } else { id };
-    let ended = wait(call, options, |pid, child| match kind {
+    let ended = wait(call, options, usage, |pid, child| match kind {
         libc::P_PID => pid == id,
         libc::P_PGID => child.group == group,
         _ => true,
@@ -168,6 +196,14 @@ pub(crate) fn set_tid_address(call: &mut Call<'_>, address: Addr) -> SysResult {
     gettid(call)
 }
 
+pub(crate) fn set_robust_list(call: &mut Call<'_>, head: Addr, len: usize) -> SysResult {
+    if len != RobustList::SIZE {
+        return fail(libc::EINVAL);
+    }
+    call.task().robust_list = head;
+    Ok(0)
+}
+
 pub(crate) fn gettid(call: &mut Call<'_>) -> SysResult {
     Ok(call.task().tid as usize)
 }
@@ -178,9 +214,8 @@ pub(crate) fn getppid(call: &mut Call<'_>) -> SysResult {
 
 /// Returns a process of the caller's machine. Zero stands for the caller's own.
 fn find<'a>(call: &'a mut Call<'_>, pid: Pid) -> SysResult<(Pid, &'a mut Process)> {
-    let (pid, here) = (if pid == 0 { call.pid() } else { pid }, call.here);
-    let process = call.kernel.programs.processes.get_mut(&pid).filter(|it| it.machine == here);
-    process.map_or(fail(libc::ESRCH), |process| Ok((pid, process)))
+    let pid = if pid == 0 { call.pid() } else { call.process_of(pid)? };
+    Ok((pid, call.kernel.programs.process(pid)))
 }
 
 #[cfg(target_arch = "x86_64")]
@@ -200,11 +235,15 @@ pub(crate) fn setpgid(call: &mut Call<'_>, pid: Pid, group: Pid) -> SysResult {
     let (caller, session) = (call.pid(), call.process().session);
     let mut processes = call.kernel.programs.processes.values();
     let exists = processes.any(|it| (it.group, it.session) == (group, session));
-    let (pid, process) = find(call, pid)?;
+    let (id, (pid, process)) = (pid, find(call, pid)?);
     let group = if group == 0 { pid } else { group };
     match group {
         ..0 => return fail(libc::EINVAL),
+        _ if id != 0 && id != pid => return fail(libc::EINVAL),
         _ if pid != caller && process.parent != caller => return fail(libc::ESRCH),
+        _ if pid != caller && process.session == session && process.has_executed => {
+            return fail(libc::EACCES);
+        }
         _ if process.session != session || session == pid || group != pid && !exists => {
             return fail(libc::EPERM);
         }
@@ -225,7 +264,7 @@ pub(crate) fn setsid(call: &mut Call<'_>) -> SysResult {
 
 /// Handles `setuid` and `setgid`. There is one user, who has no privileges.
 pub(crate) fn setuid(call: &mut Call<'_>, id: i32) -> SysResult {
-    setresuid(call, id, id, id)
+    if id == -1 { fail(libc::EINVAL) } else { setresuid(call, id, id, id) }
 }
 
 pub(crate) fn setresuid(call: &mut Call<'_>, real: i32, effective: i32, saved: i32) -> SysResult {
@@ -240,6 +279,11 @@ pub(crate) fn capget(call: &mut Call<'_>, header: Addr, sets: Addr) -> SysResult
     if call.memory.get::<u32>(header)? != VERSION_3 {
         call.memory.put(header, &VERSION_3)?;
         return if sets.is_null() { Ok(0) } else { fail(libc::EINVAL) };
+    }
+    match call.memory.get::<Pid>(header.offset(u32::SIZE))? {
+        ..0 if !sets.is_null() => return fail(libc::EINVAL),
+        pid if !sets.is_null() => _ = find(call, pid)?,
+        _ => {}
     }
     call.memory.put_optional(sets, &[0; 24])?;
     Ok(0)
@@ -258,16 +302,14 @@ pub(crate) fn prctl(call: &mut Call<'_>, option: i32, argument: Addr, len: usize
             call.task().name = name;
         }
         libc::PR_GET_NAME => call.memory.put(argument, &{ call.task().name })?,
-        libc::PR_SET_PDEATHSIG if argument.0 > 64 => return fail(libc::EINVAL),
-        libc::PR_SET_PDEATHSIG => call.process().death_signal = argument.0 as i32,
-        libc::PR_SET_VMA | libc::PR_SET_NO_NEW_PRIVS => {}
+        libc::PR_SET_VMA => {}
         libc::PR_CAPBSET_READ => return if argument.0 <= 40 { Ok(1) } else { fail(libc::EINVAL) },
         process::PR_GET_AUXV => {
             let image = call.process().image.clone();
             call.memory.write(argument, &image.auxiliary[..len.min(image.auxiliary.len())])?;
             return Ok(image.auxiliary.len());
         }
-        _ => return process::prctl(call, option),
+        _ => return process::prctl(call, option, argument.0),
     }
     Ok(0)
 }

@@ -5,11 +5,18 @@ use crate::memory::{Addr, Timespec};
 use crate::program::Pid;
 use crate::program::registers::Register;
 use crate::program::signals::{Info, SignalStack};
-use crate::scheduler::{Channel, ThreadId};
-use crate::signal::{MAX_SIGNAL, bit};
+use crate::scheduler::Channel;
+use crate::signal::{FIRST_REAL_TIME, MAX_SIGNAL, bit};
 use crate::syscall::{Call, signals};
 
-pub(crate) fn sigaction(call: &mut Call<'_>, signal: i32, new: Addr, old: Addr) -> SysResult {
+pub(crate) fn sigaction(
+    call: &mut Call<'_>,
+    signal: i32,
+    new: Addr,
+    old: Addr,
+    len: usize,
+) -> SysResult {
+    signals::check_set_len(len)?;
     let (new, previous) = (signals::read_action(call, signal, new)?, call.process().action(signal));
     call.memory.put_optional(old, &previous)?;
     if let Some(new) = new {
@@ -44,6 +51,7 @@ pub(crate) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResul
 pub(crate) fn kill(call: &mut Call<'_>, id: Pid, signal: i32) -> SysResult {
     let (sender, here) = (call.pid(), call.here);
     let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
+    let id = call.process_of(id).unwrap_or(id);
     let own = call.kernel.programs.processes.iter().filter(|(_, it)| it.machine == here);
     let targets =
         own.filter(|(pid, it)| **pid == id || it.group == group || id == -1 && **pid != sender);
@@ -61,30 +69,80 @@ pub(crate) fn kill(call: &mut Call<'_>, id: Pid, signal: i32) -> SysResult {
     Ok(0)
 }
 
-/// Returns the thread of the caller's machine with this id, and its process.
-pub(super) fn find_thread(call: &Call<'_>, tid: Pid) -> Option<(ThreadId, Pid)> {
-    let programs = &call.kernel.programs;
-    let own = programs.processes.iter().filter(|(_, process)| process.machine == call.here);
-    let mut threads = own.flat_map(|(pid, it)| it.threads.iter().map(|thread| (*thread, *pid)));
-    threads.find(|(thread, _)| programs.find(*thread).is_some_and(|task| task.tid == tid))
-}
-
 pub(crate) fn tkill(call: &mut Call<'_>, tid: Pid, signal: i32) -> SysResult {
-    let pid = find_thread(call, tid).map_or(0, |(_, pid)| pid);
-    tgkill(call, pid, tid, signal)
+    tgkill(call, call.process_of(tid).unwrap_or(tid), tid, signal)
 }
 
 pub(crate) fn tgkill(call: &mut Call<'_>, pid: Pid, tid: Pid, signal: i32) -> SysResult {
-    let Some((thread, _)) = find_thread(call, tid).filter(|found| found.1 == pid) else {
-        return fail(libc::ESRCH);
-    };
-    let info = Info { code: libc::SI_TKILL, ..Info::sent(signal, call.pid()) };
-    match signal {
-        0 => {}
-        1..=MAX_SIGNAL => call.kernel.signal_thread(thread, info),
-        _ => return fail(libc::EINVAL),
+    send_to_thread(call, pid, tid, Info { code: libc::SI_TKILL, ..Info::sent(signal, call.pid()) })
+}
+
+pub(crate) fn tgsigqueueinfo(
+    call: &mut Call<'_>,
+    pid: Pid,
+    tid: Pid,
+    signal: i32,
+    info: Addr,
+) -> SysResult {
+    let info = read_info(call, tid, signal, info)?;
+    send_to_thread(call, pid, tid, info)
+}
+
+pub(crate) fn sigqueueinfo(call: &mut Call<'_>, id: Pid, signal: i32, info: Addr) -> SysResult {
+    let (info, pid) = (read_info(call, id, signal, info)?, call.process_of(id)?);
+    if check_signal(call, pid, signal)? {
+        call.kernel.signal_process(pid, info);
     }
     Ok(0)
+}
+
+/// Reads the caller's description of a signal. It may pose as the kernel only towards itself.
+fn read_info(call: &mut Call<'_>, target: Pid, signal: i32, info: Addr) -> SysResult<Info> {
+    let info = Info { signal, ..call.memory.get(info)? };
+    match info.code {
+        0.. | libc::SI_TKILL if target != call.task().tid => fail(libc::EPERM),
+        libc::SI_TIMER => unsupported("a queued signal that poses as a timer's"),
+        _ => Ok(info),
+    }
+}
+
+fn send_to_thread(call: &mut Call<'_>, pid: Pid, tid: Pid, info: Info) -> SysResult {
+    if pid <= 0 || tid <= 0 {
+        return fail(libc::EINVAL);
+    }
+    let thread = call.kernel.find_thread(call.here, tid);
+    let Some(thread) = thread.filter(|it| call.kernel.pid_of(*it) == pid) else {
+        return fail(libc::ESRCH);
+    };
+    if check_signal(call, pid, info.signal)? {
+        call.kernel.signal_thread(thread, info);
+    }
+    Ok(0)
+}
+
+/// Checks that a signal can be queued for a process. Returns `false` for signal 0.
+fn check_signal(call: &mut Call<'_>, pid: Pid, signal: i32) -> SysResult<bool> {
+    match signal {
+        0..FIRST_REAL_TIME => Ok(signal != 0),
+        FIRST_REAL_TIME..=MAX_SIGNAL => check_queue(call, pid).map(|()| true),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+/// Enforces a process's `RLIMIT_SIGPENDING`. It covers the whole machine's pending signals, and one
+/// entry for each POSIX timer.
+pub(super) fn check_queue(call: &mut Call<'_>, pid: Pid) -> SysResult<()> {
+    let limit = call.kernel.resources(call.here, pid).limit(libc::RLIMIT_SIGPENDING);
+    if limit == libc::RLIM_INFINITY {
+        return Ok(());
+    }
+    let programs = &call.kernel.programs;
+    let own = programs.processes.iter().filter(|(_, it)| it.machine == call.here);
+    let entries = own.map(|(pid, process)| {
+        let pending = programs.pending_signals(*pid).filter(|info| info.code != libc::SI_TIMER);
+        pending.count() + process.timers.range(0..).count()
+    });
+    if (entries.sum::<usize>() as u64) < limit { Ok(()) } else { fail(libc::EAGAIN) }
 }
 
 /// Handles `pause` and `rt_sigsuspend`, which only a signal ends.
@@ -99,7 +157,14 @@ pub(crate) fn sigpending(call: &mut Call<'_>, set: Addr) -> SysResult {
     Ok(0)
 }
 
-pub(crate) fn sigtimedwait(call: &mut Call<'_>, set: Addr, to: Addr, timeout: Addr) -> SysResult {
+pub(crate) fn sigtimedwait(
+    call: &mut Call<'_>,
+    set: Addr,
+    to: Addr,
+    timeout: Addr,
+    len: usize,
+) -> SysResult {
+    signals::check_set_len(len)?;
     let timeout = call.memory.get_optional(timeout)?.map(Timespec::to_nanos).transpose()?;
     if let Some(info) = call.kernel.take_signal(call.thread, call.memory.get(set)?) {
         call.memory.put_optional(to, &[0; Info::FULL_SIZE])?;

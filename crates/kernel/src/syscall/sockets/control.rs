@@ -148,6 +148,7 @@ impl Writer {
     /// the message's references to all of them.
     pub(super) fn install(&mut self, call: &mut Call<'_>, files: &[FileId], cloexec: bool) {
         let fitting = (self.room - self.bytes.len()).saturating_sub(Header::SIZE) / i32::SIZE;
+        let fitting = if files.is_empty() { 0 } else { fitting.min(call.free_descriptors(0)) };
         let duplicate = |file: &FileId| {
             call.kernel.descriptors.duplicate(*file, call.here, 0, cloexec).to_ne_bytes()
         };

@@ -84,6 +84,7 @@ fn check_type(family: i32, kind: i32, protocol: i32) -> SysResult<(i32, i32)> {
 
 pub(super) fn socket(call: &mut Call<'_>, family: i32, kind: i32, protocol: i32) -> SysResult {
     let ((kind, flags), pid) = (check_type(family, kind, protocol)?, call.pid());
+    call.check_descriptors(1)?;
     let socket = call.kernel.net.create(call.here, pid, family, kind);
     Ok(call.kernel.open_socket(call.here, socket, flags) as usize)
 }
@@ -99,6 +100,7 @@ pub(super) fn socketpair(
     if family != libc::AF_UNIX {
         return fail(libc::EOPNOTSUPP);
     }
+    call.check_descriptors(2)?;
     let ends = [(); 2].map(|()| call.kernel.net.create(call.here, pid, family, kind));
     call.kernel.net.pair(ends[0], ends[1]);
     let [first, second] = ends.map(|end| call.kernel.open_socket(call.here, end, flags));
@@ -133,6 +135,7 @@ pub(super) fn accept4(
         if flags & !OPEN_FLAGS != 0 {
             return fail(libc::EINVAL);
         }
+        call.check_descriptors(1)?;
         let result = call.kernel.accept(open.socket, open.receiving.blocking);
         let (socket, peer) = open.receiving.retry(call, result)?;
         if !address.is_null() {

@@ -1,5 +1,4 @@
-//! The calls that send and receive. A closure (Rust code that runs in our own process) never gets
-//! `SIGPIPE`, since Rust ignores that signal by default.
+//! The calls that send and receive.
 
 use super::address::{self, Purpose};
 use super::control::{self, Writer};

@@ -214,3 +214,31 @@ fn sockets_and_writes_do_not_reach_the_host() {
     assert!(output.as_ref().is_ok_and(|text| text.contains("Connection refused")), "{output:?}");
     assert!(listener.accept().is_err() && !file.exists());
 }
+
+#[test]
+fn a_file_is_not_written_and_executed_at_once() {
+    compare(|directory| {
+        let (mut seen, path) = (Vec::new(), directory.join("cat"));
+        let start = || Command::new(&path).stdin(std::process::Stdio::piped()).spawn();
+        let open = || File::options().write(true).open(&path);
+        fs::copy("/bin/cat", &path).unwrap();
+        let writer = open().unwrap();
+        see!(seen, start().map(drop), drop(writer));
+        let mut child = start().unwrap();
+        let name = std::ffi::CString::new(path.to_str().unwrap()).unwrap();
+        see!(seen, open().map(drop), c!(truncate(name.as_ptr(), 0)));
+        see!(seen, c!(setpgid(child.id() as i32, 0)), child.wait(), open().map(drop));
+        seen
+    });
+}
+
+#[test]
+fn wait_checks_its_options() {
+    compare(|_| {
+        let (mut seen, child, mut info) = (Vec::new(), spawn(|| 0), zeroed());
+        see!(seen, c!(waitpid(child, &mut 0, 0x100)), c!(waitpid(child, &mut 0, libc::__WCLONE)));
+        see!(seen, c!(waitid(libc::P_PID, 0, &mut info, libc::WEXITED)));
+        see!(seen, c!(waitid(libc::P_ALL, 0, &mut info, libc::WSTOPPED)), wait(child));
+        seen
+    });
+}

@@ -60,3 +60,31 @@ fn maps_grow_and_bad_addresses_are_errors() {
         seen
     });
 }
+
+#[test]
+fn a_map_grows_in_place_and_holes_are_errors() {
+    compare(|_| {
+        let (mut seen, flags, mut resident) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS, [0; 4]);
+        let start = c!(mmap(null_mut(), 4 << 12, PROT_READ, flags, -1, 0)).unwrap();
+        let page = |index: i64| (start + (index << 12)) as *mut libc::c_void;
+        see!(seen, c!(munmap(page(1), 2 << 12)), c!(mincore(page(0), 2 << 12, &mut resident[0])));
+        see!(seen, c!(mlock(page(1), 1)), c!(munlock(page(1), 1)), c!(mlock2(page(0), 1, 8)));
+        see!(seen, c!(madvise(page(1), 4096, libc::MADV_FREE)), c!(mlockall(0)));
+        see!(seen, c!(mremap(page(0), 4096, 4 << 12, 0)));
+        see!(seen, c!(mremap(page(0), 4096, 3 << 12, 0)) == Ok(start));
+        see!(seen, c!(mincore(page(0), 4 << 12, resident.as_mut_ptr())), c!(mlock(page(1), 1)));
+        seen
+    });
+}
+
+#[test]
+fn a_store_through_a_map_changes_the_modification_time() {
+    compare(|directory| {
+        let file = File::create_new(directory.join("file")).unwrap();
+        file.set_len(4096).and(file.set_modified(std::time::UNIX_EPOCH)).unwrap();
+        let word = map(MAP_SHARED, file.as_raw_fd());
+        word.store(1, SeqCst);
+        c!(msync(word.as_ptr().cast(), 4096, libc::MS_SYNC)).unwrap();
+        file.metadata().unwrap().modified().unwrap() != std::time::UNIX_EPOCH
+    });
+}

@@ -1,8 +1,11 @@
 //! What only programs can do: processes, signals, timers and their own address spaces.
 
 mod children;
+mod limits;
+mod locks;
 mod memory;
 mod signals;
+mod timers;
 
 use std::io::Error;
 use std::time::Duration;

@@ -13,15 +13,15 @@ type Handler = extern "C" fn(i32, &mut siginfo_t, &mut ucontext_t);
 /// The signal and the code of each run of [`note`].
 static HANDLED: Mutex<Vec<(i32, i32)>> = Mutex::new(Vec::new());
 
-extern "C" fn note(signal: i32, info: &mut siginfo_t, _: &mut ucontext_t) {
+pub(super) extern "C" fn note(signal: i32, info: &mut siginfo_t, _: &mut ucontext_t) {
     HANDLED.lock().unwrap().push((signal, info.si_code));
 }
 
-fn handled() -> Vec<(i32, i32)> {
+pub(super) fn handled() -> Vec<(i32, i32)> {
     HANDLED.lock().unwrap().drain(..).collect()
 }
 
-fn handle(signal: i32, handler: Handler, flags: i32) {
+pub(super) fn handle(signal: i32, handler: Handler, flags: i32) {
     // A handler must not allocate.
     HANDLED.lock().unwrap().reserve(100);
     let (sa_sigaction, sa_flags) = (handler as usize, flags | libc::SA_SIGINFO);
@@ -29,13 +29,13 @@ fn handle(signal: i32, handler: Handler, flags: i32) {
     c!(sigaction(signal, &action, null_mut())).unwrap();
 }
 
-fn set(signals: &[i32]) -> sigset_t {
+pub(super) fn set(signals: &[i32]) -> sigset_t {
     let mut set = zeroed();
     signals.iter().for_each(|signal| _ = c!(sigaddset(&mut set, *signal)));
     set
 }
 
-fn block(signals: &[i32]) {
+pub(super) fn block(signals: &[i32]) {
     c!(sigprocmask(libc::SIG_SETMASK, &set(signals), null_mut())).unwrap();
 }
 
@@ -202,5 +202,76 @@ fn timers_expire_and_repeat() {
         see!(seen, c!(timer_gettime(timer, &mut current)), current.it_interval.tv_nsec);
         see!(seen, c!(timer_delete(timer)), c!(timer_delete(timer)));
         seen
+    });
+}
+
+#[test]
+fn queued_signals_keep_their_order_and_their_values() {
+    compare(|_| {
+        let (mut seen, own, first) = (Vec::new(), std::process::id() as i32, libc::SIGRTMIN());
+        let value = |it: usize| libc::sigval { sival_ptr: it as _ };
+        block(&[SIGUSR1, first, first + 1]);
+        for (index, signal) in [first + 1, first, SIGUSR1].repeat(2).into_iter().enumerate() {
+            see!(seen, c!(sigqueue(own, signal, value(index))));
+        }
+        see!(seen, c!(pthread_sigqueue(libc::pthread_self(), first + 1, value(9))));
+        let (all, mut info) = (set(&[SIGUSR1, first, first + 1]), zeroed::<siginfo_t>());
+        while let Ok(signal) = c!(sigtimedwait(&all, &mut info, &zeroed())) {
+            // SAFETY: a queued signal has a value.
+            see!(seen, signal, info.si_code, unsafe { info.si_value() }.sival_ptr);
+        }
+        see!(seen, c!(sigqueue(own, 99, value(0))), c!(sigqueue(i32::MAX, 0, value(0))));
+        see!(seen, c!(syscall(libc::SYS_rt_sigprocmask, libc::SIG_BLOCK, &all, 0_usize, 4_usize)));
+        seen
+    });
+}
+
+#[test]
+fn a_thread_id_stands_for_its_process() {
+    compare(|_| {
+        let probe = || {
+            let tid = c!(gettid()).unwrap() as i32;
+            (c!(kill(tid, 0)), c!(getpgid(tid)) == c!(getpgid(0)), c!(setpgid(tid, 0)))
+        };
+        scope(|scope| scope.spawn(probe).join().unwrap())
+    });
+}
+
+#[test]
+fn a_handler_starts_with_the_default_floating_point_state() {
+    static SEEN: Mutex<(u32, u16)> = Mutex::new((0, 0));
+    fn exchange(new: (u32, u16)) -> (u32, u16) {
+        let mut old = (0, 0);
+        // SAFETY: the pointers are to locals, and nothing computes with floats in the new modes.
+        unsafe {
+            std::arch::asm!("stmxcsr [{}]", "fnstcw [{}]", "ldmxcsr [{}]", "fldcw [{}]",
+                in(reg) &raw mut old.0, in(reg) &raw mut old.1, in(reg) &new.0, in(reg) &new.1);
+        }
+        old
+    }
+    extern "C" fn look(_: i32, _: &mut siginfo_t, _: &mut ucontext_t) {
+        *SEEN.lock().unwrap() = exchange((0x3f80, 0x077f));
+    }
+    compare(|_| {
+        handle(SIGUSR1, look, 0);
+        let default = exchange((0x5f80, 0x0b7f));
+        c!(raise(SIGUSR1)).unwrap();
+        (exchange(default), *SEEN.lock().unwrap())
+    });
+}
+
+#[test]
+fn the_parent_death_signal_follows_the_thread_that_forked() {
+    compare(|_| {
+        let [ready, is_ready] = pipe();
+        let fork = || {
+            let child = spawn(|| {
+                c!(prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL)).unwrap();
+                write_byte(is_ready).unwrap();
+                c!(sleep(30)).map_or(1, |_| 0)
+            });
+            read_byte(ready).map(|_| child).unwrap()
+        };
+        wait(scope(|scope| scope.spawn(fork).join().unwrap()))
     });
 }

@@ -169,15 +169,21 @@ fn ipv6_sockets_reach_ipv4_through_mapped_addresses() {
 }
 
 #[test]
-fn lingering_is_not_waited_for() {
-    known_gap("`close` returns at once, whatever the time of `SO_LINGER`", |_| {
+fn close_lingers_until_its_data_is_delivered_or_the_time_is_up() {
+    let waited = crate::harness::compare(|_| {
         let (a, _b) = pair();
         a.set(SOL_SOCKET, SO_LINGER, &[1, 1]).and(a.set(SOL_SOCKET, SO_SNDBUF, &[50_000])).unwrap();
         a.set(SOL_SOCKET, SO_SNDTIMEO, &[0, 0, 20_000, 0]).and(a.write(&vec![0; 2 << 20])).unwrap();
-        let start = std::time::Instant::now();
-        drop(a);
-        start.elapsed().as_millis() > 500
+        let (c, _d) = pair();
+        c.set(SOL_SOCKET, SO_LINGER, &[1, 100]).and(c.write(b"delivered")).unwrap();
+        let seconds = |socket| {
+            let start = std::time::Instant::now();
+            drop(socket);
+            start.elapsed().as_secs_f64()
+        };
+        (seconds(a) > 0.5, seconds(c) > 50.0)
     });
+    assert_eq!(waited, (true, false));
 }
 
 #[test]

@@ -1,0 +1,39 @@
+//! The clocks that a process can read and set timers on.
+
+use crate::machine::Id;
+use crate::program::Pid;
+use crate::scheduler::ThreadId;
+use crate::state::Kernel;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Clock {
+    Wall,
+    Monotonic,
+    ProcessCpu(Pid),
+    ThreadCpu(ThreadId),
+}
+
+impl Kernel {
+    /// Reads a clock of the machine `here`, in nanoseconds.
+    pub(crate) fn read_clock(&mut self, here: Id, clock: Clock) -> u64 {
+        match clock {
+            Clock::Wall => self.machines[here.0].clock.wall(self.now),
+            Clock::Monotonic => self.machines[here.0].monotonic(self.now),
+            Clock::ProcessCpu(pid) => self.resources(here, pid).cpu,
+            Clock::ThreadCpu(thread) => self.scheduler.threads[thread].cpu,
+        }
+    }
+
+    /// Replaces a machine's clocks. Timers for a time on its wall clock follow that clock.
+    pub(crate) fn set_clock(&mut self, machine: Id, clock: world::Clock) {
+        let old = std::mem::replace(&mut self.machines[machine.0].clock, clock);
+        let new = &self.machines[machine.0].clock;
+        let steps = old.wall_offset_nanos != new.wall_offset_nanos;
+        if steps || old.wall_ppm != new.wall_ppm {
+            self.move_wall_timers(machine);
+        }
+        if steps {
+            self.cancel_timerfds(machine);
+        }
+    }
+}
