@@ -41,6 +41,8 @@ impl Store {
     pub fn open(folder: &Path) -> io::Result<Self> {
         let path = folder.join("log");
         let mut bytes = if path.try_exists()? { fs::read(&path)? } else { Vec::new() };
+        // After a power loss, unsynced lines can read as zeros. Nothing from there on was synced.
+        bytes.truncate(bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len()));
         // Drop a torn last line, or the next put would be appended to it and be lost.
         bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1));
 

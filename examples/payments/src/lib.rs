@@ -35,7 +35,9 @@ impl Ledger {
         let mut file = File::options().create(true).read(true).append(true).open(path)?;
         let mut lines = String::new();
         file.read_to_string(&mut lines)?;
-        // A power loss can tear the last line, and a crash can leave it unsynced.
+        // A power loss can tear the last line or fill it with zeros, and a crash can leave it
+        // unsynced.
+        lines.truncate(lines.find('\0').unwrap_or(lines.len()));
         lines.truncate(lines.rfind('\n').map_or(0, |end| end + 1));
         file.set_len(lines.len() as u64)?;
         file.sync_all()?;
