@@ -122,6 +122,12 @@ pub fn fail_sync(machine: Id) {
     with_disk(machine, |disk| disk.fail_next_sync = true);
 }
 
+/// Sets whether the pages of a machine's failed syncs leave the cache at once, as they may when
+/// memory is short. Reads then return what is on the disk.
+pub fn evict_failed_pages(machine: Id, evicts: bool) {
+    with_disk(machine, |disk| disk.evicts = evicts);
+}
+
 /// Stops a disk's ongoing injected I/O errors, and cancels a [`fail_sync`] that is still pending.
 pub fn repair_disk(machine: Id) {
     with_disk(machine, |disk| {

@@ -28,7 +28,10 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 /// - `startup_time = "10s"`: how long calls and `heal` wait for a node that is slow to start
 /// - `marks = ["recovered"]`: the marks that some case must reach
 /// - `allow_caught_panics = true`: accept a panic that the service survives
-/// - `posix = true`: power losses may also reorder appends and directory operations
+/// - `disk = "ext4"`: leave out the disk states that only the other file systems showed; also
+///   `"xfs"` or `"btrfs"` (default: all that any of the three showed)
+/// - `posix = true`: power losses may also reorder directory operations; the same as
+///   `disk = "posix"`
 /// - `io_errors = true`: any call on a disk may fail with `EIO` or `ENOSPC`, or be short
 /// - `flavor = "multi_thread"`: run nodes on tokio's multi-thread runtime
 /// - `features = "a,b"`: accepted but not needed, because a trial is built with the test itself
@@ -59,8 +62,8 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
 
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, shrink, fault_period, \
                      call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
-                     posix, io_errors, flavor or features";
-const SWITCHES: [&str; 3] = ["allow_caught_panics", "posix", "io_errors"];
+                     disk, posix, io_errors, flavor or features";
+const SWITCHES: [&str; 2] = ["allow_caught_panics", "io_errors"];
 const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
 
 struct Arguments {
@@ -71,6 +74,8 @@ struct Arguments {
     features: String,
     violated: bool,
     shrink: bool,
+    /// Whether `disk` or `posix = true` has been given.
+    has_disk: bool,
     /// Assignments to fields of `options`.
     options: proc_macro2::TokenStream,
 }
@@ -87,6 +92,7 @@ impl Default for Arguments {
             features,
             violated,
             shrink: true,
+            has_disk: false,
             options,
         }
     }
@@ -127,6 +133,12 @@ impl Arguments {
         } else if SWITCHES.iter().any(|name| meta.path.is_ident(name)) {
             let (field, value) = (&meta.path, meta.value()?.parse::<LitBool>()?);
             self.options.extend(quote!(options.#field = #value;));
+        } else if meta.path.is_ident("posix") {
+            if meta.value()?.parse::<LitBool>()?.value {
+                self.set_disk(meta, "posix")?;
+            }
+        } else if meta.path.is_ident("disk") {
+            self.set_disk(meta, &string("ext4")?.value())?;
         } else if meta.path.is_ident("flavor") {
             let multi_thread = match string("multi_thread")?.value().as_str() {
                 "multi_thread" => true,
@@ -137,6 +149,22 @@ impl Arguments {
         } else {
             return Err(meta.error(KNOWN));
         }
+        Ok(())
+    }
+
+    fn set_disk(&mut self, meta: &ParseNestedMeta<'_>, name: &str) -> Result<(), Error> {
+        let model = match name {
+            "default" => quote!(Default),
+            "ext4" => quote!(Ext4),
+            "xfs" => quote!(Xfs),
+            "btrfs" => quote!(Btrfs),
+            "posix" => quote!(Posix),
+            _ => return Err(meta.error(r#"expected "default", "ext4", "xfs", "btrfs" or "posix""#)),
+        };
+        if std::mem::replace(&mut self.has_disk, true) {
+            return Err(meta.error("expected only one `disk`, or `posix = true`"));
+        }
+        self.options.extend(quote!(options.disk = ::tribunal::service::DiskModel::#model;));
         Ok(())
     }
 }
@@ -175,7 +203,8 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
         let what = "expected `async fn name(trial: Trial)` or `fn name() -> Sweep`";
         return Err(Error::new_spanned(signature, what));
     }
-    let Arguments { seeds, calls, deadline_s, faults, features, violated, shrink, options } = asked;
+    let Arguments { seeds, calls, deadline_s, faults, features, violated, shrink, options, .. } =
+        asked;
     let (name, attributes) = (&signature.ident, &function.attrs);
     let text = name.to_string();
     let (block, visibility) = (&function.block, &function.vis);

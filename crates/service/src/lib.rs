@@ -46,6 +46,7 @@ pub use engine::{Limits, Service, answer, campaign, run_in_process};
 pub use options::{Options, configure};
 pub use request::Request;
 pub use trial::{Client, Ending, Failure, Judgement, Machine, Trial};
+pub use world::parts::DiskModel;
 
 use world::{FaultKind, Faults};
 
@@ -84,7 +85,7 @@ const OPT_IN: Faults =
 /// The things that a service's trial never tests, as text for its report.
 pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: they switch at system calls, so races between instructions are missed",
-    "appends that reach the disk out of order: for those, set `posix = true`",
+    "directory operations that reach the disk in any order: for those, set `posix = true`",
     "a process's own statics: closures share them, also across a crash; `machine.run` does not",
     "data corruption: disks and connections deliver what was written",
 ];

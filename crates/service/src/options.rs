@@ -2,6 +2,7 @@
 
 use std::sync::OnceLock;
 use std::time::Duration;
+use world::parts::DiskModel;
 
 /// Further settings of a trial. `#[tribunal::test]` has an option for each.
 ///
@@ -23,13 +24,22 @@ pub struct Options {
     pub allow_caught_panics: bool,
     /// Whether nodes run on tokio's multi-thread runtime.
     pub multi_thread: bool,
-    /// Whether disks may reorder appends and directory operations, as POSIX allows.
+    /// The states in which a power loss or a failed sync can leave a disk.
+    pub disk: DiskModel,
+    /// Whether to use [`DiskModel::Posix`], whatever `disk` is.
     pub posix: bool,
     /// Whether a system call on a disk may fail with `EIO` or `ENOSPC`, or transfer fewer bytes
     /// than requested.
     pub io_errors: bool,
     /// The marks that must each be reached by at least one case. Otherwise the verdict is unknown.
     pub marks: &'static [&'static str],
+}
+
+impl Options {
+    /// Returns the disk model that `disk` and `posix` select.
+    pub(crate) fn disk_model(&self) -> DiskModel {
+        if self.posix { DiskModel::Posix } else { self.disk }
+    }
 }
 
 static CURRENT: OnceLock<Options> = OnceLock::new();

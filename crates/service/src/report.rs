@@ -1,6 +1,6 @@
 //! The parts of a trial's report that only services have.
 
-use crate::{NOT_EXERCISED, options, stage};
+use crate::{DiskModel, NOT_EXERCISED, options, stage};
 use explorer::{Exhibit, Report};
 use world::{FaultKind, Happening};
 
@@ -159,12 +159,18 @@ pub fn stray_writes(report: &Report) -> Option<String> {
 pub fn limits(report: &Report) -> Vec<String> {
     let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
     let has_closures = report.marks.contains_key(CLOSURE);
+    let disk = options::current().disk_model();
     let applies = |what: &&str| {
-        !(options::current().posix && what.contains("posix")
+        !(disk == DiskModel::Posix && what.contains("posix")
             || !has_closures && what.contains("statics"))
     };
     let always = NOT_EXERCISED.into_iter().filter(applies);
     let always = always.map(|what| format!("  not exercised   {what}"));
+    let is_narrowed = !matches!(disk, DiskModel::Default | DiskModel::Posix);
+    let always =
+        always.chain(is_narrowed.then(|| {
+            format!("  not exercised   disk states that were observed, but not on {disk}")
+        }));
     let here = stage::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
     stray.into_iter().chain(always).chain(here).collect()
 }

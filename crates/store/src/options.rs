@@ -2,6 +2,7 @@
 
 use crate::adapter::{KEYS, KeyValue, Keyed, Log, Logged, Open};
 use std::time::Duration;
+use world::parts::DiskModel;
 
 /// The size of the smallest value, which has room to name its batch.
 pub(crate) const MIN_VALUE: u32 = 16;
@@ -18,7 +19,7 @@ pub struct Sweep {
     pub(crate) batches: u32,
     pub(crate) max_batch: u8,
     pub(crate) max_value: u32,
-    pub(crate) posix: bool,
+    pub(crate) disk: DiskModel,
     pub(crate) io_errors: bool,
     pub(crate) set_aside: Vec<String>,
     pub(crate) expected: Option<String>,
@@ -44,7 +45,7 @@ impl Sweep {
             batches: 6,
             max_batch: 3,
             max_value: 12_000,
-            posix: false,
+            disk: DiskModel::Default,
             io_errors: true,
             set_aside: Vec::new(),
             expected: None,
@@ -94,10 +95,27 @@ impl Sweep {
         Self { max_value, ..self }
     }
 
-    /// Assumes only what POSIX guarantees. A power loss may then also reorder appends and directory
-    /// operations, and extend a file without its data.
+    /// Assumes only what POSIX guarantees. A power loss may then also reorder directory operations.
+    ///
+    /// The default disk loses what ext4, XFS or Btrfs was observed to lose. Of this method and the
+    /// next three, the last call counts.
     pub fn posix(self) -> Self {
-        Self { posix: true, ..self }
+        Self { disk: DiskModel::Posix, ..self }
+    }
+
+    /// Assumes ext4: leaves out the disk states that only XFS or Btrfs showed.
+    pub fn ext4(self) -> Self {
+        Self { disk: DiskModel::Ext4, ..self }
+    }
+
+    /// Assumes XFS: leaves out the disk states that only ext4 or Btrfs showed.
+    pub fn xfs(self) -> Self {
+        Self { disk: DiskModel::Xfs, ..self }
+    }
+
+    /// Assumes Btrfs: leaves out the disk states that only ext4 or XFS showed.
+    pub fn btrfs(self) -> Self {
+        Self { disk: DiskModel::Btrfs, ..self }
     }
 
     /// Sets whether to inject `EIO`, `ENOSPC` and short reads and writes. The default is `true`.

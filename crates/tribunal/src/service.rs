@@ -51,7 +51,7 @@
 
 pub use service::roles::Target;
 pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
-pub use service::{Options, Request};
+pub use service::{DiskModel, Options, Request};
 
 use crate::explored::{Again, Explored, Show, root, trial};
 use crate::overrides::has_time_budget;

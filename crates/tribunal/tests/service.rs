@@ -24,6 +24,8 @@ mod duplicates;
 mod green;
 #[path = "service/limits.rs"]
 mod limits;
+#[path = "service/old_losses.rs"]
+mod old_losses;
 #[path = "service/probes.rs"]
 mod probes;
 #[path = "service/restarts.rs"]

@@ -1,13 +1,14 @@
 //! Writes, syncs and power losses, which move data between the page cache and the disks.
 
-use super::disk::ContentLog;
-use super::pages::Pages;
-use super::{FileSystem, Ino, Loss, Mount, Unsynced, Write};
+use super::disk::{ALL_PAGES, ContentLog};
+use super::pages::{Pages, pages_of};
+use super::{FileSystem, Ino, Loss, Mount, PAGE, Profile, Rule, Unsynced, Write};
 use crate::errno::{Errno, fail};
 use crate::log::{Activity, preview};
 use crate::machine::Id;
 use crate::state::Kernel;
 use node::mix;
+use std::ops::Range;
 use world::FaultKind;
 use world::parts::nanos;
 
@@ -16,22 +17,40 @@ use world::parts::nanos;
 pub(crate) struct Mark(pub(crate) u64);
 
 /// What a sync covers.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) enum SyncTarget {
-    Inode(Ino),
+    File {
+        inode: Ino,
+        /// The bytes to sync, or `None` for all.
+        range: Option<Range<u64>>,
+        /// Whether it needs only the metadata for reading the data, as `fdatasync` does.
+        data_only: bool,
+    },
+    Directory(Ino),
     /// The whole disk that an inode is on.
     Disk(Ino),
 }
 
 impl SyncTarget {
-    pub(crate) fn inode(self) -> Ino {
-        let (Self::Inode(inode) | Self::Disk(inode)) = self;
-        inode
+    pub(crate) fn inode(&self) -> Ino {
+        let (Self::File { inode, .. } | Self::Directory(inode) | Self::Disk(inode)) = self;
+        *inode
     }
 
     /// Returns the one inode that the sync covers, or `None` for all.
-    fn only(self) -> Option<Ino> {
-        matches!(self, Self::Inode(_)).then(|| self.inode())
+    pub(super) fn only(&self) -> Option<Ino> {
+        (!matches!(self, Self::Disk(_))).then(|| self.inode())
+    }
+
+    /// Returns the pages that the sync writes back, on a disk with this profile.
+    pub(super) fn pages(&self, profile: Profile) -> Range<u64> {
+        match self {
+            Self::File { range: Some(range), .. } if profile.allows(Rule::SyncRange) => {
+                let pages = pages_of(range);
+                pages.start.min(ALL_PAGES.end)..pages.end.min(ALL_PAGES.end)
+            }
+            _ => ALL_PAGES,
+        }
     }
 }
 
@@ -44,6 +63,18 @@ impl FileSystem {
     /// Returns the root of a machine's disk.
     pub(crate) fn disk_root(&self, machine: Id) -> Option<Ino> {
         self.disks.get(&machine).map(|disk| disk.root)
+    }
+
+    /// Returns the profile of the disk that an inode is on, or else the default one.
+    pub(crate) fn profile(&mut self, inode: Ino) -> Profile {
+        self.disk_of(inode).map(|disk| disk.profile).unwrap_or_default()
+    }
+
+    /// Notes the rule by which a file's writes after `mark` were not synced.
+    pub(crate) fn skip_sync(&mut self, inode: Ino, mark: Mark, rule: Rule) {
+        if let Some(log) = self.disk_of(inode).and_then(|disk| disk.files.get_mut(&inode)) {
+            log.skip(mark, rule);
+        }
     }
 
     /// Forgets the syncs that a machine's last process did not finish.
@@ -99,7 +130,7 @@ impl Kernel {
         file.apply(&write);
         log.push(mark, write);
         if !own {
-            log.commit(mark);
+            log.commit(mark, &ALL_PAGES);
         }
         self.uses.disk |= own;
         Ok(())
@@ -130,15 +161,15 @@ impl Kernel {
 
     /// Starts a sync on a machine's own disk. Returns a mark and the time at which the sync ends.
     /// The sync covers the changes up to that mark.
-    pub(crate) fn start_sync(&mut self, here: Id, target: SyncTarget) -> (Mark, u64) {
-        match target {
-            SyncTarget::Inode(inode) => self.collect_stores(here, inode, true),
-            SyncTarget::Disk(_) => self.collect_disk_stores(here),
+    pub(crate) fn start_sync(&mut self, here: Id, target: &SyncTarget) -> (Mark, u64) {
+        match target.only() {
+            Some(inode) => self.collect_stores(here, inode, true),
+            None => self.collect_disk_stores(here),
         }
         let (mark, mut end) =
             (self.fs.next_mark(), self.now.saturating_add(nanos(self.config.sync)));
         if let Some(disk) = self.fs.disks.get_mut(&here) {
-            disk.syncing.push((target.only(), mark));
+            disk.syncing.push((target.clone(), mark));
             if disk.faults.sync_delay > 0 {
                 disk.faults.effects.add(FaultKind::SlowSync);
                 end = end.saturating_add(disk.faults.sync_delay);
@@ -154,7 +185,7 @@ impl Kernel {
     pub(crate) fn finish_sync(
         &mut self,
         here: Id,
-        target: SyncTarget,
+        target: &SyncTarget,
         mark: Mark,
         fallible: bool,
         doomed: bool,
@@ -167,21 +198,60 @@ impl Kernel {
         let is_next = fallible && std::mem::take(&mut disk.faults.fail_next_sync);
         disk.faults.sync_failed |= is_next;
         let fails = doomed || is_next;
+        let mut evicted = Vec::new();
         if fails {
             disk.faults.returned_error = true;
+            let (pages, evicts) = (target.pages(disk.profile), disk.faults.evicts);
             for (inode, log) in disk.logs(only) {
                 if let Ok(file) = inodes[inode.0].file() {
                     file.failed_syncs += 1;
-                    log.fail(mark, &file.pages);
+                    log.fail(mark, &pages, &file.pages);
+                    evicted.extend(evicts.then_some(*inode));
                 }
             }
         } else {
-            disk.sync(only, mark);
+            disk.sync(target, mark, !inodes[target.inode().0].names.is_empty());
         }
         let label = if fails { "failed sync" } else { "sync" };
         self.watch.note_change(here, mark, true, || format!("{name} · {label}"));
         self.record(here, Activity::Sync, None, if fails { name + " fails" } else { name }, &[]);
+        evicted.into_iter().for_each(|inode| self.evict_pages(here, inode, ALL_PAGES));
         !fails
+    }
+
+    /// Drops the clean pages that lie wholly in a range of bytes from the cache, as
+    /// `POSIX_FADV_DONTNEED` does. Linux keeps pages that are mapped.
+    pub(crate) fn drop_cache(&mut self, here: Id, inode: Ino, bytes: Range<u64>) {
+        let Ok(len) = self.fs[inode].file().map(|file| file.len()) else { return };
+        let end = if bytes.end >= len { ALL_PAGES.end } else { bytes.end / PAGE };
+        if !self.fs.maps.contains(inode) {
+            self.evict_pages(here, inode, bytes.start.div_ceil(PAGE).min(end)..end);
+        }
+    }
+
+    /// Evicts clean pages of a file. That changes only those whose sync has failed.
+    fn evict_pages(&mut self, here: Id, inode: Ino, pages: Range<u64>) {
+        if !self.fs.is_own(here, inode) || !self.fs.profile(inode).allows(Rule::Eviction) {
+            return;
+        }
+        // A store through a map makes its page dirty again.
+        self.collect_stores(here, inode, false);
+        let FileSystem { disks, inodes, .. } = &mut self.fs;
+        let log = disks.get_mut(&here).and_then(|disk| disk.files.get_mut(&inode));
+        let Some((log, file)) = log.zip(inodes[inode.0].file().ok()) else { return };
+        let reread = log.evict(pages, file.len());
+        reread.iter().for_each(|write| file.apply(write));
+        if let Some(first) = reread.first() {
+            let more = if reread.len() > 1 { " and more" } else { "" };
+            let (name, rule) = (self.fs.describe(inode), Rule::Eviction);
+            let text = format!(
+                "rule {}: {} · the cache drops {name} · {}{more}",
+                rule.describe().0,
+                rule.evidence(),
+                first.describe()
+            );
+            self.record(here, Activity::Error, None, text, &[]);
+        }
     }
 
     pub(crate) fn collect_disk_stores(&mut self, machine: Id) {

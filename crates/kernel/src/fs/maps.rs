@@ -33,6 +33,13 @@ impl Map {
             && addresses.start < self.addresses.end
     }
 
+    /// Returns the offsets in the file of the part that overlaps a range of addresses.
+    pub(crate) fn offsets(&self, addresses: &Range<usize>) -> Range<u64> {
+        let Range { start, end } = self.addresses;
+        let offset = |address: usize| self.offset + (address.clamp(start, end) - start) as u64;
+        offset(addresses.start)..offset(addresses.end)
+    }
+
     /// Returns the part from one address to another, unless it is empty.
     fn part(&self, start: usize, end: usize) -> Option<Self> {
         let offset = self.offset + start.checked_sub(self.addresses.start)? as u64;

@@ -102,7 +102,7 @@ impl Kernel {
             return fail(libc::ENOENT);
         }
         self.record_names(here, "links", &[&at.slot]);
-        self.change_names(here, Change::create(at.slot.clone(), inode));
+        self.change_names(here, Change::link(at.slot.clone(), inode));
         Ok(())
     }
 
@@ -255,6 +255,10 @@ impl Kernel {
             old.iter().chain(inode).for_each(|inode| fs[*inode].changed = now);
             displaced.extend(old);
         }
+        let is_moved = |inode: &Ino| change.edits.iter().any(|(_, to)| *to == Some(*inode));
+        let unlinked =
+            displaced.iter().copied().find(|it| !is_moved(it) && !fs[*it].is_directory());
+        change.unlinked = unlinked;
         let mark = fs.next_mark();
         if own {
             self.watch.note_change(here, mark, false, || {

@@ -53,6 +53,8 @@ pub(crate) struct Progress {
     has_written: bool,
     /// The TCP socket that `close` waits for, under `SO_LINGER`.
     lingering: Option<usize>,
+    /// The bytes of its file that the call has written, which a synchronous write then syncs.
+    written: Option<std::ops::Range<u64>>,
     faults: faults::Faulting,
 }
 

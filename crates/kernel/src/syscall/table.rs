@@ -180,7 +180,7 @@ table! {
     SYS_copy_file_range => files::copy_file_range,
     SYS_splice => files::splice,
     SYS_fsync => files::fsync,
-    SYS_fdatasync => files::fsync,
+    SYS_fdatasync => files::fdatasync,
     SYS_sync => files::sync,
     SYS_syncfs => files::syncfs,
     SYS_flock => files::flock,

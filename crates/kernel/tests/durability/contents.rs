@@ -19,7 +19,7 @@ fn a_crash_keeps_unsynced_writes_and_a_power_loss_does_not() {
         });
         control::crash(server.id);
         assert_eq!(server.tree(), "log=one two other=three");
-        assert_eq!((server.lose_power(), server.tree()), (3, "log=one ".into()));
+        assert_eq!((server.lose_power(), server.tree()), (5, "log=one ".into()));
     });
 }
 

@@ -46,6 +46,35 @@ fn a_failed_sync_is_reported_once_to_each_open_file_and_loses_its_data() {
 }
 
 #[test]
+fn the_pages_of_a_failed_sync_outlive_a_crash_but_not_an_eviction() {
+    use rustix::fs::{Advice, fadvise};
+    use std::os::unix::fs::FileExt as _;
+    let first_bytes =
+        |server: &Server| -> String { server.read("db").unwrap().chars().step_by(4096).collect() };
+    for evicts in [false, true] {
+        simulate(1, move |server| {
+            fs::write(server.disk.join("db"), [b'o'; 3 * 4096]).unwrap();
+            control::evict_failed_pages(server.id, evicts);
+            control::fail_sync(server.id);
+            server.run(|root| {
+                let file = File::options().write(true).open(root.join("db"))?;
+                file.write_all_at(&[b'n'; 3 * 4096], 0)?;
+                assert_eq!(errno(file.sync_data()), Some(libc::EIO));
+                Ok(())
+            });
+            control::crash(server.id);
+            assert_eq!(first_bytes(server), if evicts { "ooo" } else { "nnn" });
+            // Only the second page lies wholly within the range.
+            let len = std::num::NonZero::new(2 * 4096);
+            server.run(move |root| {
+                Ok(fadvise(File::open(root.join("db"))?, 1, len, Advice::DontNeed)?)
+            });
+            assert_eq!(first_bytes(server), if evicts { "ooo" } else { "non" });
+        });
+    }
+}
+
+#[test]
 fn a_synchronous_write_and_a_sync_of_a_directory_can_fail() {
     simulate(1, |server| {
         control::fail_sync(server.id);

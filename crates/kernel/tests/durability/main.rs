@@ -7,6 +7,7 @@ mod contents;
 mod faults;
 mod names;
 mod observations;
+mod observed;
 
 use kernel::{Config, Fate, Id, Loss, Unsynced, control};
 use std::fs::{self, File};
@@ -49,7 +50,8 @@ impl Server {
         self.start(program).recv().expect("the program ends").expect("the program succeeds")
     }
 
-    /// Loses everything that has not been synced, and returns the number of lost writes.
+    /// Loses everything that has not been synced, and returns the number of lost writes. An append
+    /// counts twice: for its data, and for the new length.
     fn lose_power(&self) -> usize {
         lost(&control::lose_power(self.id, &Loss::Everything))
     }

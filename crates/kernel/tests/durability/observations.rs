@@ -50,7 +50,7 @@ fn writes_outside_the_own_disk_are_reported_and_never_lost() {
         });
         let paths = ["/tmp/log", "/tribunal/beside", "/tribunal/other/log"];
         assert_eq!(control::stray_writes(), paths.map(|path| (server.id, path.into())));
-        assert_eq!((server.lose_power(), other.lose_power()), (2, 0));
+        assert_eq!((server.lose_power(), other.lose_power()), (3, 0));
         assert!(paths.iter().all(|path| fs::read(path).unwrap() == b"text"));
     });
 }

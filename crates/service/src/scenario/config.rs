@@ -6,7 +6,7 @@ use crate::options::Options;
 use node::{Dice, mix};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use world::parts::{IoError, Syscall};
+use world::parts::{DiskModel, IoError, Syscall};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"machines");
@@ -41,7 +41,13 @@ pub(crate) struct Choices {
     pub(crate) buggify_seed: Option<u32>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) buggify: Vec<Firing>,
-    /// Whether the disk has only the guarantees of POSIX.
+    /// The disk's model. `None` in older cases, which run on a disk that numbers writes as they do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) disk: Option<DiskModel>,
+    /// Whether the pages of a failed sync leave the cache at once.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) evict: bool,
+    /// Whether the disk of a case without `disk` has only the guarantees of POSIX.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) posix: bool,
     /// If set, this seed picks which unsynced writes each power loss discards, favoring outcomes
@@ -209,8 +215,9 @@ pub(super) fn draw_disks(case: &mut ServiceCase, options: &Options) {
     let dice = &mut Dice::new(mix(case.seed.0, !KEY));
     let calls: Vec<u32> =
         case.calls.iter().filter(|call| call.at < case.heal_at).map(|call| call.id).collect();
+    let evict = Dice::at(case.seed.0, [KEY, 0]).below(2) == 0;
     for Config { choices, .. } in &mut case.nodes {
-        choices.posix = options.posix;
+        (choices.disk, choices.evict) = (Some(options.disk_model()), evict);
         choices.loss_seed = (dice.below(4) > 0).then(|| dice.below(1 << 16) as u32);
         for _ in 0..if options.io_errors { dice.below(4) } else { 0 } {
             let syscall = SYSCALLS[dice.below(SYSCALLS.len() as u64) as usize];

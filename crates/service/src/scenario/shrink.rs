@@ -17,6 +17,7 @@ pub(super) fn shrink(nodes: &[Config], with: ConfigShrinker<'_, Config>) {
     shrinker.list::<Preemption>(&[]);
     shrinker.list::<Firing>(&[]);
     shrinker.drop_io_errors();
+    shrinker.drop_evictions();
     if shrinker.with.is_minimal {
         shrinker.minimize_losses();
         shrinker.minimize::<Firing>();
@@ -122,6 +123,12 @@ impl Shrinker<'_> {
                 self.offer(nodes);
             }
         }
+    }
+
+    fn drop_evictions(&mut self) {
+        let mut nodes = self.best.clone();
+        nodes.iter_mut().for_each(|node| node.choices.evict = false);
+        self.offer(nodes);
     }
 
     /// Finds the fewest writes that power losses must discard. If the run loses none, first tries

@@ -2,7 +2,7 @@
 //! losses.
 
 use super::state::State;
-use crate::scenario::config::PlacedError;
+use crate::scenario::config::{Config, PlacedError};
 use kernel::{Action, Fate, Loss, Profile, Trigger, Unsynced, control};
 use node::{NodeId, mix};
 use world::parts::{Lost, Syscall};
@@ -13,14 +13,17 @@ pub(super) struct LostEvent {
     /// Its index in the trace.
     index: usize,
     write: Unsynced,
+    /// The indices of the events with the evidence for the rules that it is the first to use.
+    evidence: Vec<usize>,
 }
 
 impl State {
     /// Sets up the disks, and arms the faults whose count of system calls starts at the first boot.
     pub(super) fn set_disks(&self) {
         let nodes = self.case.iter().flat_map(|case| &case.nodes);
-        for (machine, _) in self.machines.iter().zip(nodes).filter(|(_, it)| it.choices.posix) {
-            control::set_profile(machine.id, Profile::Posix);
+        for (machine, Config { choices, .. }) in self.machines.iter().zip(nodes) {
+            control::set_profile(machine.id, Profile::of_case(choices.disk, choices.posix));
+            control::evict_failed_pages(machine.id, choices.evict);
         }
         self.arm(None, None);
     }
@@ -73,16 +76,29 @@ impl State {
         for write in writes {
             let (index, text) = (self.trace.events.as_ref().map_or(0, Vec::len), write.to_string());
             self.note(Happening::Mark, node, Some(cause), &text, || text.clone());
-            if write.fate != Fate::Kept {
-                self.lost.push(LostEvent { index, write });
+            if write.fate == Fate::Kept {
+                continue;
             }
+            // Evidence has a line of its own, because a story cuts long lines off.
+            let mut evidence = Vec::new();
+            for rule in write.rules() {
+                if !self.lost.iter().any(|lost| lost.write.rules().any(|it| it == rule)) {
+                    evidence.push(self.trace.events.as_ref().map_or(0, Vec::len));
+                    let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
+                    self.note(Happening::Mark, node, Some(cause), &text, || text.clone());
+                }
+            }
+            self.lost.push(LostEvent { index, write, evidence });
         }
     }
 
     /// Fills in the details of the trace events for lost writes. Call this after the run.
     pub(super) fn describe_losses(&self, events: &mut [TraceEvent], with_sources: bool) {
         let Some(case) = &self.case else { return };
-        for LostEvent { index, write } in &self.lost {
+        for LostEvent { index, write, evidence } in &self.lost {
+            for evidence in evidence {
+                events[*evidence].what = Happening::Fault;
+            }
             let event = &mut events[*index];
             // A failure's printed story shows every `Fault` event. To keep it short, use `Fault`
             // only if the case lists its lost writes explicitly.

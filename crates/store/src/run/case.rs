@@ -5,7 +5,7 @@ use crate::options::{MAX_VALUE, MIN_VALUE};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use world::Seed;
-use world::parts::{IoError, Lost, Syscall};
+use world::parts::{DiskModel, IoError, Lost, Syscall};
 
 /// The version of the format of [`Case`].
 pub(crate) const VERSION: u32 = 1;
@@ -19,6 +19,10 @@ pub(crate) struct Case {
     pub(crate) scenario: String,
     /// The source of the store's random numbers, and of the order of directory listings.
     pub(crate) seed: Seed,
+    /// `None` in older cases, which run on [`kernel::Profile::Legacy`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) disk: Option<DiskModel>,
+    /// Only for cases without `disk`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) posix: bool,
     pub(crate) processes: Vec<Process>,
@@ -62,6 +66,9 @@ pub(crate) struct PlacedError {
     pub(crate) syscall: Syscall,
     pub(crate) nth: u32,
     pub(crate) error: IoError,
+    /// Whether the pages of a failed sync leave the cache at once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) evict: bool,
 }
 
 /// A crash or a power loss.
@@ -82,6 +89,9 @@ impl Case {
     pub(crate) fn check(&self) -> Result<(), String> {
         if self.version != VERSION {
             return Err(format!("case version {}: expected {VERSION}", self.version));
+        }
+        if self.posix && self.disk.is_some() {
+            return Err("expected either `disk` or `posix`".to_owned());
         }
         if self.processes.is_empty() {
             return Err("expected at least one process".to_owned());

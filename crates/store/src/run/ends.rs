@@ -3,7 +3,7 @@
 use super::case::{End, Op};
 use super::protocol::{Change, ChangeKind, Ending, Reply, Request, Step, Story, Want, Write};
 use super::record::{Recorded, Recording};
-use kernel::{CrashPoint, Fate, Image, Loss, Snapshot, Unsynced, call_site};
+use kernel::{CrashPoint, Fate, Image, Loss, Rule, Snapshot, Unsynced, call_site};
 use node::mix;
 use std::collections::BTreeMap;
 use world::parts::Lost;
@@ -130,11 +130,12 @@ fn story(recording: &Recording, disk: &Snapshot, end: &End) -> Story {
     let rest = recording.steps[end.step..].iter().flat_map(|step| &step.history.points);
     let later: Vec<_> =
         rest.skip(end.changes.unwrap_or(recording.steps[end.step].history.points.len())).collect();
-    let writes =
-        end.lost.iter().flat_map(|lost| disk.writeback().report(&Loss::Listed(lost.clone())));
+    let (writeback, loss) = (disk.writeback(), end.lost.clone().map(Loss::Listed));
+    let writes = loss.as_ref().map_or_else(|| writeback.evictions(), |loss| writeback.report(loss));
     Story {
         steps: steps.collect(),
-        writes: writes.map(|write| explain(&write, &later)).collect(),
+        writes: writes.iter().map(|write| explain(write, &later)).collect(),
+        is_corrected: loss.is_some_and(|loss| writeback.is_corrected(&loss)),
         stacks: recording.stacks.clone(),
     }
 }
@@ -162,10 +163,15 @@ fn changes(step: &Recorded, count: usize) -> Vec<Change> {
 
 /// Explains the fate of a write. `later` has the crash points that the run would have reached.
 fn explain(write: &Unsynced, later: &[&CrashPoint]) -> Write {
-    let (text, rule) = (write.to_string(), write.rule.map(kernel::Rule::describe));
-    let rule = rule.map(|(name, meaning)| (name.to_owned(), meaning.to_owned()));
+    let rules = write.rules().map(|rule| {
+        let (name, meaning) = rule.describe();
+        (name.to_owned(), format!("{meaning} ({})", rule.evidence()))
+    });
     let (site, sync) = match write.change {
         _ if write.fate == Fate::Kept => Default::default(),
+        None if write.rule == Some(Rule::Eviction) => {
+            (Vec::new(), "its sync failed, and the page then left the cache".to_owned())
+        }
         None => (Vec::new(), "its sync failed, and the page was not written again".to_owned()),
         Some(change) => {
             let sync = later.iter().find(|point| point.is_sync && !point.disk.is_unsynced(change));
@@ -180,5 +186,5 @@ fn explain(write: &Unsynced, later: &[&CrashPoint]) -> Write {
             (call_site(change, FRAMES), sync)
         }
     };
-    Write { text, rule, site, sync }
+    Write { text: write.to_string(), rules: rules.collect(), site, sync }
 }

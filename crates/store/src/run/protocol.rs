@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
-use world::parts::Syscall;
+use world::parts::{DiskModel, Syscall};
 
 /// The contents of a store: for each key or entry in order, its key's number and its batch.
 pub(crate) type State = Vec<(u8, u32)>;
@@ -17,6 +17,7 @@ pub(crate) type State = Vec<(u8, u32)>;
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Request {
     pub(crate) seed: u64,
+    pub(crate) disk: Option<DiskModel>,
     pub(crate) posix: bool,
     /// The number of processes before it.
     pub(crate) depth: usize,
@@ -93,8 +94,10 @@ pub(crate) struct Ending {
 pub(crate) struct Story {
     /// For each step up to the end: when it returned, and what it did to the disk.
     pub(crate) steps: Vec<(u64, Vec<Change>)>,
-    /// The unsynced writes at a power loss.
+    /// The unsynced writes at a power loss, and the evicted pages.
     pub(crate) writes: Vec<Write>,
+    /// Whether the case loses a write that the disk now keeps, because real file systems do.
+    pub(crate) is_corrected: bool,
     /// The threads' stacks, after a hang.
     pub(crate) stacks: String,
 }
@@ -120,8 +123,9 @@ pub(crate) enum ChangeKind {
 pub(crate) struct Write {
     /// Its fate, file, place and rule.
     pub(crate) text: String,
-    /// If it was lost: the name of the rule that allows that, and an explanation.
-    pub(crate) rule: Option<(String, String)>,
+    /// The rules that allow its loss: the name of each, and an explanation with its evidence. Empty
+    /// if it was kept.
+    pub(crate) rules: Vec<(String, String)>,
     pub(crate) site: Vec<String>,
     /// What should have made it durable.
     pub(crate) sync: String,

@@ -102,7 +102,8 @@ fn boot(request: &Request, image: &Image) -> Id {
     }
     let machine = control::machine(address(0), "store");
     control::disk(machine);
-    control::set_profile(machine, if request.posix { Profile::Posix } else { Profile::Ordered });
+    control::set_profile(machine, Profile::of_case(request.disk, request.posix));
+    control::evict_failed_pages(machine, request.process.error.is_some_and(|error| error.evict));
     let wall_offset_nanos = nanos(DOWNTIME) as i64 * request.depth as i64;
     control::set_clock(machine, world::Clock { wall_offset_nanos, ..Default::default() });
     control::restore_and_watch(machine, image);

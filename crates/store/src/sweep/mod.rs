@@ -89,7 +89,8 @@ fn search<'a>(test: &Test, sweep: &'a Sweep, pool: &'a Pool) -> Search<'a> {
             version: VERSION,
             scenario,
             seed: Seed(seed),
-            posix: sweep.posix,
+            disk: Some(sweep.disk),
+            posix: false,
             processes,
         });
         let has_failed = search.findings.iter().any(|(finding, _)| !sweep.is_aside(finding));
@@ -194,6 +195,7 @@ pub fn command(test: &Test, sweep: &Sweep, command: &str) -> (u8, String) {
     let finding = saved::replay(pool, sweep.is_log, &saved);
     let story = Story::of(pool, sweep.is_log, finding.as_ref().map_or(&saved.case, |it| &it.case));
     let (code, result, verdict) = match finding {
+        None if story.is_corrected() => (2, saved::DRIFTED, Verdict::Holds),
         None => (0, "passes", Verdict::Holds),
         Some(it) if it.is_unknown() => (2, "unknown", Verdict::Unknown(it.anomaly.message)),
         Some(it) if saved.matches(&it.anomaly) => (1, "reproduces", Verdict::Violated(it.anomaly)),

@@ -4,11 +4,14 @@ use crate::run::case::{Op, Process, key_name};
 use crate::run::protocol::{Reply, State, StepResult};
 use explorer::signature::mask;
 use std::collections::BTreeSet;
+use world::parts::Syscall;
 
 /// The states that a store can be in, given what it has answered.
 #[derive(Clone)]
 pub(super) struct Model {
     is_log: bool,
+    /// Whether its disk can evict the pages of a failed sync.
+    can_evict: bool,
     /// What it holds now. There are several states after a batch has failed.
     current: BTreeSet<State>,
     /// What it may hold when it is opened.
@@ -34,10 +37,11 @@ pub(super) struct Failure {
 pub(super) const UNKNOWN: &str = "unknown";
 
 impl Model {
-    pub(super) fn new(is_log: bool) -> Self {
+    pub(super) fn new(is_log: bool, can_evict: bool) -> Self {
         let empty = BTreeSet::from([State::new()]);
         Self {
             is_log,
+            can_evict,
             current: empty.clone(),
             allowed: empty.clone(),
             past: empty,
@@ -50,6 +54,9 @@ impl Model {
         let count = process.end.as_ref().map_or(usize::MAX, |end| end.step + 1);
         let is_cut = process.end.as_ref().is_some_and(|end| end.changes.is_some());
         let first_error = process.error.filter(|_| reply.has_error).map(|error| error.step);
+        let fails_sync = process.error.is_some_and(|error| error.syscall == Syscall::Sync);
+        // A store that has reported a failed sync may go back to what is on its disk.
+        let mut may_roll_back = false;
         for (step, result) in reply.steps.iter().enumerate().take(count) {
             let (op, outcome) = (process.op(step), &result.outcome);
             let after = self.begin(op);
@@ -58,6 +65,8 @@ impl Model {
                 break;
             }
             let may_fail = first_error.is_some_and(|first| first <= step);
+            may_roll_back |=
+                self.can_evict && fails_sync && may_fail && matches!(outcome, StepResult::Error(_));
             match (op, outcome) {
                 (Some(Op::Apply { .. }), StepResult::Ok) => self.current = after,
                 (Some(Op::Sync), StepResult::Ok) => {
@@ -67,6 +76,9 @@ impl Model {
                     self.current = BTreeSet::from([state.clone()]);
                 }
                 (Some(_), StepResult::Read(state)) if self.current.contains(state) => {}
+                (_, StepResult::Read(state)) if may_roll_back && self.allowed.contains(state) => {
+                    self.current = BTreeSet::from([state.clone()]);
+                }
                 (_, StepResult::Ok) => {}
                 (_, StepResult::Error(_) | StepResult::Panic(..) | StepResult::Exit)
                     if may_fail => {}

@@ -53,12 +53,14 @@ impl Start {
     /// Returns the start of a case's first process.
     pub(super) fn first(case: &Case, is_log: bool) -> Self {
         let (case, image) = (Case { processes: Vec::new(), ..case.clone() }, Image::default());
-        Self { case, digest: image.digest(), image, model: Model::new(is_log) }
+        let model = Model::new(is_log, case.disk.is_some());
+        Self { case, digest: image.digest(), image, model }
     }
 
     pub(super) fn run(&self, pool: &Pool, process: &Process, want: Want) -> Ran {
-        let (seed, posix, depth) = (self.case.seed.0, self.case.posix, self.case.processes.len());
-        let request = Request { seed, posix, depth, process: process.clone(), want };
+        let Case { seed, disk, posix, ref processes, .. } = self.case;
+        let (seed, depth) = (seed.0, processes.len());
+        let request = Request { seed, disk, posix, depth, process: process.clone(), want };
         let (reply, images) = pool.run(&request, &self.image);
         Ran { reply, images }
     }

@@ -3,6 +3,7 @@
 use super::search::Search;
 use crate::Sweep;
 use explorer::story::plural;
+use world::parts::DiskModel;
 
 /// What no sweep tests.
 const NOT_EXERCISED: [&str; 3] = [
@@ -15,7 +16,7 @@ const NOT_EXERCISED: [&str; 3] = [
 pub(super) fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
     let it = &search.coverage;
     let extent = if search.is_over() { " until it stopped early" } else { "" };
-    let profile = if sweep.posix { "POSIX" } else { "default" };
+    let profile = sweep.disk;
     let mut lines = vec![
         format!(
             "  covered  {} of {} batches{extent}: {} crash points, {} disk states ({profile} \
@@ -53,6 +54,11 @@ pub(super) fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
         lines.push(format!("  aside    {text:?}: {}", plural(count, "failure")));
     }
     lines.extend(NOT_EXERCISED.map(|what| format!("  not exercised   {what}")));
+    if !matches!(profile, DiskModel::Default | DiskModel::Posix) {
+        lines.push(format!(
+            "  not exercised   disk states that were observed, but not on {profile}"
+        ));
+    }
     lines.extend(kernel::gaps().into_iter().map(|gap| format!("  not on this host   {gap}")));
     lines
 }

@@ -9,6 +9,11 @@ use explorer::{Repro, ReproError, Status, Verdict, repro};
 use std::path::Path;
 use std::{fs, io};
 
+/// Why a case that loses such a write says nothing about a fix.
+pub(super) const DRIFTED: &str = "drifted: it was saved when the simulated disk could lose an \
+    unlink after a sync of the same file, which ext4, XFS and Btrfs do not. Its result says \
+    nothing about the store: delete it";
+
 /// Returns the text of a finding's repro.
 pub(super) fn to_text(finding: &Finding, story: &Story) -> Result<String, String> {
     Repro::open(&finding.anomaly, story.image.digest(), &finding.case)
@@ -42,9 +47,11 @@ pub(super) fn replay(pool: &Pool, is_log: bool, saved: &Repro<Case>) -> Option<F
 pub(super) fn check(pool: &Pool, is_log: bool, path: &Path) -> Result<(), String> {
     let saved = load(path).map_err(|error| error.to_string())?;
     let (shown, signature) = (path.display(), &saved.signature);
+    let has_drifted = || Story::of(pool, is_log, &saved.case).is_corrected();
     let (problem, finding) = match (saved.status, replay(pool, is_log, &saved)) {
         (Status::Fixed, None) => return Ok(()),
         (Status::Open, Some(finding)) if saved.matches(&finding.anomaly) => return Ok(()),
+        _ if has_drifted() => return Err(format!("{shown}: {DRIFTED}")),
         (Status::Open, None) => {
             return Err(format!("{shown}: this open case passes now: set `status = \"fixed\"`"));
         }

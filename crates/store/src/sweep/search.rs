@@ -8,7 +8,7 @@ use crate::run::case::{Case, End, Op, PlacedError, Process};
 use crate::run::protocol::{Reply, StepResult, Want};
 use kernel::spread;
 use std::collections::{BTreeMap, BTreeSet};
-use world::parts::IoError;
+use world::parts::{IoError, Syscall};
 
 /// The most recoveries to crash again, for each process of a workload.
 const MAX_SECOND_CRASHES: usize = 4;
@@ -218,8 +218,10 @@ impl<'a> Search<'a> {
                 let all: Vec<u32> = (1..=count as u32).collect();
                 self.coverage.error_calls.1 += count.saturating_sub(MAX_ERROR_CALLS);
                 for &nth in spread(&all, MAX_ERROR_CALLS) {
-                    variants.extend(syscall.errors().iter().map(|&error| {
-                        let error = Some(PlacedError { step, syscall, nth, error });
+                    let errors = syscall.errors().iter().map(|error| (*error, false));
+                    let eviction = (syscall == Syscall::Sync).then_some((IoError::Eio, true));
+                    variants.extend(errors.chain(eviction).map(|(error, evict)| {
+                        let error = Some(PlacedError { step, syscall, nth, error, evict });
                         Process { ops: ops.clone(), error, end: None }
                     }));
                 }
@@ -233,7 +235,7 @@ impl<'a> Search<'a> {
             let runs = self.pool.map(chunk, |variant| start.run(self.pool, variant, Want::Last));
             for (variant, ran) in chunk.iter().zip(runs) {
                 // Every call gets this error once.
-                let is_eio = variant.error.is_some_and(|it| it.error == IoError::Eio);
+                let is_eio = variant.error.is_some_and(|it| it.error == IoError::Eio && !it.evict);
                 self.coverage.error_calls.0 += usize::from(is_eio);
                 match start.judge(variant, &ran.reply) {
                     Err(finding) => self.add(*finding),

@@ -40,6 +40,11 @@ impl Story {
         Self { processes, image: start.image }
     }
 
+    /// Returns whether the case loses a write that the disk now keeps.
+    pub(super) fn is_corrected(&self) -> bool {
+        self.processes.iter().any(|(_, reply)| reply.story.is_corrected)
+    }
+
     /// Returns the story as lines of text.
     pub(super) fn lines(&self) -> Vec<String> {
         let (mut lines, mut rules) = (Vec::new(), BTreeMap::new());
@@ -68,7 +73,7 @@ impl Story {
             lines
                 .extend(self.ending(nth, process).map(|end| format!("    {}", end.to_uppercase())));
             lines.extend(losses(&reply.story.writes));
-            rules.extend(reply.story.writes.iter().filter_map(|write| write.rule.clone()));
+            rules.extend(reply.story.writes.iter().flat_map(|write| write.rules.clone()));
         }
         lines.extend(rules.iter().map(|(name, meaning)| format!("  rule     {name}: {meaning}")));
         lines
@@ -129,10 +134,10 @@ impl Story {
             if let Some(end) = self.ending(nth, process) {
                 push(now, Happening::Fault, calls, end.to_owned());
             }
-            for Write { text, rule, site, sync } in &reply.story.writes {
-                let what = if rule.is_some() { Happening::Fault } else { Happening::Mark };
-                let parts =
-                    [text, sync].into_iter().chain(site.first()).filter(|it| !it.is_empty());
+            for Write { text, rules, site, sync } in &reply.story.writes {
+                let what = if rules.is_empty() { Happening::Mark } else { Happening::Fault };
+                let parts = [text].into_iter().chain(rules.iter().map(|(_, meaning)| meaning));
+                let parts = parts.chain([sync]).chain(site.first()).filter(|it| !it.is_empty());
                 push(now, what, calls, parts.cloned().collect::<Vec<_>>().join(" · "));
             }
         }
@@ -158,7 +163,7 @@ fn site_line(label: &str, site: &[String]) -> Option<String> {
 
 /// Describes what a power loss has discarded.
 fn losses(writes: &[Write]) -> Vec<String> {
-    let (lost, kept): (Vec<_>, Vec<_>) = writes.iter().partition(|write| write.rule.is_some());
+    let (lost, kept): (Vec<_>, Vec<_>) = writes.iter().partition(|write| !write.rules.is_empty());
     let mut lines = Vec::new();
     for Write { text, site, sync, .. } in lost.iter().take(MAX_LOST) {
         lines.push(format!("      {text}"));

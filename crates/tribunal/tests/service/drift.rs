@@ -11,10 +11,15 @@ const SAVED: &str = include_str!(
 
 /// Runs a command on the template's broken server, and returns its exit code and output.
 fn tribunal(folder: &Path, words: &str) -> (Option<i32>, String) {
+    tribunal_for("trial::an_early_answer_is_found_out", folder, words)
+}
+
+/// Like [`tribunal`], for the service of another test.
+pub(crate) fn tribunal_for(test: &str, folder: &Path, words: &str) -> (Option<i32>, String) {
     let words: Vec<_> = ["tribunal"].into_iter().chain(words.split(' ')).collect();
     let output = folder.join("output");
     let status = Command::new(std::env::current_exe().unwrap())
-        .args(["trial::an_early_answer_is_found_out", "--exact", "--nocapture"])
+        .args([test, "--exact", "--nocapture"])
         .env("TRIBUNAL_ROLE", "command")
         .env("TRIBUNAL_ARGUMENTS", format!(r#"{{"words": {words:?}, "here": {folder:?}}}"#))
         // In this role, the program prints to the file that it gets as its input.

@@ -11,9 +11,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tribunal::Trial;
 use tribunal::prelude::{Outcome, Verdict};
+use tribunal::service::DiskModel;
 
 /// Serves the numbers that `next` keeps on a disk, and checks that none is given twice.
-async fn tickets(trial: Trial, next: fn(&Path) -> io::Result<u32>) -> Verdict {
+pub(crate) async fn tickets(trial: Trial, next: fn(&Path) -> io::Result<u32>) -> Verdict {
     let machine = trial.node("server");
     let folder = machine.folder();
     machine.serve(move |address| {
@@ -75,7 +76,7 @@ reports!(a_read_can_fail, {faults: "client_crash", seeds: 200, shrink: true}, {i
     ["VIOLATED   given twice", " of n fails with EIO"]);
 
 /// Writes the count to three pages, and trusts that the first is durable if the last is.
-fn three_pages(file: &Path) -> io::Result<u32> {
+pub(crate) fn three_pages(file: &Path) -> io::Result<u32> {
     let file = File::options().read(true).write(true).create(true).truncate(false).open(file)?;
     file.set_len(3 * 4096)?;
     file.sync_all()?;
@@ -88,7 +89,8 @@ fn three_pages(file: &Path) -> io::Result<u32> {
 
 reports!(a_power_loss_shrinks_to_one_lost_write, {faults: "power_loss", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, three_pages),
-    ["lost #0 n · 1 byte at 0 · rule page-order · ", "(kept #1 n", "(kept #2 n"]);
+    ["lost #0 n · 1 byte at 0 · rule page-order · ",
+     "rule page-order: rests on documentation", "(kept #1 n", "(kept #2 n"]);
 
 /// Appends a byte, and trusts that a file has no zeros that it did not write.
 fn append(file: &Path) -> io::Result<u32> {
@@ -98,13 +100,33 @@ fn append(file: &Path) -> io::Result<u32> {
     file.write_all(b"x").and_then(|()| file.sync_all()).map(|()| old.len() as u32)
 }
 
-reports!(appends_are_ordered_by_default, {faults: "power_loss", seeds: 100}, {},
+reports!(an_append_can_read_as_zeros, {faults: "power_loss", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, append),
-    ["set `posix = true`", "appends_are_ordered_by_default   HOLDS"]);
+    ["grown without its data", "rule size-before-data: observed on ext4", " 1 fault"]);
 
-reports!(posix_can_extend_a_file_without_its_data, {faults: "power_loss", seeds: 200, shrink: true}, {posix: true},
+#[tribunal::test(seeds = 100, faults = "power_loss", disk = "xfs")]
+async fn xfs_leaves_no_zeros_at_the_end(trial: Trial) -> Verdict {
+    tickets(trial, append).await
+}
+
+reports!(a_report_names_the_states_that_were_left_out,
+    {faults: "power_loss", seeds: 100}, {disk: DiskModel::Btrfs},
     |trial| tickets(trial, append),
-    ["grown without its data", "rule size-before-data", " 1 fault"]);
+    ["set `posix = true`", "observed, but not on Btrfs", "were_left_out   HOLDS"]);
+
+/// Ignores a failed sync, and trusts that the file still has what was written.
+fn reread(file: &Path) -> io::Result<u32> {
+    let count = load(file)?.iter().filter(|byte| **byte == b'x').count() as u32;
+    let mut file = File::options().append(true).create(true).open(file)?;
+    file.write_all(b"x")?;
+    _ = file.sync_all();
+    Ok(count)
+}
+
+reports!(the_pages_of_a_failed_sync_can_be_evicted,
+    {faults: "client_crash", seeds: 400, shrink: true}, {io_errors: true},
+    |trial| tickets(trial, reread),
+    ["VIOLATED   given twice", "rule eviction: observed on ext4, XFS and Btrfs"]);
 
 reports!(a_full_disk_counts_only_if_a_write_meets_it, {faults: "full_disk", seeds: 300}, {},
     |trial| tickets(trial, |file| {

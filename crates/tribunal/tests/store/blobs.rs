@@ -11,6 +11,10 @@ use tribunal::store::{Batch, KeyValue, Result, Sweep};
 /// A way to replace the file `path`, with the help of `new`.
 pub(crate) trait Way: 'static {
     fn save(path: &Path, new: &Path, bytes: &[u8]) -> io::Result<()>;
+
+    fn load(path: &Path) -> io::Result<Vec<u8>> {
+        fs::read(path)
+    }
 }
 
 pub(crate) struct Blob<W>(PathBuf, BTreeMap<Vec<u8>, Vec<u8>>, PhantomData<W>);
@@ -18,7 +22,7 @@ pub(crate) struct Blob<W>(PathBuf, BTreeMap<Vec<u8>, Vec<u8>>, PhantomData<W>);
 impl<W: Way> KeyValue for Blob<W> {
     fn open(directory: &Path) -> Result<Self> {
         let path = directory.join("data");
-        let bytes = match fs::read(&path) {
+        let bytes = match W::load(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
             bytes => bytes?,
         };
@@ -50,11 +54,11 @@ impl<W: Way> KeyValue for Blob<W> {
     }
 }
 
-fn sync(path: &Path) -> io::Result<()> {
+pub(crate) fn sync(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-fn sync_directory(path: &Path) -> io::Result<()> {
+pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
     sync(&path.with_file_name(""))
 }
 
@@ -121,6 +125,13 @@ way!(RenameErrorIgnored, |path, new, bytes| {
     sync_directory(path)
 });
 
+way!(DatasyncAfterRename, |path, new, bytes| {
+    fs::write(new, bytes)?;
+    sync(new)?;
+    fs::rename(new, path)?;
+    File::open(path)?.sync_data()
+});
+
 pub(crate) fn sweep<W: Way>() -> Sweep {
     Sweep::key_value::<Blob<W>>()
 }
@@ -141,6 +152,18 @@ reports!(
     sweep::<DirectoryNotSynced>().expect_failure("lost write after a power loss"),
     ["data.new · rename to data · rule directory-suffix", "the sync is missing", "to 1 batch,"]
 );
+
+reports!(
+    fdatasync_does_not_sync_a_rename_on_ext4,
+    true,
+    sweep::<DatasyncAfterRename>().ext4().expect_failure("lost write after a power loss"),
+    ["rename to data · rule datasync-name", "(observed on ext4)"]
+);
+
+#[tribunal::test]
+fn fdatasync_syncs_a_rename_on_xfs() -> Sweep {
+    sweep::<DatasyncAfterRename>().workloads(1).batches(3).xfs()
+}
 
 reports!(
     another_directory_does_not_help,

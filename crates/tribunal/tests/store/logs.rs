@@ -3,6 +3,7 @@
 use crate::{decode, encode, reports};
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tribunal::store::{Log, Result, Sweep};
@@ -19,8 +20,15 @@ const PANICS_AFTER_ERROR: u8 = 8;
 const PANICS_IN_BACKGROUND: u8 = 9;
 const NEVER_WRITES: u8 = 10;
 const SPAWNS: u8 = 11;
+const NO_CHECKSUM: u8 = 12;
+const REREADS: u8 = 13;
 
-/// Each record is a batch. It has no checksums, so it relies on appends arriving in order.
+fn checksum(bytes: &[u8]) -> [u8; 4] {
+    let fnv = |sum: u32, byte: &u8| (sum ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    bytes.iter().fold(0x811c_9dc5, fnv).to_le_bytes()
+}
+
+/// Each record is a checksum and a batch.
 struct Wal<const BUG: u8> {
     file: File,
     entries: Vec<Vec<u8>>,
@@ -28,6 +36,21 @@ struct Wal<const BUG: u8> {
 }
 
 impl<const BUG: u8> Wal<BUG> {
+    /// Returns the entries of the intact records, and the length of those records.
+    fn parse(bytes: &[u8]) -> (Vec<Vec<u8>>, usize) {
+        let (mut entries, mut len) = (Vec::new(), 0);
+        for record in decode(bytes).0 {
+            match record.split_first_chunk() {
+                Some((sum, batch)) if BUG == NO_CHECKSUM || *sum == checksum(batch) => {
+                    entries.extend(decode(batch).0);
+                }
+                _ => break,
+            }
+            len += 4 + record.len();
+        }
+        (entries, len)
+    }
+
     fn guarded(&mut self, operation: impl Fn(&mut File) -> std::io::Result<()>) -> Result {
         if self.has_failed && BUG == HANGS_AFTER_ERROR {
             loop {
@@ -59,22 +82,22 @@ impl<const BUG: u8> Log for Wal<BUG> {
             SPAWNS => _ = std::process::Command::new("true").status()?,
             _ => _ = file.read_to_end(&mut bytes)?,
         }
-        let (batches, tail) = decode(&bytes);
-        let intact = &bytes[..bytes.len() - tail.len()];
+        let (entries, len) = Self::parse(&bytes);
+        let (intact, tail) = bytes.split_at(len);
         match BUG {
             KEEPS_TORN_TAIL => {}
             REPAIRS_IN_PLACE if !tail.is_empty() => fs::write(&path, intact)?,
             _ if !tail.is_empty() => file.set_len(intact.len() as u64)?,
             _ => {}
         }
-        let entries = batches.iter().flat_map(|batch| decode(batch).0).collect();
         Ok(Self { file, entries, has_failed: false })
     }
 
     #[expect(clippy::disallowed_methods, reason = "the thread is simulated")]
     fn append(&mut self, entries: &[Vec<u8>]) -> Result {
         for part in entries.chunks(if BUG == SPLITS_BATCH { 1 } else { usize::MAX }) {
-            let record = encode([&encode(part.iter().map(Vec::as_slice))[..]]);
+            let batch = encode(part.iter().map(Vec::as_slice));
+            let record = encode([&[&checksum(&batch), &batch[..]].concat()[..]]);
             self.guarded(|file| file.write_all(&record))?;
         }
         if BUG == PANICS_IN_BACKGROUND {
@@ -92,7 +115,17 @@ impl<const BUG: u8> Log for Wal<BUG> {
     }
 
     fn read(&mut self) -> Result<Vec<Vec<u8>>> {
-        Ok(self.entries.clone())
+        if BUG != REREADS {
+            return Ok(self.entries.clone());
+        }
+        // It trusts that the file still has what it wrote.
+        let mut bytes = vec![0; self.file.metadata()?.len() as usize];
+        self.file.read_exact_at(&mut bytes, 0)?;
+        let (records, _) = decode(&bytes);
+        Ok(records
+            .iter()
+            .flat_map(|it| it.get(4..).map_or(vec![vec![]], |it| decode(it).0))
+            .collect())
     }
 }
 
@@ -108,17 +141,38 @@ reports!(
 );
 
 reports!(
-    posix_can_extend_a_file_without_its_data,
+    an_append_can_read_as_zeros,
     true,
-    sweep::<CORRECT>().posix().expect_failure("corrupt value after a power loss"),
-    ["rule     ", "POSIX lets "]
+    sweep::<NO_CHECKSUM>().max_value(100).expect_failure("after a power loss"),
+    ["rule     size-before-data: ", "(observed on ext4)"]
+);
+
+reports!(
+    xfs_leaves_no_zeros_at_the_end,
+    true,
+    sweep::<NO_CHECKSUM>().max_value(100).xfs(),
+    ["holds", "(XFS profile)", "disk states that were observed, but not on XFS"]
+);
+
+reports!(
+    btrfs_leaves_zeros_before_a_later_page,
+    true,
+    sweep::<NO_CHECKSUM>().btrfs().expect_failure("corrupt value after a power loss"),
+    ["rule     reordered-append: ", "(observed on ext4, XFS and Btrfs)"]
+);
+
+reports!(
+    the_pages_of_a_failed_sync_can_be_evicted,
+    true,
+    sweep::<REREADS>().expect_failure("after an I/O error"),
+    ["I/O ERROR sync of wal fails with EIO", "rule     eviction: "]
 );
 
 reports!(
     a_torn_tail_must_be_removed,
     true,
-    sweep::<KEEPS_TORN_TAIL>().expect_failure("lost write"),
-    ["torn #", "rule     torn-write", "process 3"]
+    sweep::<KEEPS_TORN_TAIL>().max_value(1000).xfs().expect_failure("lost write"),
+    ["torn #", "rule     torn-write", "(rests on documentation)", "process 3"]
 );
 
 reports!(

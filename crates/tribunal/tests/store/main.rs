@@ -14,6 +14,7 @@ pub use wal::*;
 mod blobs;
 mod findings;
 mod logs;
+mod old_cases;
 
 use std::path::{Path, PathBuf};
 use tribunal::store::Sweep;

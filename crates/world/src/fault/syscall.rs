@@ -101,12 +101,45 @@ impl fmt::Display for IoError {
     }
 }
 
+/// The states in which a power loss or a failed sync can leave a simulated disk.
+///
+/// Every model includes the behavior that is only documented, such as torn writes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum DiskModel {
+    /// Everything that was observed on ext4, XFS or Btrfs.
+    #[default]
+    Default,
+    /// Leaves out what only XFS or Btrfs did.
+    Ext4,
+    /// Leaves out what only ext4 or Btrfs did.
+    Xfs,
+    /// Leaves out what only ext4 or XFS did.
+    Btrfs,
+    /// Adds to the default that directory operations reach the disk in any order.
+    Posix,
+}
+
+impl fmt::Display for DiskModel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Default => "default",
+            Self::Ext4 => "ext4",
+            Self::Xfs => "XFS",
+            Self::Btrfs => "Btrfs",
+            Self::Posix => "POSIX",
+        })
+    }
+}
+
 /// An unsynced write that a power loss discards, along with the writes that depend on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lost {
-    /// The write's position among the disk's unsynced writes, from 0. A write that overwrites
-    /// existing data counts as one write for each page that it touches.
+    /// The write's position among the disk's unsynced writes, from 0. A write counts once for each
+    /// page that it touches, and first once more if it extends its file. In a case that names no
+    /// [`DiskModel`] and does not set `posix`, an append counts only once.
     pub write: u32,
     /// How many of its leading sectors survive.
     #[serde(default, skip_serializing_if = "is_zero")]

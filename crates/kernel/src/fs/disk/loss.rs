@@ -1,18 +1,8 @@
 //! Types for requesting a power loss, and for reporting its effects.
 
+use super::Rule;
 use std::fmt;
 use world::parts::Lost;
-
-/// The guarantees of a file system about unsynced data.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Profile {
-    /// Appends and directory operations reach the disk in order, as on ext4 with `data=ordered`.
-    #[default]
-    Ordered,
-    /// Appends and directory operations may reach the disk in any order, and a file's new length
-    /// may reach it before the data does.
-    Posix,
-}
 
 /// What a power loss does to unsynced data.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,54 +33,6 @@ pub enum Fate {
     },
 }
 
-/// The behavior of disks and file systems that allows a write to be lost.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Rule {
-    /// Overwritten pages are written back in any order.
-    PageOrder,
-    /// The last appends and changes of length are lost.
-    AppendSuffix,
-    /// The last directory operations are lost.
-    DirectorySuffix,
-    /// A write is torn between sectors.
-    TornWrite,
-    /// The pages of a failed sync are never written.
-    FailedSync,
-    /// A file's length reaches the disk before its data.
-    SizeBeforeData,
-    /// A later part of an append reaches the disk before an earlier one.
-    ReorderedAppend,
-    /// A later directory operation reaches the disk before an earlier one.
-    DirectoryOrder,
-}
-
-impl Rule {
-    /// Returns its name, and an explanation for reports.
-    pub fn describe(self) -> (&'static str, &'static str) {
-        match self {
-            Self::PageOrder => ("page-order", "overwritten pages reach the disk in any order"),
-            Self::AppendSuffix => {
-                ("append-suffix", "a file can lose its last appends and changes of length")
-            }
-            Self::DirectorySuffix => {
-                ("directory-suffix", "the last creations, renames and removals can be lost")
-            }
-            Self::TornWrite => ("torn-write", "a write can be torn between 512-byte sectors"),
-            Self::FailedSync => ("failed-sync", "no later sync writes the pages of a failed one"),
-            Self::SizeBeforeData => (
-                "size-before-data",
-                "POSIX lets a file grow without its data, which reads as zeros",
-            ),
-            Self::ReorderedAppend => {
-                ("reordered-append", "POSIX lets appended pages reach the disk in any order")
-            }
-            Self::DirectoryOrder => {
-                ("directory-order", "POSIX lets directory operations reach the disk in any order")
-            }
-        }
-    }
-}
-
 /// An unsynced write or directory operation, and its fate in a power loss.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unsynced {
@@ -107,8 +49,17 @@ pub struct Unsynced {
     pub fate: Fate,
     /// The rule that allows its loss, or `None` if it was kept.
     pub rule: Option<Rule>,
+    /// For a torn write, the rule that allows the loss of the rest, if the tear alone does not.
+    pub rest: Option<Rule>,
     /// Whether a sync that covers it was in progress.
     pub is_syncing: bool,
+}
+
+impl Unsynced {
+    /// Iterates over the rules that its fate needs.
+    pub fn rules(&self) -> impl Iterator<Item = Rule> + use<> {
+        self.rule.into_iter().chain(self.rest)
+    }
 }
 
 /// The HTML page for a failure parses this format.

@@ -2,31 +2,30 @@
 //!
 //! A power loss keeps everything that was synced, and some of what came later:
 //!
-//! - Overwritten pages are written back in any order, so each is lost independently.
-//! - Changes to a file's length, such as appends, reach the disk in order. The last ones are lost.
-//! - Directory operations also reach the disk in order.
-//! - The first write that is lost may be torn, but only between sectors.
+//! - Pages are written back in any order, so each is lost independently.
+//! - Changes to a file's length reach the disk in order, but not with the data of appends.
+//! - Directory operations also reach the disk in order, unless a sync picks some out.
+//! - A write that is lost may be torn, but only between sectors.
 //!
-//! [`Profile::Posix`] drops the second and third of these guarantees.
-//!
-//! A sync of a file also makes its names durable, as on ext4, XFS and Btrfs. A sync of a directory
-//! does that for its entries. Modes and timestamps are never lost.
+//! Modes and timestamps are never lost. `rules` has the details, which depend on the [`Profile`].
 
 mod contents;
 mod image;
 mod loss;
 mod names;
+mod rules;
 mod snapshot;
 mod states;
 
-pub(super) use contents::ContentLog;
+pub(super) use contents::{ALL_PAGES, ContentLog};
 pub use image::Image;
-pub use loss::{Fate, Loss, Profile, Rule, Unsynced};
+pub use loss::{Fate, Loss, Unsynced};
 pub(super) use names::Change;
+pub use rules::{Profile, Rule};
 pub use snapshot::{Snapshot, Writeback};
 pub use states::{States, spread};
 
-use super::{Ino, Mark};
+use super::{Ino, Mark, SyncTarget};
 use names::NameLog;
 use std::collections::{BTreeMap, BTreeSet};
 use world::Faults;
@@ -44,6 +43,8 @@ pub(crate) struct DiskFaults {
     pub(crate) effects: Faults,
     /// The next sync fails with `EIO`, and its data never reaches the disk.
     pub(crate) fail_next_sync: bool,
+    /// The pages of a failed sync leave the cache at once, as they may when memory is short.
+    pub(crate) evicts: bool,
     /// A sync has failed since the harness last asked.
     pub(crate) sync_failed: bool,
     /// The current or last process has been given an injected error.
@@ -55,9 +56,8 @@ pub(crate) struct DiskFaults {
 pub(super) struct Disk {
     pub(super) root: Ino,
     pub(super) profile: Profile,
-    /// The syncs in progress. Each has the inode that it covers (`None` for the whole disk), and
-    /// the mark at which it started.
-    pub(super) syncing: Vec<(Option<Ino>, Mark)>,
+    /// The syncs in progress, each with the mark at which it started.
+    pub(super) syncing: Vec<(SyncTarget, Mark)>,
     pub(super) faults: DiskFaults,
     pub(super) names: NameLog,
     /// The files that have been written.
@@ -80,10 +80,16 @@ impl Disk {
         self.files.range_mut(only.map_or(Ino(0)..=Ino(usize::MAX), |inode| inode..=inode))
     }
 
-    /// Makes the changes up to `mark` durable, for the inode `only`, or for all if it is `None`.
-    pub(super) fn sync(&mut self, only: Option<Ino>, mark: Mark) {
-        self.logs(only).for_each(|(_, log)| log.commit(mark));
-        for inode in self.names.sync(only, mark) {
+    /// Makes the changes up to `mark` durable, as far as the sync covers them. `is_linked` says
+    /// whether the target still has a name.
+    pub(super) fn sync(&mut self, target: &SyncTarget, mark: Mark, is_linked: bool) {
+        if is_linked && self.profile.allows(Rule::ReplacedName) {
+            self.names.split_renames_over(target.inode(), mark);
+        }
+        let pages = target.pages(self.profile);
+        let resized =
+            self.logs(target.only()).filter_map(|(_, log)| log.commit(mark, &pages)).max();
+        for inode in self.names.sync(target, mark, resized, self.profile) {
             if self.orphans.contains(&inode) {
                 self.orphan(inode);
             }

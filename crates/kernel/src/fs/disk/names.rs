@@ -1,9 +1,11 @@
 //! The durable directory entries of a disk, and the changes that have not been synced.
 
-use super::loss::{Choice, Fate, Profile};
+use super::loss::{Choice, Fate};
+use super::rules::{FILE_SYSTEMS, Profile, Rule};
 use crate::fs::inode::Slot;
-use crate::fs::{Ino, Mark};
+use crate::fs::{Ino, Mark, SyncTarget};
 use std::collections::{BTreeMap, BTreeSet};
+use world::parts::DiskModel::{self, Btrfs, Ext4, Xfs};
 
 /// A directory entry, and the inode that it refers to after a change. `None` removes the entry.
 type Edit = (Slot, Option<Ino>);
@@ -17,11 +19,22 @@ pub(in crate::fs) struct Change {
     moves_directory: bool,
     /// The empty directory that it removes or replaces.
     removed_directory: Option<Ino>,
+    /// The file that loses a name to it.
+    pub(in crate::fs) unlinked: Option<Ino>,
+    /// Whether it gives a new inode its first name.
+    is_creation: bool,
+    /// Whether it is a rename whose removal of the target has become a change of its own.
+    is_split: bool,
+    /// The file systems on which no sync has made it durable yet.
+    unsynced_on: Vec<DiskModel>,
 }
 
 impl Change {
-    /// Returns a creation or a hard link.
     pub(in crate::fs) fn create(slot: Slot, inode: Ino) -> Self {
+        Self { is_creation: true, ..Self::link(slot, inode) }
+    }
+
+    pub(in crate::fs) fn link(slot: Slot, inode: Ino) -> Self {
         Self::rename(vec![(slot, Some(inode))], false, None)
     }
 
@@ -34,7 +47,16 @@ impl Change {
         moves_directory: bool,
         removed_directory: Option<Ino>,
     ) -> Self {
-        Self { edits, paths: Vec::new(), moves_directory, removed_directory }
+        Self {
+            edits,
+            paths: Vec::new(),
+            moves_directory,
+            removed_directory,
+            unlinked: None,
+            is_creation: false,
+            is_split: false,
+            unsynced_on: FILE_SYSTEMS.into(),
+        }
     }
 
     /// Returns its path and a description, such as `rename to b`.
@@ -47,9 +69,27 @@ impl Change {
         (self.paths[0].clone(), what)
     }
 
-    /// Returns whether a sync of this file or directory makes the change durable.
-    pub(super) fn concerns(&self, synced: Ino) -> bool {
-        self.edits.iter().any(|(slot, to)| slot.directory == synced || *to == Some(synced))
+    /// Returns the rule that allows its loss, unless a later change survives.
+    pub(super) fn rule(&self) -> Rule {
+        match self.unsynced_on[..] {
+            _ if self.is_split => Rule::ReplacedName,
+            [Ext4] => Rule::DatasyncName,
+            [Btrfs] => Rule::DirectoryBypass,
+            _ => Rule::DirectorySuffix,
+        }
+    }
+
+    /// Returns whether it changes the entries of this directory, or the names of this inode.
+    pub(super) fn concerns(&self, inode: Ino) -> bool {
+        self.edits_or_names(inode) || self.unlinked == Some(inode)
+    }
+
+    fn edits_or_names(&self, inode: Ino) -> bool {
+        self.edits.iter().any(|(slot, to)| slot.directory == inode || *to == Some(inode))
+    }
+
+    fn is_rename(&self) -> bool {
+        self.edits.len() > 1
     }
 
     /// Returns whether this change cannot be durable without an earlier one.
@@ -90,32 +130,88 @@ impl NameLog {
         self.references.get(&inode).is_some_and(|count| *count > 0)
     }
 
-    /// Makes the changes up to `mark` durable if they affect the names of the inode `only`, or its
-    /// entries if it is a directory. If `only` is `None`, all of them become durable. Returns the
+    /// Makes the changes up to `mark` durable that a sync covers on every file system of the
+    /// profile. `resized` is the last change of length that the sync has committed. Returns the
     /// inodes that have lost a durable name.
-    pub(super) fn sync(&mut self, only: Option<Ino>, mark: Mark) -> Vec<Ino> {
-        self.commit(|at, change| at <= mark && only.is_none_or(|inode| change.concerns(inode)))
+    pub(super) fn sync(
+        &mut self,
+        target: &SyncTarget,
+        mark: Mark,
+        resized: Option<Mark>,
+        profile: Profile,
+    ) -> Vec<Ino> {
+        let Some(inode) = target.only() else { return self.commit(self.select(mark, |_| true)) };
+        // Btrfs logs only the inode's own changes. ext4 and XFS commit their journal up to the last
+        // change that the sync needs.
+        let logged = self.select(mark, |change| {
+            change.edits_or_names(inode) || change.concerns(inode) && !change.is_rename()
+        });
+        let journal = |needs: fn(&Change) -> bool| {
+            let mut own = self.pending.iter().filter(|(at, it)| *at <= mark && it.concerns(inode));
+            own.rfind(|(_, change)| needs(change)).map(|(at, _)| *at).max(resized)
+        };
+        let xfs = journal(|_| true);
+        let ext4 = match target {
+            SyncTarget::File { data_only: true, .. } => journal(|change| change.is_creation),
+            SyncTarget::File { .. } => xfs,
+            SyncTarget::Directory(_) | SyncTarget::Disk(_) => Some(mark),
+        };
+        for ((at, change), is_logged) in self.pending.iter_mut().zip(logged) {
+            change.unsynced_on.retain(|file_system| match file_system {
+                Ext4 => Some(*at) > ext4,
+                Xfs => Some(*at) > xfs,
+                _ => !is_logged,
+            });
+        }
+        let is_synced = |change: &Change| match profile.is_legacy() {
+            true => change.edits_or_names(inode),
+            false => !change.unsynced_on.iter().any(|it| profile.includes(*it)),
+        };
+        self.commit(self.select(mark, is_synced))
+    }
+
+    /// Splits each rename that has replaced a file into the removal of that file, and the rest.
+    pub(super) fn split_renames_over(&mut self, file: Ino, mark: Mark) {
+        while let Some(index) = self.pending.iter().position(|(at, change)| {
+            *at <= mark && change.unlinked == Some(file) && change.is_rename()
+        }) {
+            let (at, rename) = &mut self.pending[index];
+            let removal = Change {
+                paths: vec![rename.paths[1].clone()],
+                unlinked: rename.unlinked.take(),
+                unsynced_on: rename.unsynced_on.clone(),
+                ..Change::remove(rename.edits[1].0.clone(), None)
+            };
+            rename.is_split = true;
+            let at = *at;
+            self.pending.insert(index, (at, removal));
+        }
     }
 
     /// Makes the latest change durable.
     pub(in crate::fs) fn commit_last(&mut self) {
         let last = self.pending.last().map(|(mark, _)| *mark);
-        self.commit(|at, _| Some(at) == last);
+        self.commit(self.with_dependencies(|at, _| Some(at) == last));
     }
 
-    /// Makes the `wanted` changes durable, with the earlier ones that they depend on.
+    /// Selects the `wanted` changes up to `mark`, and those that they depend on.
+    fn select(&self, mark: Mark, wanted: impl Fn(&Change) -> bool) -> Vec<bool> {
+        self.with_dependencies(|at, change| at <= mark && wanted(change))
+    }
+
+    /// Returns for each pending change whether it is `wanted`, or a wanted one depends on it.
     ///
     /// A change depends on earlier changes to the same names, and on the creation of the
     /// directories that hold those names. The removal of a directory also depends on the changes
     /// that emptied it. Renames of directories keep their order, so that no cycle can form.
-    fn commit(&mut self, wanted: impl Fn(Mark, &Change) -> bool) -> Vec<Ino> {
+    fn with_dependencies(&self, wanted: impl Fn(Mark, &Change) -> bool) -> Vec<bool> {
+        let mut needed = vec![false; self.pending.len()];
         let Some(last) = self.pending.iter().rposition(|(at, change)| wanted(*at, change)) else {
-            return Vec::new();
+            return needed;
         };
         let (mut slots, mut parents, mut emptied) =
             (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         let mut moved_directory = false;
-        let mut needed = vec![false; self.pending.len()];
         for (index, (at, change)) in self.pending[..=last].iter().enumerate().rev() {
             needed[index] = wanted(*at, change)
                 || change.slots().any(|s| slots.contains(s) || emptied.contains(&s.directory))
@@ -128,9 +224,14 @@ impl NameLog {
                 moved_directory |= change.moves_directory;
             }
         }
-        let mut needed = needed.into_iter();
+        needed
+    }
+
+    /// Makes the selected changes durable, and returns the inodes that they displace.
+    fn commit(&mut self, selected: Vec<bool>) -> Vec<Ino> {
+        let mut selected = selected.into_iter();
         let committed: Vec<_> =
-            self.pending.extract_if(.., |_| needed.next() == Some(true)).collect();
+            self.pending.extract_if(.., |_| selected.next() == Some(true)).collect();
         committed.into_iter().flat_map(|(_, change)| self.apply(change)).collect()
     }
 
@@ -153,7 +254,7 @@ impl NameLog {
     pub(super) fn fates(&self, profile: Profile, mut choice: Choice<'_>) -> Vec<Fate> {
         let all: Vec<usize> = (0..self.pending.len()).collect();
         let fate = |is_kept| if is_kept { Fate::Kept } else { Fate::Lost };
-        if profile == Profile::Ordered {
+        if !profile.allows(Rule::DirectoryOrder) {
             let kept = choice.prefix(&all);
             return all.into_iter().map(|index| fate(index < kept)).collect();
         }
@@ -165,6 +266,17 @@ impl NameLog {
             fate(is_kept)
         };
         all.into_iter().map(decide).collect()
+    }
+
+    /// Keeps the changes that are durable on every file system, and returns whether any of them was
+    /// lost. Only a legacy disk has such changes pending, where they hold their positions.
+    pub(super) fn keep_synced(&self, fates: &mut [Fate]) -> bool {
+        let synced = self.with_dependencies(|_, change| change.unsynced_on.is_empty());
+        let mut was_lost = false;
+        for (fate, _) in fates.iter_mut().zip(synced).filter(|(_, is_synced)| *is_synced) {
+            was_lost |= std::mem::replace(fate, Fate::Kept) != Fate::Kept;
+        }
+        was_lost
     }
 
     /// Returns the entries that a power loss with these fates leaves.

@@ -2,10 +2,10 @@
 
 use super::contents::{Order, Step};
 use super::image::{Content, Entry, Image};
-use super::loss::{Choice, Fate, Loss, Profile, Rule, Unsynced};
-use super::{ContentLog, Disk, NameLog, states};
+use super::loss::{Choice, Fate, Loss, Unsynced};
+use super::{ContentLog, Disk, NameLog, Profile, Rule, states};
 use crate::fs::pages::Pages;
-use crate::fs::{Body, FileSystem, Ino, Mark, Mount, PAGE, Write};
+use crate::fs::{Body, FileSystem, Ino, Mark, Mount, PAGE, SyncTarget, Write};
 use crate::machine::Id;
 use node::{Dice, mix};
 use std::collections::BTreeMap;
@@ -14,12 +14,12 @@ use std::sync::Arc;
 /// A disk with its unsynced changes. It shares their data with the simulation.
 #[derive(Clone)]
 pub struct Snapshot {
-    profile: Profile,
+    pub(super) profile: Profile,
     root: Ino,
     names: NameLog,
     files: BTreeMap<Ino, ContentLog>,
     inodes: BTreeMap<Ino, Node>,
-    syncing: Vec<(Option<Ino>, Mark)>,
+    syncing: Vec<(SyncTarget, Mark)>,
 }
 
 /// The parts of an inode that a snapshot needs.
@@ -36,7 +36,7 @@ struct Node {
 
 /// The unsynced changes of a snapshot, split into the units that a power loss keeps or discards.
 pub struct Writeback<'a> {
-    snapshot: &'a Snapshot,
+    pub(super) snapshot: &'a Snapshot,
     steps: BTreeMap<Ino, Vec<Step>>,
     /// All units, oldest first.
     pub(super) units: Vec<Unit>,
@@ -53,12 +53,23 @@ pub(super) struct Unit {
     pub(super) chain: Option<(Option<Ino>, Option<u64>)>,
     /// The number of places at which it can tear.
     pub(super) boundaries: u32,
+    /// Whether it is the new length of an append, whose pages are the next units.
+    pub(super) is_growth: bool,
+}
+
+impl Unit {
+    /// Returns whether it is a write to a page, which the journal does not order.
+    pub(super) fn is_page(&self) -> bool {
+        matches!(self.chain, Some((_, Some(_))))
+    }
 }
 
 /// The result of a power loss.
 pub(in crate::fs) struct Aftermath {
     pub(in crate::fs) names: Vec<Fate>,
     pub(in crate::fs) files: BTreeMap<Ino, (Arc<Pages>, Vec<Fate>)>,
+    /// Whether a legacy disk was asked to lose a change that real file systems keep.
+    is_corrected: bool,
 }
 
 impl FileSystem {
@@ -69,7 +80,7 @@ impl FileSystem {
         let own = all.filter(|(_, inode)| inode.mount == Mount::Disk(machine));
         let inodes = own.filter_map(|(id, inode)| {
             let log = files.get(&id);
-            let has_failed = log.is_some_and(|log| !log.forgotten.is_empty());
+            let has_failed = log.is_some_and(ContentLog::has_failed);
             let content = match &inode.body {
                 Body::File(file) if has_failed => Content::File(Arc::new(file.pages.clone())),
                 Body::File(_) => Content::File(Arc::default()),
@@ -104,21 +115,30 @@ impl Snapshot {
     pub fn writeback(&self) -> Writeback<'_> {
         let steps = self.files.iter().map(|(inode, log)| (*inode, log.steps(self.profile)));
         let steps: BTreeMap<_, _> = steps.collect();
-        let chain = (self.profile == Profile::Ordered).then_some((None, None));
+        let chain = (!self.profile.allows(Rule::DirectoryOrder)).then_some((None, None));
         let names = self.names.pending.iter().enumerate();
         let mut units: Vec<_> = names
-            .map(|(index, (mark, _))| Unit { mark: *mark, file: None, index, chain, boundaries: 0 })
+            .map(|(index, &(mark, _))| Unit {
+                mark,
+                file: None,
+                index,
+                chain,
+                boundaries: 0,
+                is_growth: false,
+            })
             .collect();
         for (inode, steps) in &steps {
             units.extend(steps.iter().enumerate().map(|(index, step)| {
                 let page = match (step.order, &*step.write) {
-                    (Order::Overwrite | Order::Fill, Write::Data { offset, .. }) => {
+                    (Order::Overwrite | Order::Fill(_), Write::Data { offset, .. }) => {
                         Some(offset / PAGE)
                     }
                     _ => None,
                 };
                 let (file, boundaries) = (Some(*inode), step.boundaries());
-                Unit { mark: step.mark, file, index, chain: Some((file, page)), boundaries }
+                let (chain, is_growth) =
+                    (Some((file, page)), matches!(step.order, Order::Growth(_)));
+                Unit { mark: step.mark, file, index, chain, boundaries, is_growth }
             }));
         }
         units.sort_by_key(|unit| unit.mark);
@@ -131,7 +151,7 @@ impl Writeback<'_> {
     pub fn after_crash(&self) -> Image {
         let mut after = self.apply(&Loss::Listed(Vec::new()), 0);
         for (inode, (pages, _)) in &mut after.files {
-            if !self.snapshot.files[inode].forgotten.is_empty()
+            if self.snapshot.files[inode].has_failed()
                 && let Content::File(cache) = &self.snapshot.inodes[inode].content
             {
                 *pages = cache.clone();
@@ -148,6 +168,20 @@ impl Writeback<'_> {
     /// Returns the fate of every unsynced write in a power loss, oldest first.
     pub fn report(&self, loss: &Loss) -> Vec<Unsynced> {
         self.describe(&self.apply(loss, 0))
+    }
+
+    /// Returns the pages of failed syncs that have left the cache, and so are lost even without a
+    /// power loss.
+    pub fn evictions(&self) -> Vec<Unsynced> {
+        let mut all = self.report(&Loss::Listed(Vec::new()));
+        all.retain(|write| write.rule == Some(Rule::Eviction));
+        all
+    }
+
+    /// Returns whether this loss used to discard a change that the disk now keeps, because real
+    /// file systems do. That can happen only with [`Profile::Legacy`].
+    pub fn is_corrected(&self, loss: &Loss) -> bool {
+        self.snapshot.profile.is_legacy() && self.apply(loss, 0).is_corrected
     }
 
     /// Computes the result of a power loss. `key` seeds the choices of [`Loss::Part`].
@@ -167,7 +201,8 @@ impl Writeback<'_> {
                 list[unit.index] = Some(lost.sectors);
             }
         }
-        let mut after = Aftermath { names: Vec::new(), files: BTreeMap::new() };
+        let mut after =
+            Aftermath { names: Vec::new(), files: BTreeMap::new(), is_corrected: false };
         for (file, list) in &lists {
             // Each file has its own draws, so what happens to it does not depend on the others.
             let mut dice = Dice::new(mix(key, file.map_or(0, |file| inodes[&file].number)));
@@ -180,9 +215,13 @@ impl Writeback<'_> {
                 _ => Choice::Random(survivors),
             };
             match file {
-                None => after.names = names.fates(*profile, choice),
+                None => {
+                    after.names = names.fates(*profile, choice);
+                    after.is_corrected = names.keep_synced(&mut after.names);
+                }
                 Some(file) => {
-                    after.files.insert(*file, files[file].survive(&self.steps[file], choice));
+                    let survivor = files[file].survive(*profile, &self.steps[file], choice);
+                    after.files.insert(*file, survivor);
                 }
             }
         }
@@ -219,14 +258,16 @@ impl Writeback<'_> {
         let mut all: Vec<_> =
             (0..).zip(&self.units).map(|(index, unit)| self.unsynced(index, unit, after)).collect();
         for (inode, log) in &self.snapshot.files {
-            for page in &log.forgotten {
+            let forgotten = log.forgotten.iter().map(|page| (page, Rule::FailedSync));
+            for (page, rule) in forgotten.chain(log.evicted.iter().map(|it| (it, Rule::Eviction))) {
                 all.push(Unsynced {
                     index: all.len() as u32,
                     change: None,
                     path: self.snapshot.inodes[inode].path.clone(),
                     what: format!("the page at {}", page * PAGE),
                     fate: Fate::Lost,
-                    rule: Some(Rule::FailedSync),
+                    rule: Some(rule),
+                    rest: None,
                     is_syncing: false,
                 });
             }
@@ -235,50 +276,63 @@ impl Writeback<'_> {
     }
 
     fn unsynced(&self, index: u32, unit: &Unit, after: &Aftermath) -> Unsynced {
-        let Snapshot { names, inodes, syncing, .. } = self.snapshot;
-        let covers = |synced: Ino| match unit.file {
-            Some(file) => file == synced,
-            None => names.pending[unit.index].1.concerns(synced),
+        let Snapshot { names, inodes, syncing, profile, .. } = self.snapshot;
+        let covers = |target: &SyncTarget| match (target.only(), unit.file, unit.chain) {
+            (None, ..) => true,
+            (Some(synced), None, _) => names.pending[unit.index].1.concerns(synced),
+            (synced, file, Some((_, Some(page)))) => {
+                synced == file && target.pages(*profile).contains(&page)
+            }
+            (synced, file, _) => synced == file,
         };
-        let is_syncing =
-            syncing.iter().any(|(only, mark)| *mark >= unit.mark && only.is_none_or(covers));
+        let is_syncing = syncing.iter().any(|(target, mark)| *mark >= unit.mark && covers(target));
         let fates = unit.file.map_or(&after.names, |file| &after.files[&file].1);
         let (fate, later) = (fates[unit.index], &fates[unit.index + 1..]);
         let ((path, what), rule) = match unit.file {
             None => {
-                let is_overtaken = later.contains(&Fate::Kept);
-                let rule = if is_overtaken { Rule::DirectoryOrder } else { Rule::DirectorySuffix };
-                (names.pending[unit.index].1.describe(), rule)
+                let change = &names.pending[unit.index].1;
+                let is_overtaken =
+                    profile.allows(Rule::DirectoryOrder) && later.contains(&Fate::Kept);
+                (change.describe(), if is_overtaken { Rule::DirectoryOrder } else { change.rule() })
             }
             Some(file) => {
                 let steps = &self.steps[&file][unit.index..];
-                let rule = content_rule(steps, later, after.files[&file].0.len());
+                let rule = content_rule(*profile, steps, later, after.files[&file].0.len());
                 ((inodes[&file].path.clone(), steps[0].write.describe()), rule)
             }
         };
+        let is_special = !matches!(rule, Rule::AppendSuffix | Rule::PageOrder);
+        let rest = (matches!(fate, Fate::Torn { .. }) && is_special).then_some(rule);
         let rule = match fate {
             Fate::Kept => None,
             Fate::Lost => Some(rule),
             Fate::Torn { .. } => Some(Rule::TornWrite),
         };
-        Unsynced { index, change: Some(unit.mark.0), path, what, fate, rule, is_syncing }
+        Unsynced { index, change: Some(unit.mark.0), path, what, fate, rule, rest, is_syncing }
     }
 }
 
 /// Returns the rule that allows the loss of the first of `steps`. `later` has the fates of the
 /// other steps, and `len` is the file's length after the power loss.
-fn content_rule(steps: &[Step], later: &[Fate], len: u64) -> Rule {
-    let is_overtaken = || {
-        steps[1..]
-            .iter()
-            .zip(later)
-            .any(|(it, fate)| it.order == Order::Fill && *fate == Fate::Kept)
+fn content_rule(profile: Profile, steps: &[Step], later: &[Fate], len: u64) -> Rule {
+    let survivors = || steps[1..].iter().zip(later).filter(|(_, fate)| **fate != Fate::Lost);
+    let is_beyond = |step: &Step, start: u64| match *step.write {
+        Write::Data { offset, .. } => offset > start,
+        _ => false,
     };
-    match (steps[0].order, &*steps[0].write) {
-        (Order::Sequential, _) => Rule::AppendSuffix,
-        (_, Write::Data { offset, .. }) if *offset >= len => Rule::AppendSuffix,
+    let is_resize = |step: &Step| step.order == Order::Sequential && !profile.is_legacy();
+    let rule = match (steps[0].order, &*steps[0].write) {
+        (Order::Sequential | Order::Growth(_), _) => Rule::AppendSuffix,
+        (Order::Fill(start), _) | (_, &Write::Data { offset: start, .. }) if start >= len => {
+            Rule::AppendSuffix
+        }
         (Order::Overwrite, _) => Rule::PageOrder,
-        (Order::Fill, _) if is_overtaken() => Rule::ReorderedAppend,
-        (Order::Fill, _) => Rule::SizeBeforeData,
-    }
+        (Order::Fill(start), _) if survivors().any(|(it, _)| is_beyond(it, start)) => {
+            Rule::ReorderedAppend
+        }
+        (Order::Fill(_), _) if survivors().any(|(it, _)| is_resize(it)) => Rule::ResizeBeforeData,
+        (Order::Fill(_), _) if profile.allows(Rule::SizeBeforeData) => Rule::SizeBeforeData,
+        (Order::Fill(_), _) => Rule::ReorderedAppend,
+    };
+    steps[0].skipped.unwrap_or(rule)
 }

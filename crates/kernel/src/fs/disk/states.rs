@@ -1,10 +1,10 @@
 //! Enumerates the disk states that a power loss can leave.
 //!
-//! There are exponentially many, so a sweep tries only four families of states: a prefix of the
-//! unsynced writes survives; exactly one write is lost; one write is torn; or a random subset is
-//! lost.
+//! There are exponentially many, so a sweep tries only five families of states: a prefix of the
+//! unsynced writes survives; exactly one write is lost; one write is torn; a random subset is lost;
+//! or the journal is committed before the pages are written back.
 
-use super::snapshot::Writeback;
+use super::snapshot::{Unit, Writeback};
 use node::Dice;
 use std::ops::Range;
 use world::parts::Lost;
@@ -64,6 +64,8 @@ enum State {
     Single(usize),
     /// A random subset of the writes is lost, chosen by this seed.
     Subset(u64),
+    /// All names and lengths survive, but no page, except perhaps the one that was written last.
+    Journal { with_last_page: bool },
 }
 
 impl State {
@@ -71,8 +73,19 @@ impl State {
         let lost = |write: usize, sectors| Lost { write: write as u32, sectors };
         match *self {
             Self::Prefix { kept, sectors } => {
+                // An append that is cut short keeps its data up to the cut.
+                let is_cut = sectors > 0 && units[kept].is_growth;
+                let is_lost = |write: &usize| {
+                    !is_cut || *write == kept || units[*write].mark != units[kept].mark
+                };
                 let sectors = |write| if write == kept { sectors } else { 0 };
-                (kept..units.len()).map(|write| lost(write, sectors(write))).collect()
+                (kept..units.len()).filter(is_lost).map(|it| lost(it, sectors(it))).collect()
+            }
+            Self::Journal { with_last_page } => {
+                let last = units.iter().rfind(|unit| with_last_page && unit.is_page());
+                let kept = last.and_then(|unit| unit.chain);
+                let pages = units.iter().enumerate().filter(|(_, unit)| unit.is_page());
+                pages.filter(|(_, it)| it.chain != kept).map(|(write, _)| lost(write, 0)).collect()
             }
             Self::Single(write) => vec![lost(write, 0)],
             Self::Subset(key) => {
@@ -90,7 +103,8 @@ impl State {
     }
 }
 
-fn families(Writeback { units, .. }: &Writeback<'_>, since: u64, key: u64) -> [Vec<State>; 4] {
+fn families(writeback: &Writeback<'_>, since: u64, key: u64) -> [Vec<State>; 5] {
+    let Writeback { units, snapshot, .. } = writeback;
     let new: Range<usize> = units.partition_point(|unit| unit.mark.0 <= since)..units.len();
     let prefixes = (new.start..=new.end).map(|kept| State::Prefix { kept, sectors: 0 });
     let takes_all_new = |write: &usize| {
@@ -109,5 +123,9 @@ fn families(Writeback { units, .. }: &Writeback<'_>, since: u64, key: u64) -> [V
     });
     let subsets = if units.len() > 2 { SUBSETS } else { 0 };
     let subsets = (0..subsets).map(|nth| State::Subset(node::mix(key, nth)));
-    [prefixes.collect(), singles.collect(), tears.collect(), subsets.collect()]
+    // Another family would change what the seed of a legacy case draws.
+    let has_pages = !snapshot.profile.is_legacy() && units.iter().any(Unit::is_page);
+    let journals = [false, true].map(|with_last_page| State::Journal { with_last_page });
+    let journals = journals.into_iter().filter(|_| has_pages);
+    [prefixes.collect(), singles.collect(), tears.collect(), subsets.collect(), journals.collect()]
 }

@@ -1,11 +1,13 @@
 //! What a power loss leaves of a file's contents.
 
-use super::contents::{ContentLog, SECTOR};
-use super::loss::{Choice, Profile};
+use super::Profile;
+use super::contents::{ALL_PAGES, ContentLog, SECTOR};
+use super::loss::Choice;
 use crate::fs::pages::Pages;
 use crate::fs::{Mark, PAGE, Write};
 use node::Dice;
 use std::collections::BTreeSet;
+use world::parts::DiskModel;
 
 /// A file in the page cache, with its log.
 #[derive(Default)]
@@ -29,16 +31,16 @@ impl File {
     }
 
     fn sync(&mut self) {
-        self.log.commit(Mark(self.mark));
+        self.log.commit(Mark(self.mark), &ALL_PAGES);
     }
 
     fn fail_sync(&mut self) {
-        self.log.fail(Mark(self.mark), &self.cache);
+        self.log.fail(Mark(self.mark), &ALL_PAGES, &self.cache);
     }
 
     fn lose(&mut self, mut survivors: impl FnMut(usize) -> usize) -> String {
         let steps = self.log.steps(self.profile);
-        let (durable, _) = self.log.survive(&steps, Choice::Random(&mut survivors));
+        let (durable, _) = self.log.survive(self.profile, &steps, Choice::Random(&mut survivors));
         self.cache = Pages::clone(&durable);
         String::from_utf8(self.cache.read(0, u64::MAX)).unwrap()
     }
@@ -72,7 +74,7 @@ fn a_sync_covers_what_was_written_before_it() {
     let mut file = File::default();
     file.write(0, "one ", 1);
     file.write(4, "two", 1);
-    file.log.commit(Mark(1));
+    file.log.commit(Mark(1), &ALL_PAGES);
     assert_eq!(file.lose(|_| 0), "one ");
 }
 
@@ -94,7 +96,7 @@ fn a_forgotten_page_is_written_once_it_changes_again() {
             file.fail_sync();
         }
         file.write(4, "two", 1);
-        file.log.fail(Mark(1), &file.cache);
+        file.log.fail(Mark(1), &ALL_PAGES, &file.cache);
         file.sync();
         assert_eq!(file.lose(|_| 0), "one two");
     }
@@ -149,8 +151,9 @@ fn a_page_can_survive_without_the_new_length() {
 }
 
 #[test]
-fn a_file_grows_in_order() {
+fn a_legacy_file_grows_in_order() {
     let seen = page_outcomes(|file| {
+        file.profile = Profile::Legacy { posix: false };
         file.write(2 * PAGE, "b", PAGE);
         file.write(3 * PAGE, "c", PAGE);
     });
@@ -158,9 +161,30 @@ fn a_file_grows_in_order() {
 }
 
 #[test]
-fn posix_allows_a_length_without_its_data_and_appends_out_of_order() {
+fn xfs_extends_a_file_only_to_data_that_it_has() {
     let seen = page_outcomes(|file| {
-        file.profile = Profile::Posix;
+        file.profile = Profile::Model(DiskModel::Xfs);
+        file.write(2 * PAGE, "b", PAGE);
+        file.write(3 * PAGE, "c", PAGE);
+    });
+    assert_eq!(seen, ["aa", "aa\0c", "aab", "aabc"]);
+}
+
+#[test]
+fn an_evicted_page_does_not_bring_back_truncated_data() {
+    let mut file = File::default();
+    file.write(0, "old", 1);
+    file.sync();
+    file.apply(Write::Length(1));
+    file.write(1, "new", 1);
+    file.fail_sync();
+    let bytes = b"o\0\0\0".to_vec();
+    assert_eq!(file.log.evict(ALL_PAGES, 4), [Write::Data { offset: 0, bytes }]);
+}
+
+#[test]
+fn a_length_can_survive_without_its_data_and_appends_out_of_order() {
+    let seen = page_outcomes(|file| {
         file.write(2 * PAGE, "b", PAGE);
         file.write(3 * PAGE, "c", PAGE);
     });
@@ -182,7 +206,8 @@ fn new_data_does_not_reach_a_file_whose_truncation_is_lost() {
 fn the_extremes_of_a_loss_are_the_last_sync_and_the_cache() {
     for seed in 0..200 {
         let (mut dice, mut file) = (Dice::new(seed), File::default());
-        file.profile = [Profile::Ordered, Profile::Posix][seed as usize / 2 % 2];
+        let disk = [None, Some(DiskModel::Default), Some(DiskModel::Xfs)][seed as usize / 2 % 3];
+        file.profile = Profile::of_case(disk, seed % 4 < 2);
         let (mut model, mut synced) = (Vec::new(), Vec::new());
         for letter in 'a'..='t' {
             let (start, len) = (dice.below(3 * PAGE) as usize, 1 + dice.below(2 * PAGE) as usize);
@@ -212,5 +237,33 @@ fn the_extremes_of_a_loss_are_the_last_sync_and_the_cache() {
             _ => (file.lose(|all| all), model),
         };
         assert!(kept.as_bytes() == expected, "seed {seed}");
+    }
+}
+
+/// Mixes random writes with syncs of one page.
+#[test]
+fn a_sync_of_a_range_keeps_its_pages_and_disturbs_no_others() {
+    for seed in 0..200 {
+        let (mut dice, mut file) = (Dice::new(seed), File::default());
+        for letter in 'a'..='t' {
+            let (start, len) = (dice.below(3 * PAGE), 1 + dice.below(2 * PAGE));
+            match dice.below(6) {
+                0 => file.apply(Write::Length(start)),
+                1 => file.apply(Write::Hole(start..start + len)),
+                _ => file.write(start, &letter.to_string(), len),
+            }
+            let page = dice.below(12);
+            if page < 4 {
+                file.log.commit(Mark(file.mark), &(page..page + 1));
+                let read = |pages: &Pages| {
+                    let mut bytes = pages.read(page * PAGE, PAGE);
+                    bytes.resize(PAGE as usize, 0);
+                    bytes
+                };
+                assert!(read(&file.log.durable) == read(&file.cache), "seed {seed}");
+            }
+        }
+        let cache = file.cache.read(0, u64::MAX);
+        assert!(file.lose(|all| all).as_bytes() == cache, "seed {seed}");
     }
 }

@@ -4,7 +4,7 @@ use super::sync::{change_file, wait_for_write};
 use super::{Call, Opened, unsigned, with_opened};
 use crate::descriptor::FileId;
 use crate::errno::{Stop, SysResult, fail, unsupported};
-use crate::fs::{Body, Device, Ino, PAGE, Write};
+use crate::fs::{Body, Device, Ino, Mark, PAGE, Rule, Write};
 use crate::host;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
@@ -111,7 +111,8 @@ fn with_flags(
     let mut opened = call.opened(file, at.map_or(libc::EOPNOTSUPP, |_| libc::ESPIPE))?;
     let meanings = [
         (libc::RWF_APPEND, libc::O_APPEND),
-        (libc::RWF_DSYNC | libc::RWF_SYNC, libc::O_SYNC),
+        (libc::RWF_DSYNC, libc::O_DSYNC),
+        (libc::RWF_SYNC, libc::O_SYNC),
         // Everything is in the page cache, so no read has to wait.
         (libc::RWF_HIPRI | libc::RWF_NOWAIT, 0),
     ];
@@ -141,6 +142,11 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
         check_alignment(opened, offset, len)?;
     }
     call.enter_disk(Syscall::Read, opened.inode)?;
+    if opened.has(libc::O_DIRECT) {
+        // A direct read does not see the cached pages of a failed sync.
+        let pages = offset / PAGE * PAGE..(offset + len as u64).next_multiple_of(PAGE);
+        call.kernel.drop_cache(call.here, opened.inode, pages);
+    }
     let mut bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
     if call.progress.faults.error == Some(IoError::Short) && bytes.len() > 1 {
         call.report_error(Syscall::Read, opened.inode);
@@ -245,6 +251,8 @@ fn store_all(
     let end = checked_end(offset, bytes.len() as u64)?;
     call.kernel.fs.check_space(call.here, opened.inode)?;
     call.kernel.write_file(call.here, opened.inode, Write::Data { offset, bytes })?;
+    let written = call.progress.written.get_or_insert(offset..end);
+    *written = written.start.min(offset)..written.end.max(end);
     if at.is_none() {
         call.handle(opened.id)?.offset = end;
     }
@@ -315,7 +323,9 @@ fn resize(call: &mut Call<'_>, opened: Opened, len: u64) -> SysResult {
         return fail(libc::EINVAL);
     }
     check_growth(call, opened.inode, len)?;
-    change_file(call, opened, |call| {
+    // `O_SYNC` does not apply to a truncation.
+    let is_legacy = call.kernel.fs.profile(opened.inode).is_legacy();
+    change_file(call, if is_legacy { opened } else { opened.unsynced() }, |call| {
         call.kernel.write_file(call.here, opened.inode, Write::Length(checked_end(0, len)?))?;
         Ok(0)
     })
@@ -345,7 +355,10 @@ fn allocate(call: &mut Call<'_>, opened: Opened, mode: i32, at: i64, len: i64) -
     }
     let end = checked_end(start, len)?;
     check_growth(call, inode, if keep_size { 0 } else { end })?;
-    change_file(call, opened, |call| {
+    let skips_sync =
+        opened.has(libc::O_SYNC) && call.kernel.fs.profile(inode).allows(Rule::SyncAllocate);
+    change_file(call, if skips_sync { opened.unsynced() } else { opened }, |call| {
+        let before = Mark(call.kernel.fs.changes);
         if reserves {
             call.kernel.fs.check_space(call.here, inode)?;
         }
@@ -356,16 +369,23 @@ fn allocate(call: &mut Call<'_>, opened: Opened, mode: i32, at: i64, len: i64) -
         if !keep_size && end > size {
             call.kernel.write_file(call.here, inode, Write::Length(end))?;
         }
+        if skips_sync {
+            call.kernel.fs.skip_sync(inode, before, Rule::SyncAllocate);
+        }
         let file = call.kernel.fs[inode].file()?;
         file.reserved = file.reserved.max(if reserves { end } else { 0 });
         Ok(0)
     })
 }
 
-pub(crate) fn fadvise(call: &mut Call<'_>, fd: i32, _at: i64, len: i64, advice: i32) -> SysResult {
-    call.opened_fd(fd, libc::ESPIPE)?;
-    unsigned(len)?;
+pub(crate) fn fadvise(call: &mut Call<'_>, fd: i32, at: i64, len: i64, advice: i32) -> SysResult {
+    let (opened, len) = (call.opened_fd(fd, libc::ESPIPE)?, unsigned(len)?);
     match advice {
+        libc::POSIX_FADV_DONTNEED => {
+            let end = if len == 0 { u64::MAX } else { (at as u64).saturating_add(len) };
+            call.kernel.drop_cache(call.here, opened.inode, at as u64..end);
+            Ok(0)
+        }
         libc::POSIX_FADV_NORMAL..=libc::POSIX_FADV_NOREUSE => Ok(0),
         _ => fail(libc::EINVAL),
     }

@@ -152,21 +152,28 @@ pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i3
     }
 }
 
-/// `MS_SYNC` syncs the whole file, and not only the range. The other flags do nothing on Linux.
+/// `MS_SYNC` is an `fdatasync` of the range. The other flags do nothing on Linux.
 pub(crate) fn msync(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) -> SysResult {
     check_flags(flags, libc::MS_ASYNC | libc::MS_SYNC | libc::MS_INVALIDATE)?;
     let addresses = pages(call, address, len)?;
     if flags & libc::MS_SYNC == 0 || flags & libc::MS_ASYNC != 0 || len == 0 {
         return Err(Stop::Native);
     }
-    let mut files = shared_files(call, addresses);
-    files.retain(|(_, may_write)| *may_write);
-    files.dedup();
+    let maps = call.kernel.maps_within(addresses.clone()).filter(|map| map.shared && map.may_write);
+    let mut files: Vec<_> = maps.map(|map| (map.inode, map.offsets(&addresses))).collect();
+    // Parts of one map are synced together.
+    files.dedup_by(|(inode, range), (first, all)| {
+        if inode == first {
+            *all = all.start.min(range.start)..all.end.max(range.end);
+        }
+        inode == first
+    });
     if files.is_empty() {
         return Err(Stop::Native);
     }
-    while let Some((inode, _)) = files.get(call.progress.done) {
-        if !wait_for_sync(call, SyncTarget::Inode(*inode), true)? {
+    while let Some((inode, range)) = files.get(call.progress.done).cloned() {
+        let target = SyncTarget::File { inode, range: Some(range), data_only: true };
+        if !wait_for_sync(call, &target, true)? {
             return sync_error(call);
         }
         (call.progress.done, call.progress.sync) = (call.progress.done + 1, None);

@@ -42,6 +42,11 @@ impl Opened {
         self.flags & flags != 0
     }
 
+    /// Returns the same file without `O_SYNC` and `O_DSYNC`.
+    fn unsynced(self) -> Self {
+        Self { flags: self.flags & !libc::O_SYNC, ..self }
+    }
+
     fn is_readable(&self) -> bool {
         matches!(self.flags & libc::O_ACCMODE, libc::O_RDONLY | libc::O_RDWR)
     }

@@ -10,9 +10,21 @@ use world::parts::Syscall;
 const WRITE_TIME: u64 = 20_000;
 
 pub(crate) fn fsync(call: &mut Call<'_>, fd: i32) -> SysResult {
-    with_opened(call, fd, libc::EINVAL, |call, opened| match call.kernel.fs[opened.inode].body {
-        Body::File(_) | Body::Directory(_) => sync_opened(call, opened).map(|()| 0),
-        _ => fail(libc::EINVAL),
+    sync_descriptor(call, fd, false)
+}
+
+pub(crate) fn fdatasync(call: &mut Call<'_>, fd: i32) -> SysResult {
+    sync_descriptor(call, fd, true)
+}
+
+fn sync_descriptor(call: &mut Call<'_>, fd: i32, data_only: bool) -> SysResult {
+    with_opened(call, fd, libc::EINVAL, |call, opened @ Opened { inode, .. }| {
+        let target = match call.kernel.fs[inode].body {
+            Body::File(_) => SyncTarget::File { inode, range: None, data_only },
+            Body::Directory(_) => SyncTarget::Directory(inode),
+            _ => return fail(libc::EINVAL),
+        };
+        sync_opened(call, opened, &target).map(|()| 0)
     })
 }
 
@@ -22,13 +34,13 @@ pub(crate) fn syncfs(call: &mut Call<'_>, fd: i32) -> SysResult {
         return Ok(0);
     }
     let inode = call.opened(file, libc::EBADF)?.inode;
-    if wait_for_sync(call, SyncTarget::Disk(inode), true)? { Ok(0) } else { sync_error(call) }
+    if wait_for_sync(call, &SyncTarget::Disk(inode), true)? { Ok(0) } else { sync_error(call) }
 }
 
 pub(crate) fn sync(call: &mut Call<'_>) -> SysResult {
     if let Some(root) = call.kernel.fs.disk_root(call.here) {
         // This call cannot report an error, so an injected one is left for the next sync.
-        wait_for_sync(call, SyncTarget::Disk(root), false)?;
+        wait_for_sync(call, &SyncTarget::Disk(root), false)?;
     }
     Ok(0)
 }
@@ -55,8 +67,8 @@ pub(crate) fn sync_file_range(
 
 /// Syncs an open file. This also fails if a sync of the same inode through another open file
 /// description has failed since this one was last synced.
-fn sync_opened(call: &mut Call<'_>, opened: Opened) -> SysResult<()> {
-    let succeeded = wait_for_sync(call, SyncTarget::Inode(opened.inode), true)?;
+fn sync_opened(call: &mut Call<'_>, opened: Opened, target: &SyncTarget) -> SysResult<()> {
+    let succeeded = wait_for_sync(call, target, true)?;
     let failures = call.kernel.fs[opened.inode].file().map_or(0, |file| file.failed_syncs);
     let reported = std::mem::replace(&mut call.handle(opened.id)?.failed_syncs, failures);
     let missed = reported != failures && call.kernel.fs.is_own(call.here, opened.inode);
@@ -71,7 +83,7 @@ pub(super) fn sync_error<T>(call: &Call<'_>) -> SysResult<T> {
 /// Blocks for the duration of a sync, and returns whether it has succeeded.
 pub(super) fn wait_for_sync(
     call: &mut Call<'_>,
-    target: SyncTarget,
+    target: &SyncTarget,
     fallible: bool,
 ) -> SysResult<bool> {
     match call.progress.sync {
@@ -107,7 +119,7 @@ pub(super) fn wait_for_write(call: &mut Call<'_>, inode: Ino) -> SysResult<()> {
 }
 
 /// Waits for the time that a write takes, and runs `change` exactly once, even if the call is
-/// retried. Then syncs the file if it was opened for synchronous writes.
+/// retried. Then syncs the written range if the file was opened for synchronous writes.
 pub(super) fn change_file(
     call: &mut Call<'_>,
     opened: Opened,
@@ -119,7 +131,10 @@ pub(super) fn change_file(
         call.progress.has_written = true;
     }
     if opened.has(libc::O_SYNC) {
-        sync_opened(call, opened)?;
+        let (inode, range) = (opened.inode, Some(call.progress.written.clone().unwrap_or(0..0)));
+        // `O_SYNC` is `O_DSYNC` and one more bit.
+        let data_only = !opened.has(libc::O_SYNC & !libc::O_DSYNC);
+        sync_opened(call, opened, &SyncTarget::File { inode, range, data_only })?;
     }
     Ok(call.progress.done)
 }

@@ -1,0 +1,48 @@
+//! Repros that were saved before the disk model had file systems. The files in `old_losses` were
+//! written by that release's trials of this service.
+
+use super::drift::tribunal_for;
+use super::syscalls::{three_pages, tickets};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::Path;
+use tribunal::Trial;
+use tribunal::prelude::Verdict;
+
+/// Like `three_pages`, after changes that the current rules count differently: an append, and an
+/// unlink that a sync covers.
+fn noisy(file: &Path) -> io::Result<u32> {
+    let (path, link) = (file.with_extension("trace"), file.with_extension("link"));
+    let mut trace = File::options().append(true).create(true).open(&path)?;
+    _ = fs::hard_link(&path, &link);
+    trace.sync_all()?;
+    fs::remove_file(link)?;
+    trace.sync_all()?;
+    trace.write_all(&[b'.'; 5000])?;
+    three_pages(file)
+}
+
+#[tribunal::test(faults = "power_loss", expected = "violated", shrink = false)]
+async fn pages_are_reordered(trial: Trial) -> Verdict {
+    tickets(trial, noisy).await
+}
+
+#[test]
+fn an_old_repro_loses_the_same_writes() {
+    let folder = &Path::new(env!("CARGO_TARGET_TMPDIR")).join("old-losses");
+    fs::create_dir_all(folder).unwrap();
+    for (saved, test, position) in [
+        (include_str!("old_losses/list.toml"), "a_list_names_the_same_writes", 2),
+        (include_str!("old_losses/posix_list.toml"), "a_posix_list_names_the_same_writes", 4),
+        (include_str!("old_losses/seed.toml"), "a_seed_loses_the_same_writes", 2),
+    ] {
+        fs::write(folder.join("old.toml"), saved.replace(test, "pages_are_reordered")).unwrap();
+        let (code, text) =
+            tribunal_for("old_losses::pages_are_reordered", folder, "replay old.toml");
+        assert!(
+            code == Some(1) && text.contains(&format!("lost #{position} n · 1 byte at 0")),
+            "{text}"
+        );
+        assert!(text.contains("rule page-order: rests on documentation"), "{text}");
+    }
+}

@@ -1,0 +1,124 @@
+//! Cases that were saved before the disk model had file systems. The files in `old_cases` were
+//! written by that release's sweeps of these stores.
+
+use crate::blobs::{Right, SyncedAfterRename, Way, sweep, sync, sync_directory};
+use crate::{package, run};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::path::Path;
+use std::process::Command;
+use tribunal::store::Sweep;
+
+/// Syncs its file too late, unless it is `FIXED`. Before that, it makes changes that
+/// the current rules count differently: an append, and an unlink that a sync covers.
+struct Noisy<const FIXED: bool>;
+
+impl<const FIXED: bool> Way for Noisy<FIXED> {
+    fn save(path: &Path, new: &Path, bytes: &[u8]) -> io::Result<()> {
+        let (trace, link) = (path.with_extension("trace"), path.with_extension("link"));
+        let mut file = File::options().append(true).create(true).open(&trace)?;
+        _ = fs::hard_link(&trace, &link);
+        file.sync_all()?;
+        fs::remove_file(link)?;
+        file.sync_all()?;
+        file.write_all(&[b'.'; 5000])?;
+        match FIXED {
+            true => Right::save(path, new, bytes),
+            false => SyncedAfterRename::save(path, new, bytes),
+        }
+    }
+}
+
+/// Keeps the previous version under a second name until the new one is durable. It commits by
+/// unlinking that name and syncing its file, which is correct on ext4, XFS and Btrfs.
+struct Undo;
+
+impl Way for Undo {
+    fn save(path: &Path, new: &Path, bytes: &[u8]) -> io::Result<()> {
+        let undo = path.with_extension("undo");
+        if !path.exists() {
+            return Right::save(path, new, bytes);
+        }
+        if !undo.exists() {
+            fs::hard_link(path, &undo)?;
+        }
+        sync_directory(path)?;
+        Right::save(path, new, bytes)?;
+        // The file keeps a name after the unlink.
+        _ = fs::remove_file(path.with_extension("old"));
+        fs::hard_link(&undo, path.with_extension("old"))?;
+        fs::remove_file(undo)?;
+        sync(&path.with_extension("old"))
+    }
+
+    fn load(path: &Path) -> io::Result<Vec<u8>> {
+        match fs::read(path.with_extension("undo")) {
+            Err(error) if error.kind() == ErrorKind::NotFound => fs::read(path),
+            bytes => bytes,
+        }
+    }
+}
+
+/// Replays a case in a new process of the test `name`. Returns the exit code and the output, and
+/// then the report of a sweep that finds the case among its repros.
+fn replay(name: &'static str, sweep: Sweep, case: &str) -> (Option<i32>, String, String) {
+    let sweep = sweep.workloads(1).batches(1).io_errors(false).set_aside("store /");
+    if std::env::var_os("TRIBUNAL_ROLE").is_some() {
+        unreachable!("a process with a role exits: {:?}", run(name, &sweep));
+    }
+    let directory = package(name).join("tests/repros").join(name.replace("::", "/"));
+    let path = directory.join("old.toml");
+    fs::create_dir_all(directory).and_then(|()| fs::write(&path, case)).expect("a repro");
+    let output = Command::new(std::env::current_exe().expect("a path"))
+        .args([&name["store::".len()..], "--exact", "--nocapture"])
+        .env("TRIBUNAL_ROLE", "command")
+        .env("TRIBUNAL_ARGUMENTS", format!(r#"{{"replay": {{"path": {path:?}}}}}"#))
+        .output()
+        .expect("it runs");
+    (output.status.code(), String::from_utf8_lossy(&output.stderr).into(), run(name, &sweep).1)
+}
+
+#[test]
+fn a_list_names_the_same_writes() {
+    let (name, case) =
+        ("store::old_cases::a_list_names_the_same_writes", include_str!("old_cases/list.toml"));
+    let (code, story, _) = replay(name, sweep::<Noisy<false>>(), case);
+    assert!(
+        code == Some(1) && story.contains("torn #3 data · 12009 bytes at 0, 2560 kept"),
+        "{story}"
+    );
+    assert!(story.contains("other unsynced writes that were kept: 4"), "{story}");
+}
+
+#[test]
+fn a_posix_list_names_the_same_writes() {
+    let name = "store::old_cases::a_posix_list_names_the_same_writes";
+    let (code, story, _) =
+        replay(name, sweep::<Noisy<false>>(), include_str!("old_cases/posix_list.toml"));
+    assert!(code == Some(1) && story.contains("lost #6 data · 25 bytes at 0"), "{story}");
+    assert!(story.contains("other unsynced writes that were kept: 7"), "{story}");
+}
+
+#[test]
+fn a_fix_of_the_store_is_no_drift() {
+    let case = include_str!("old_cases/list.toml")
+        .replace("a_list_names_the_same_writes", "a_fix_of_the_store_is_no_drift");
+    let name = "store::old_cases::a_fix_of_the_store_is_no_drift";
+    let (code, story, report) = replay(name, sweep::<Noisy<true>>(), &case);
+    assert_eq!(code, Some(0), "{story}");
+    assert!(report.contains("this open case passes now"), "{report}");
+}
+
+#[test]
+fn a_lost_unlink_has_drifted() {
+    let name = "store::old_cases::a_lost_unlink_has_drifted";
+    let (code, story, report) =
+        replay(name, sweep::<Undo>(), include_str!("old_cases/unlink.toml"));
+    assert!(code == Some(2) && story.contains("replay   drifted"), "{story}");
+    assert!(report.contains("drifted") && !report.contains("fixed"), "{report}");
+}
+
+#[tribunal::test]
+fn an_unlink_survives_a_sync_of_its_file() -> Sweep {
+    sweep::<Undo>().workloads(1).batches(3).io_errors(false)
+}
