@@ -51,6 +51,7 @@ mod order;
 #[cfg(test)]
 mod tests;
 
+use crate::verdict::refusal;
 use crate::{Anomaly, Cite, Verdict};
 use history::{Actor, History, Outcome};
 use logs::Logs;
@@ -106,6 +107,9 @@ pub fn check<K: Ord + Debug, V: Ord + Debug>(
     history: &History<Op<K, V>, Vec<Step<K, V>>>,
     cite: Cite<'_>,
 ) -> Verdict {
+    if let Some(refusal) = refusal("kafka", history) {
+        return refusal;
+    }
     let calls = calls(history);
     let logs = match Logs::build(&calls, cite) {
         Ok(logs) => logs,

@@ -31,6 +31,7 @@ pub use options::{Budget, Consistency, Method, Options};
 pub use report::{PartReport, Report};
 pub use validate::validate;
 
+use crate::verdict::refusal;
 use crate::{Model, Verdict};
 use explain::Words;
 use history::{History, What};
@@ -55,7 +56,7 @@ const STEPS_PER_OPERATION: u64 = 256;
 /// Returns `Holds` if a linearization exists. Returns `Violated` if none does, with a message that
 /// names the first operation to complete with a result that no order explains. Returns `Unknown` if
 /// the budget of [`STEPS`] runs out: the search is exponential in the number of concurrent
-/// operations.
+/// operations. A [malformed](History::validate) history is `Unknown` too.
 pub fn linearizable<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> Verdict {
     linearizable_within(steps(history), model, history)
 }
@@ -66,6 +67,9 @@ pub fn linearizable_within<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,
 ) -> Verdict {
+    if let Some(refusal) = refusal("linearizable", history) {
+        return refusal;
+    }
     let spans = part::cut(model, history);
     let objects: Vec<_> = parts(model, history, &spans).map(Numbered::new).collect();
     numbered::judge(&objects, &numbered::lines(history), steps, &|line| words(history, line))
@@ -77,6 +81,9 @@ pub fn check<M>(model: &M, history: &History<M::Op, M::Ret>, options: &Options) 
 where
     M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync,
 {
+    if let Some(verdict) = refusal("linearizable", history) {
+        return Report { verdict, ..Report::default() };
+    }
     let steps = options.budget.steps.unwrap_or_else(|| steps(history));
     let spans = part::cut(model, history);
     let parts: Vec<_> = parts(model, history, &spans).collect();
@@ -150,7 +157,7 @@ fn told<M: Model>(
             (Verdict::Violated(anomaly), explanation)
         }
         Conclusion::Unknown(end) => {
-            let (operations, why) = (part.len(), end.why(steps));
+            let (operations, why) = (part.len(), end.why(steps, options.budget.memory));
             let reason = format!("linearizable: {operations} operations on one object, and {why}");
             (Verdict::Unknown(reason), None)
         }

@@ -107,7 +107,7 @@ pub trait Model {
     /// written values all differ. Return `None` to leave a history to the search. `operations`
     /// yields one object's operations in order of invocation, without failed ones. They are built
     /// lazily, so keep only what you need. For a long history this is first called with a short
-    /// prefix, and is not called again if that gives `None`.
+    /// prefix, and if that gives `None`, it is called again only after a quick search has failed.
     fn decide<'a>(
         &self,
         _key: &Self::Key,

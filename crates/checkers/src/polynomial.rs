@@ -15,6 +15,7 @@ pub(crate) mod log;
 pub(crate) mod observers;
 pub(crate) mod queue;
 pub(crate) mod register;
+pub(crate) mod repeated;
 pub(crate) mod sequence;
 pub(crate) mod stack;
 pub(crate) mod texts;

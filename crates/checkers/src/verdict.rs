@@ -1,5 +1,6 @@
 //! Verdicts and anomalies.
 
+use history::History;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::fmt;
@@ -118,6 +119,11 @@ impl Verdict {
             Self::Violated(_) => 2,
         }
     }
+}
+
+/// Returns the verdict with which `checker` refuses a malformed history.
+pub(crate) fn refusal<Op, Ret>(checker: &str, history: &History<Op, Ret>) -> Option<Verdict> {
+    history.validate().err().map(|malformed| Verdict::Unknown(format!("{checker}: {malformed}")))
 }
 
 /// The result of recording one event in a checker: `Ok`, or the anomaly that the event reveals. The

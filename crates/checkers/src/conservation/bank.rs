@@ -1,6 +1,7 @@
 //! Jepsen's bank workload: every read of all accounts sees the same total.
 
 use super::anomaly;
+use crate::verdict::refusal;
 use crate::{Cite, Judged, Verdict, by_call};
 use history::{History, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,6 +94,9 @@ impl Bank {
         history: &History<BankOp<A>, BankRet<A>>,
         cite: Cite<'_>,
     ) -> Verdict {
+        if let Some(refusal) = refusal("conservation", history) {
+            return refusal;
+        }
         let accounts: Option<BTreeSet<&A>> = accounts.map(|accounts| accounts.iter().collect());
         let mut total = self.total.map(i128::from);
         let (mut reads, mut constrained) = (0, 0);

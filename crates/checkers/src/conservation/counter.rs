@@ -2,6 +2,7 @@
 
 use super::anomaly;
 use crate::models::{CounterOp, CounterRet};
+use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
 use history::{History, What};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -39,6 +40,9 @@ pub fn counter_citing(
     history: &History<CounterOp, CounterRet>,
     cite: Cite<'_>,
 ) -> Verdict {
+    if let Some(refusal) = refusal("conservation", history) {
+        return refusal;
+    }
     let failed = history.events.iter().filter(|event| matches!(event.what, What::Fail(_)));
     let failed: FxHashSet<u32> = failed.map(|event| event.op).collect();
     let (mut begun, mut done) = (Sums::default(), Sums::default());

@@ -2,6 +2,7 @@
 
 use super::anomaly;
 use crate::models::{CounterOp, CounterRet};
+use crate::verdict::refusal;
 use crate::{Cite, Verdict};
 use history::{History, Outcome};
 
@@ -19,6 +20,9 @@ pub fn eventual_counter(
     history: &History<CounterOp, CounterRet>,
     cite: Cite<'_>,
 ) -> Verdict {
+    if let Some(refusal) = refusal("conservation", history) {
+        return refusal;
+    }
     let operations = history.operations();
     let mut reads = operations
         .iter()
@@ -42,10 +46,11 @@ pub fn eventual_counter(
             Outcome::Ok(_) | Outcome::Info => {
                 work += sums.len();
                 if work > WORK || sums.len() > WORK / 32 {
-                    return Verdict::Unknown(
-                        "conservation: the additions with an unknown outcome allow too many totals"
-                            .into(),
-                    );
+                    return Verdict::Unknown(format!(
+                        "conservation: the additions with an unknown outcome allow too many \
+                         totals, beyond the fixed limit of {} ranges and {WORK} merges",
+                        WORK / 32
+                    ));
                 }
                 maybe_add(&mut sums, amount.into());
             }

@@ -168,7 +168,7 @@ fn jepsens_counter() {
     let cases = [
         (vec![add(0, 5), done(0), read(1), total(1, 5)], holds.clone()),
         (vec![add(0, 5), read(1), total(1, 0), done(0)], holds.clone()),
-        (vec![read(1), add(0, 5), done(0), total(1, 5)], holds.clone()),
+        (vec![read(0), add(1, 5), done(1), total(0, 5)], holds.clone()),
         (vec![add(0, 5), (0, What::Info), read(1), total(1, 5)], holds.clone()),
         (vec![add(0, -5), read(1), total(1, -5)], holds.clone()),
         (vec![add(0, 5), total(0, 5)], holds),

@@ -3,6 +3,7 @@
 
 use super::anomaly;
 use super::{SetOp, SetRet};
+use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
 use history::{History, Operation, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,9 @@ pub fn causal_reverse_citing<V: Ord + Debug>(
     history: &History<SetOp<V>, SetRet<V>>,
     cite: Cite<'_>,
 ) -> Verdict {
+    if let Some(refusal) = refusal("delivery", history) {
+        return refusal;
+    }
     let operations = history.operations();
     // For each element, its first invocation and its first acknowledgement.
     let mut begun: BTreeMap<&V, &Operation<'_, _, _>> = BTreeMap::new();

@@ -2,6 +2,7 @@
 //! with a timestamp from the database.
 
 use super::anomaly;
+use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
 use history::{History, Outcome};
 use std::collections::BTreeMap;
@@ -41,6 +42,9 @@ pub fn monotonic_citing<V: Ord + Debug, T: Ord + Debug>(
     history: &History<MonotonicOp, MonotonicRet<V, T>>,
     cite: Cite<'_>,
 ) -> Verdict {
+    if let Some(refusal) = refusal("delivery", history) {
+        return refusal;
+    }
     let operations = history.operations();
     let reads = operations.iter().filter_map(|operation| match &operation.outcome {
         Outcome::Ok(MonotonicRet::Rows(rows)) => Some((operation, rows)),

@@ -1,6 +1,7 @@
 //! Jepsen's set workload: elements are added and never removed, and reads must see them all.
 
 use super::anomaly;
+use crate::verdict::refusal;
 use crate::{Cite, Judged, Verdict, by_call};
 use history::{Actor, History, Operation, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,6 +97,9 @@ impl Set {
         history: &History<SetOp<V>, SetRet<V>>,
         cite: Cite<'_>,
     ) -> Verdict {
+        if let Some(refusal) = refusal("delivery", history) {
+            return refusal;
+        }
         let operations = history.operations();
         let mut reads: Vec<Read<'_, V>> = operations.iter().filter_map(read).collect();
         let mut added: BTreeMap<&V, Added> = BTreeMap::new();
@@ -144,7 +148,8 @@ pub struct SetTally<'a, V> {
 }
 
 impl<'a, V: Ord + Debug> SetTally<'a, V> {
-    /// Classifies the elements whose addition was acknowledged or read, in O(n log n).
+    /// Classifies the elements whose addition was acknowledged or read, in O(n log n). The
+    /// history must pass [`History::validate`].
     pub fn of(history: &'a History<SetOp<V>, SetRet<V>>) -> Self {
         let operations = history.operations();
         let reads: Vec<Read<'a, V>> = operations.iter().filter_map(read).collect();

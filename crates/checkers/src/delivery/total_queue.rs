@@ -2,6 +2,7 @@
 
 use super::anomaly;
 use crate::models::{QueueOp, QueueRet};
+use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
 use history::{Actor, History, Outcome};
 use std::collections::BTreeMap;
@@ -60,6 +61,9 @@ impl TotalQueue {
         history: &History<QueueOp<V>, QueueRet<V>>,
         cite: Cite<'_>,
     ) -> Verdict {
+        if let Some(refusal) = refusal("delivery", history) {
+            return refusal;
+        }
         let mut counts: BTreeMap<&V, Count> = BTreeMap::new();
         let (mut dequeues, mut unanswered) = (0_u64, 0_u64);
         for operation in history.operations() {

@@ -1,6 +1,7 @@
 //! Jepsen's `unique-ids`: no identifier is issued twice.
 
 use super::anomaly;
+use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
 use history::{History, Outcome};
 use std::collections::BTreeMap;
@@ -14,6 +15,9 @@ pub fn unique_ids<Op, V: Ord + Debug>(history: &History<Op, V>) -> Verdict {
 
 /// Like [`unique_ids()`], but names operations with `cite`.
 pub fn unique_ids_citing<Op, V: Ord + Debug>(history: &History<Op, V>, cite: Cite<'_>) -> Verdict {
+    if let Some(refusal) = refusal("delivery", history) {
+        return refusal;
+    }
     let mut given = BTreeMap::new();
     for operation in history.operations() {
         let Outcome::Ok(id) = operation.outcome else { continue };

@@ -6,13 +6,14 @@ mod search;
 use super::cycle::{kinds, shortest};
 use super::facts::{Edge, Facts};
 use super::graph::{Graph, Shape};
-use super::solve::STEPS;
+use super::solve::{BYTES, STEPS};
 use super::table::{Fate, Table};
-use super::txn::{ListHistory, RwHistory};
+use super::txn::{ListHistory, MicroOp, RwHistory};
 use super::witness::{Witness, of_cycle, of_flaw};
 use super::{Guarantee, Isolation, Level, Phenomenon, list, register, weak};
 use crate::{Anomaly, Cite, Verdict, by_call};
-use rustc_hash::FxHashMap;
+use history::{History, Malformed};
+use rustc_hash::{FxHashMap, FxHashSet};
 use search::{SESSION_SNAPSHOT, Searches};
 use serde::{Deserialize, Serialize};
 use std::fmt::{Debug, Display};
@@ -25,7 +26,11 @@ pub struct Analysis<'h, K, V> {
     /// The recorded order of each group of writes whose order the reads leave open.
     recorded: Vec<Vec<usize>>,
     steps: u64,
+    /// The memory limit of a search, in bytes.
+    memory: usize,
     searches: Searches,
+    /// Why the history was refused. The table is then empty.
+    malformed: Option<Malformed>,
 }
 
 /// In a history of more transactions, a guarantee is first tried through a stronger level.
@@ -91,21 +96,27 @@ pub struct Coverage {
 pub fn list_append<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     history: &ListHistory<K, V>,
 ) -> Analysis<'_, K, V> {
-    let table = Table::new(history);
-    let facts = list::facts(&table);
-    Analysis { table, facts, recorded: Vec::new(), steps: STEPS, searches: Searches::default() }
+    Analysis::new(history, list::facts)
 }
 
 /// Analyses a read-write register history. The values written to each register must be distinct.
 pub fn rw_register<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     history: &RwHistory<K, V>,
 ) -> Analysis<'_, K, V> {
-    let table = Table::new(history);
-    let facts = register::facts(&table);
-    Analysis { table, facts, recorded: Vec::new(), steps: STEPS, searches: Searches::default() }
+    Analysis::new(history, register::facts)
 }
 
 impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
+    fn new<M: MicroOp<Key = K, Value = V>>(
+        history: &'h History<Vec<M>, Vec<M>>,
+        facts: impl FnOnce(&Table<'h, K, V>) -> Facts,
+    ) -> Self {
+        let malformed = history.validate().err();
+        let table = Table::new(if malformed.is_none() { &history.events[..] } else { &[] });
+        let (facts, recorded, searches) = (facts(&table), Vec::new(), Searches::default());
+        Self { table, facts, recorded, steps: STEPS, memory: BYTES, searches, malformed }
+    }
+
     /// Tries this order of each key's values first, where the reads leave the order open.
     ///
     /// The order is only a hint: a level still holds only if a certificate is found, and is
@@ -139,10 +150,19 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         self
     }
 
-    /// Limits the steps of the search for a version order. The default takes a second or two.
+    /// Limits the steps of each search for a version order or for a short cycle. The default is two
+    /// billion, which takes a second or two.
     #[must_use]
     pub fn within(mut self, steps: u64) -> Self {
         self.steps = steps;
+        self.searches = Searches::default();
+        self
+    }
+
+    /// Limits the memory of each search, in bytes. The default is 256 MiB.
+    #[must_use]
+    pub fn within_memory(mut self, bytes: usize) -> Self {
+        self.memory = bytes;
         self.searches = Searches::default();
         self
     }
@@ -188,16 +208,19 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
 
     /// Like [`guarantees`](Self::guarantees), but names transactions with `cite`.
     pub fn guarantees_citing(&self, guarantee: Guarantee, cite: Cite<'_>) -> Verdict {
+        if let Some(malformed) = self.malformed {
+            return Verdict::Unknown(format!("{guarantee}: {malformed}"));
+        }
         // The direct check takes time proportional to the number of processes, and each timeout
         // adds one.
         if self.facts.txns() > LONG
             && self.flaws(SESSION_SNAPSHOT).is_empty()
             && self.doubt(SESSION_SNAPSHOT).is_none()
-            && self.quick_order(SESSION_SNAPSHOT).is_some()
+            && self.holds_briefly(SESSION_SNAPSHOT) == Some(true)
         {
             return Verdict::Holds;
         }
-        let check = |guarantee| weak::check(&self.table, &self.facts, guarantee, cite);
+        let check = |guarantee| weak::check(&self.table, &self.facts, guarantee, self.memory, cite);
         match check(guarantee) {
             Verdict::Unknown(_) if self.check(SESSION_SNAPSHOT).holds() => Verdict::Holds,
             Verdict::Unknown(reason) if guarantee == Guarantee::Causal => {
@@ -211,11 +234,7 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
 
     /// Checks the history against one level, and returns a certificate or witnesses.
     pub fn judge(&self, level: Level) -> Judgement {
-        let shape = self.shape(level);
-        let kinds = kinds(level);
-        let graph = Graph::new(shape, kinds, &self.facts.edges, &[]);
-        let order = graph.order();
-        drop(graph);
+        let order = self.known_order(level);
         let mut witnesses = self.flaws(level);
         if order.is_none() {
             witnesses.extend(self.cycles(level, &[]));
@@ -236,23 +255,50 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         }
     }
 
+    /// Sorts the known dependencies that `level` respects, or returns `None` if they have a cycle.
+    fn known_order(&self, level: Level) -> Option<Vec<u32>> {
+        Graph::new(self.shape(level), kinds(level), &self.facts.edges, &[]).order()
+    }
+
     /// Checks the history against all levels.
     pub fn standing(&self) -> Standing {
+        self.standing_by(|level| self.holds_eventually(level))
+    }
+
+    /// Like [`standing`](Self::standing), but takes time linear in the length of the history. A
+    /// level that needs a longer search is unknown, unless it has been checked already.
+    pub fn quick_standing(&self) -> Standing {
+        if self.is_short() {
+            return self.standing();
+        }
+        self.standing_by(|level| self.holds_briefly(level))
+    }
+
+    /// Checks all levels, without looking for witnesses. `search` decides those that need it.
+    fn standing_by(&self, search: impl Fn(Level) -> Option<bool>) -> Standing {
+        let decide = |level: Level| {
+            let flawed = self.facts.flaws.iter().any(|flaw| flaw.phenomenon.rules_out(level));
+            if flawed || self.known_order(level).is_none() {
+                return Some(false);
+            }
+            let holds = !self.needs_search(level) || search(level)?;
+            (!holds || self.doubt(level).is_none()).then_some(holds)
+        };
+        let implied = |judged: &[(Level, Option<bool>)], level: Level| {
+            judged.iter().find_map(|(other, holds)| match holds {
+                Some(true) if other.implies(level) => Some(true),
+                Some(false) if level.implies(*other) => Some(false),
+                _ => None,
+            })
+        };
         let mut judged: Vec<(Level, Option<bool>)> = Vec::new();
         let mut levels: Vec<Level> = Level::all().collect();
         levels.sort_by_key(|level| std::cmp::Reverse((level.order, level.isolation)));
         for level in levels {
-            let known = judged.iter().find_map(|(other, holds)| match holds {
-                Some(true) if other.implies(level) => Some(true),
-                Some(false) if level.implies(*other) => Some(false),
-                _ => None,
-            });
-            let holds = known.or_else(|| match self.judge(level) {
-                Judgement::Holds(_) => Some(true),
-                Judgement::Unknown(_) => None,
-                Judgement::Violated(_) => Some(false),
-            });
-            judged.push((level, holds));
+            judged.push((level, implied(&judged, level).or_else(|| decide(level))));
+        }
+        for at in 0..judged.len() {
+            judged[at].1 = judged[at].1.or_else(|| implied(&judged, judged[at].0));
         }
         let those = |wanted: Option<bool>| {
             let mut levels: Vec<Level> = judged
@@ -286,14 +332,12 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
     }
 
     fn cycles(&self, level: Level, derived: &[Edge]) -> Vec<Witness> {
-        let cycles = shortest(self.shape(level), level, &self.facts.edges, derived);
+        let cycles = shortest(self.shape(level), level, &self.facts.edges, derived, &self.effort());
+        let identity = |it: &Edge| (it.from, it.to, it.before, it.after, it.kind.bit());
+        let derived: FxHashSet<_> = derived.iter().map(identity).collect();
         let witness = |cycle: super::cycle::Cycle| {
             let follows = |edge: &Edge| {
-                let same = |other: &Edge| {
-                    (other.from, other.to, other.before, other.after, other.kind)
-                        == (edge.from, edge.to, edge.before, edge.after, edge.kind)
-                };
-                derived.iter().any(same).then(|| {
+                derived.contains(&identity(edge)).then(|| {
                     "the other order of the two writes would contradict what else was read"
                         .to_owned()
                 })
@@ -345,6 +389,9 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
     /// Returns a reason why a level that seems to hold must be reported as unknown.
     fn doubt(&self, level: Level) -> Option<String> {
         let Facts { reads, constraining, ambiguous, misfits, .. } = self.facts;
+        if let Some(malformed) = self.malformed {
+            return Some(malformed.to_string());
+        }
         if !self.table.txns.iter().any(|txn| txn.fate == Fate::Committed) {
             return Some("no transaction is known to have committed".to_owned());
         }

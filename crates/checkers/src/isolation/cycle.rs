@@ -4,6 +4,7 @@ use super::facts::{Edge, Kind};
 use super::graph::{Graph, Shape};
 use super::table::NONE;
 use super::{Isolation, Level, Order, Phenomenon};
+use rustc_hash::FxHashMap;
 
 /// A cycle of transactions, each of which comes before the next and the last before the first.
 #[derive(Clone, Debug)]
@@ -13,8 +14,14 @@ pub(super) struct Cycle {
     pub(super) edges: Vec<Edge>,
 }
 
-/// The number of node visits after which the search for one phenomenon returns its best cycle.
-const VISITS: usize = 2_000_000;
+/// The limits of the search for one phenomenon.
+pub(super) struct Effort {
+    /// The number of node visits after which the search returns its best cycle.
+    pub(super) visits: usize,
+    /// The time of each transaction, if there are too many to start a search from every edge. Every
+    /// cycle has an edge that points back in time, and few other edges do, so those go first.
+    pub(super) times: Option<Vec<u32>>,
+}
 
 /// The classes of dependency cycles, by their anti-dependencies.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -141,6 +148,7 @@ pub(super) fn shortest(
     level: Level,
     known: &[Edge],
     more: &[Edge],
+    effort: &Effort,
 ) -> Vec<Cycle> {
     let shape = Shape { split: false, ..level_shape };
     let mut found: Vec<Cycle> = Vec::new();
@@ -151,7 +159,7 @@ pub(super) fn shortest(
             }
             let kinds = shapes.kinds() | order_kinds(order);
             let graph = Graph::new(shape, kinds, known, more);
-            let search = Search { graph: &graph, shape, known, more, shapes, order };
+            let search = Search { graph: &graph, shape, known, more, shapes, order, effort };
             if let Some(edges) = search.run() {
                 found.push(Cycle { phenomenon: named(shapes, order, &edges), edges });
                 break;
@@ -231,6 +239,7 @@ struct Search<'a> {
     more: &'a [Edge],
     shapes: Shapes,
     order: Order,
+    effort: &'a Effort,
 }
 
 /// A visited node, with the edge and the visit through which it was reached.
@@ -257,29 +266,17 @@ impl Search<'_> {
                 local[node as usize] = number as u32;
             }
             let mut visited = vec![0_u32; component.len() * Seen::STATES];
-            let mut stamp = 0;
-            for &node in component.iter().filter(|node| **node < self.shape.txns) {
-                for (next, edge) in self.graph.out(node) {
-                    let first = self.edge(edge).kind.bit() & self.shapes.first() != 0;
-                    if !first || local[next as usize] == NONE {
-                        continue;
-                    }
-                    stamp += 1;
-                    let limit = best.as_ref().map_or(u32::MAX, |best| best.len() as u32);
-                    let mut visited = |node: u32, seen: Seen| {
-                        let at = local[node as usize] as usize * Seen::STATES + seen.number();
-                        std::mem::replace(&mut visited[at], stamp) == stamp
-                    };
-                    let inside = |node: u32| local[node as usize] != NONE;
-                    let start = (node, next, edge);
-                    if let Some(cycle) = self.back(start, limit, &mut visits, inside, &mut visited)
-                    {
-                        best = Some(cycle);
-                    }
-                    let short = best.as_ref().is_some_and(|best| best.len() <= 2);
-                    if short || visits > VISITS {
-                        return best;
-                    }
+            let inside = |node: u32| local[node as usize] != NONE;
+            for (stamp, start) in (1..).zip(self.starts(&component, inside)) {
+                let limit = best.as_ref().map_or(u32::MAX, |best| best.len() as u32);
+                let mut visited = |node: u32, seen: Seen| {
+                    let at = local[node as usize] as usize * Seen::STATES + seen.number();
+                    std::mem::replace(&mut visited[at], stamp) == stamp
+                };
+                best = self.back(start, limit, &mut visits, inside, &mut visited).or(best);
+                let short = best.as_ref().is_some_and(|best| best.len() <= 2);
+                if short || visits > self.effort.visits {
+                    return best;
                 }
             }
             for &node in &component {
@@ -287,6 +284,26 @@ impl Search<'_> {
             }
         }
         best
+    }
+
+    /// Returns the edges of a component with which a cycle can start, each after its two ends.
+    fn starts(&self, component: &[u32], inside: impl Fn(u32) -> bool) -> Vec<(u32, u32, u32)> {
+        let txns = component.iter().filter(|node| **node < self.shape.txns);
+        let edges = txns.flat_map(|&node| self.graph.out(node).map(move |it| (node, it.0, it.1)));
+        let is_first = |edge: u32| self.edge(edge).kind.bit() & self.shapes.first() != 0;
+        let mut starts: Vec<_> =
+            edges.filter(|(_, next, edge)| is_first(*edge) && inside(*next)).collect();
+        if let Some(times) = &self.effort.times {
+            let time = |node: &u32| times.get(*node as usize).copied().map(i64::from);
+            // Many edges can end at one helper, whose time is that of its earliest successor.
+            let mut helpers: FxHashMap<u32, Option<i64>> = FxHashMap::default();
+            starts.sort_by_cached_key(|(node, next, _)| {
+                let earliest = || self.graph.next(*next).iter().filter_map(time).min();
+                let end = time(next).or_else(|| *helpers.entry(*next).or_insert_with(earliest));
+                end.zip(time(node)).map(|(end, start)| end - start)
+            });
+        }
+        starts
     }
 
     /// Finds the shortest path back to `start`, if the whole cycle is shorter than `limit`.
@@ -393,7 +410,7 @@ mod tests {
             let split = isolation == Isolation::SnapshotIsolation;
             let shape = Shape { split, ..shape };
             let walked = any(shape, level, &edges, &[]);
-            let found = shortest(shape, level, &edges, &[]);
+            let found = shortest(shape, level, &edges, &[], &Effort { visits: 99, times: None });
             // Under snapshot isolation the two anti-dependencies, being adjacent, are allowed.
             assert_eq!(walked.is_some(), !split);
             assert_eq!(found.len(), usize::from(!split));

@@ -140,6 +140,17 @@ impl Graph {
         self.row(node).map(|at| (self.targets[at], self.edges[at]))
     }
 
+    /// Returns whether each node is `from` or can be reached from it.
+    pub(super) fn reachable(&self, from: u32) -> Vec<bool> {
+        let (mut reached, mut stack) = (vec![false; self.nodes() as usize], vec![from]);
+        while let Some(node) = stack.pop() {
+            if !std::mem::replace(&mut reached[node as usize], true) {
+                stack.extend(self.next(node));
+            }
+        }
+        reached
+    }
+
     fn indegrees(&self) -> Vec<u32> {
         let mut degrees = vec![0; self.nodes() as usize];
         for &target in &self.targets {

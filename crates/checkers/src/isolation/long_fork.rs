@@ -1,6 +1,7 @@
 //! Detects long forks from reads alone: two readers that saw two writes in different orders.
 
 use super::txn::{RwHistory, RwOp};
+use crate::verdict::refusal;
 use crate::{Cite, Verdict, by_call};
 use history::Outcome;
 use std::collections::BTreeMap;
@@ -24,6 +25,9 @@ pub fn long_fork_citing<K: Ord + Debug, V: Ord + Debug>(
     history: &RwHistory<K, V>,
     cite: Cite<'_>,
 ) -> Verdict {
+    if let Some(refusal) = refusal("long fork", history) {
+        return refusal;
+    }
     let mut values: BTreeMap<&K, &V> = BTreeMap::new();
     let mut groups: BTreeMap<Vec<&K>, Vec<(u32, Reading<'_, K>)>> = BTreeMap::new();
     let operations = history.operations();

@@ -4,9 +4,12 @@
 //! second. This is the polygraph of Papadimitriou (1979) and Cobra (OSDI 2020). Rounds over the
 //! transitive closure find the forced choices, whose opposite would close a cycle. The rest are
 //! guessed from real-time order, and a bounded search branches only where the guess creates a
-//! cycle. The closure is quadratic, so [`schedule`] is tried first.
+//! cycle. The closure is quadratic, so [`schedule`] and [`band`] are tried first.
 
+mod band;
 mod schedule;
+
+pub(super) use schedule::STEP;
 
 use super::facts::{Edge, Group, Kind};
 use super::graph::{Graph, Shape};
@@ -19,11 +22,14 @@ pub(super) const STEPS: u64 = 2_000_000_000;
 
 const PAIR: usize = 4;
 
+/// The steps that a round costs for each edge, apart from the closure.
+const ROUND: usize = 32;
+
 /// The number of consecutive, already ordered writes after which a scan stops.
 const FAR: usize = 64;
 
-/// The memory limit of the closure, in bytes.
-const BYTES: usize = 256 << 20;
+/// The default memory limit of a search, in bytes.
+pub(super) const BYTES: usize = 256 << 20;
 
 /// The result of the search.
 pub(super) enum Solution {
@@ -34,9 +40,28 @@ pub(super) enum Solution {
     /// Every version order has a cycle. Holds the edges of one, and the number of choices tried.
     Exhausted(Vec<Edge>, u32),
     /// The search reached a limit. The text says how much was ordered by then.
-    Bound(String),
+    Bound(String, Limit),
 }
 
+impl Solution {
+    /// Returns whether there is an order, or `None` if that is undecided.
+    pub(super) fn holds(&self) -> Option<bool> {
+        match self {
+            Self::Order(_) => Some(true),
+            Self::Cycle(_) | Self::Exhausted(..) => Some(false),
+            Self::Bound(..) => None,
+        }
+    }
+}
+
+/// A limit of the search.
+#[derive(Clone, Copy)]
+pub(super) enum Limit {
+    Steps,
+    Memory,
+}
+
+#[derive(Clone, Copy)]
 pub(super) struct Solver<'a> {
     pub(super) shape: Shape,
     pub(super) kinds: u8,
@@ -47,6 +72,8 @@ pub(super) struct Solver<'a> {
     /// The time of each transaction. Earlier ones are placed first when nothing else decides.
     pub(super) ranks: &'a [u32],
     pub(super) steps: u64,
+    /// The memory limit of the closure, in bytes.
+    pub(super) memory: usize,
 }
 
 /// A group, and two of its writers in some order.
@@ -93,7 +120,7 @@ impl Closure {
 enum Saturated {
     Done(Closure),
     Cycle,
-    Bound(&'static str),
+    Bound(Limit),
 }
 
 impl Solver<'_> {
@@ -111,7 +138,7 @@ impl Solver<'_> {
         loop {
             let closure = match self.saturate(&mut derived) {
                 Saturated::Done(closure) => closure,
-                Saturated::Bound(reason) => return self.bound(reason, None),
+                Saturated::Bound(limit) => return self.bound(limit, None),
                 Saturated::Cycle => {
                     let last = derived.clone();
                     match self.back(&mut choices, &mut derived) {
@@ -128,14 +155,8 @@ impl Solver<'_> {
                 return Solution::Order(order);
             }
             let mut open = self.open_pairs(&mut derived, &closure, &places);
-            if open.is_empty() {
-                return self.bound("no pair of writes was left to order", Some(&closure));
-            }
-            if self.steps == 0 {
-                return self.bound(
-                    "the search for the remaining write order reached its limit",
-                    Some(&closure),
-                );
+            if open.is_empty() || self.steps == 0 {
+                return self.bound(Limit::Steps, Some(&closure));
             }
             if one_by_one {
                 open.truncate(1);
@@ -196,8 +217,7 @@ impl Solver<'_> {
     }
 
     /// Returns each node's position in a topological order that prefers earlier transactions.
-    fn positions(&self, derived: &[Edge]) -> Option<Vec<u32>> {
-        let graph = Graph::new(self.shape, self.kinds, self.known, derived);
+    fn positions_in(&self, graph: &Graph) -> Option<Vec<u32>> {
         let rank = |node| self.shape.txn(node).map_or(0, |txn| u64::from(self.ranks[txn as usize]));
         let order = graph.order_by(rank)?;
         let mut positions = vec![0; order.len()];
@@ -209,7 +229,8 @@ impl Solver<'_> {
 
     /// Adds the edges of a complete version order: the recorded one, or that of the positions.
     fn add_guess(&self, derived: &mut Vec<Edge>, recorded: bool) -> Option<()> {
-        let positions = self.positions(derived)?;
+        let positions =
+            self.positions_in(&Graph::new(self.shape, self.kinds, self.known, derived))?;
         for (number, group) in self.groups.iter().enumerate() {
             let mut order: Vec<usize> = (0..group.writers.len()).collect();
             let by_position =
@@ -281,8 +302,9 @@ impl Solver<'_> {
         loop {
             let graph = Graph::new(self.shape, self.kinds, self.known, derived);
             let Some(order) = graph.order() else { return Saturated::Cycle };
-            let Some(closure) = self.closure(&graph, &order) else {
-                return Saturated::Bound("the search would need too much memory");
+            let closure = match self.closure(&graph, &order) {
+                Ok(closure) => closure,
+                Err(limit) => return Saturated::Bound(limit),
             };
             let before = derived.len();
             let mut positions = vec![0; order.len()];
@@ -296,14 +318,12 @@ impl Solver<'_> {
                 return Saturated::Done(closure);
             }
             if self.steps == 0 {
-                return Saturated::Bound(
-                    "the search for the remaining write order reached its limit",
-                );
+                return Saturated::Bound(Limit::Steps);
             }
         }
     }
 
-    fn closure(&mut self, graph: &Graph, order: &[u32]) -> Option<Closure> {
+    fn closure(&mut self, graph: &Graph, order: &[u32]) -> Result<Closure, Limit> {
         let mut columns = vec![NONE; self.shape.txns as usize];
         let mut count = 0;
         let writers = || self.groups.iter().flat_map(|group| &group.writers);
@@ -317,9 +337,14 @@ impl Solver<'_> {
         let commit = if self.shape.split { count } else { 0 };
         let words = (count + commit).div_ceil(64) as usize;
         let size = words * graph.nodes() as usize;
-        if size > BYTES / 8 {
-            return None;
+        if size > self.memory / 8 {
+            return Err(Limit::Memory);
         }
+        let cost = (words + ROUND) * graph.edges();
+        if cost as u64 > self.steps {
+            return Err(Limit::Steps);
+        }
+        self.spend(cost);
         let mut bits = vec![0_u64; size];
         for &node in order.iter().rev() {
             let here = node as usize * words;
@@ -346,8 +371,7 @@ impl Solver<'_> {
                 }
             }
         }
-        self.spend(words * graph.edges());
-        Some(Closure { words, bits, columns, commit })
+        Ok(Closure { words, bits, columns, commit })
     }
 
     /// Orders the writers of a group where the opposite order would close a cycle. Distant writers
@@ -407,11 +431,11 @@ impl Solver<'_> {
         self.spend(PAIR * pairs);
     }
 
-    fn bound(&self, reason: &str, closure: Option<&Closure>) -> Solution {
+    fn bound(&self, limit: Limit, closure: Option<&Closure>) -> Solution {
         let groups = self.groups.iter().map(|group| &group.writers);
         let pairs: usize = groups.clone().map(|all| all.len() * (all.len() - 1) / 2).sum();
         let Some(closure) = closure else {
-            return Solution::Bound(format!("{pairs} pairs of writes must be ordered; {reason}"));
+            return Solution::Bound(format!("{pairs} pairs of writes must be ordered"), limit);
         };
         let mut ordered = 0;
         for writers in groups {
@@ -420,7 +444,6 @@ impl Solver<'_> {
                 ordered += writers.iter().filter(|y| closure.starts(commit, y.txn)).count();
             }
         }
-        let what = format!("the reads order {ordered} of {pairs} pairs of writes; {reason}");
-        Solution::Bound(what)
+        Solution::Bound(format!("the reads order {ordered} of {pairs} pairs of writes"), limit)
     }
 }

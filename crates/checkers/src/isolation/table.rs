@@ -1,7 +1,7 @@
 //! An index of a history's transactions, with interned keys and writes looked up by value.
 
 use super::txn::{Access, MicroOp};
-use history::{Actor, History, What};
+use history::{Actor, Event, What};
 use rustc_hash::FxHashMap;
 use std::hash::Hash;
 use std::ops::Range;
@@ -73,11 +73,11 @@ pub(super) struct Table<'h, K, V> {
 }
 
 impl<'h, K: Eq + Hash, V: Eq + Hash> Table<'h, K, V> {
-    pub(super) fn new<M>(history: &'h History<Vec<M>, Vec<M>>) -> Self
+    pub(super) fn new<M>(events: &'h [Event<Vec<M>, Vec<M>>]) -> Self
     where
         M: MicroOp<Key = K, Value = V>,
     {
-        let (txns, sources) = pair(history);
+        let (txns, sources) = pair(events);
         let mut table = Self {
             keys: Vec::new(),
             txns,
@@ -86,7 +86,7 @@ impl<'h, K: Eq + Hash, V: Eq + Hash> Table<'h, K, V> {
             values: FxHashMap::default(),
             by_value: FxHashMap::default(),
             verb: M::WRITE,
-            events: history.events.len(),
+            events: events.len(),
         };
         let mut keys: FxHashMap<&K, u32> = FxHashMap::default();
         table.mops.reserve(sources.iter().map(|source| source.len()).sum());
@@ -220,10 +220,10 @@ impl Tried {
 
 /// Pairs each invocation with its completion. A transaction's micro-operations come from its `Ok`
 /// event, or from its invocation if there is none.
-fn pair<M>(history: &History<Vec<M>, Vec<M>>) -> (Vec<Txn>, Vec<&[M]>) {
-    let mut txns: Vec<Txn> = Vec::with_capacity(history.events.len() / 2);
-    let mut sources: Vec<&[M]> = Vec::with_capacity(history.events.len() / 2);
-    for (index, event) in history.events.iter().enumerate() {
+fn pair<M>(events: &[Event<Vec<M>, Vec<M>>]) -> (Vec<Txn>, Vec<&[M]>) {
+    let mut txns: Vec<Txn> = Vec::with_capacity(events.len() / 2);
+    let mut sources: Vec<&[M]> = Vec::with_capacity(events.len() / 2);
+    for (index, event) in events.iter().enumerate() {
         let fate = match &event.what {
             What::Invoke(mops) => {
                 txns.push(Txn {

@@ -26,11 +26,12 @@ use seen::{Known, Sight};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// Checks a history against a guarantee.
+/// Checks a history against a guarantee, with vector clocks of at most `memory` bytes.
 pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     facts: &Facts,
     guarantee: Guarantee,
+    memory: usize,
     cite: Cite<'_>,
 ) -> Verdict {
     let violated = |class: String, message: String| {
@@ -56,10 +57,12 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     if order.sorted().is_none() {
         return violated("G1c-process".to_owned(), told(table, &order.cycle(), cite));
     }
-    match contradicts(&sight, guarantee, &mut order) {
+    match contradicts(&sight, guarantee, memory, &mut order) {
         None => {
-            let processes = "too many processes for this number of transactions";
-            return Verdict::Unknown(format!("{guarantee}: {processes}"));
+            return Verdict::Unknown(format!(
+                "{guarantee}: too many processes for this number of transactions, and the search \
+                 reached its memory limit of {memory} bytes"
+            ));
         }
         Some(true) => return violated(guarantee.to_string(), told(table, &order.cycle(), cite)),
         Some(false) => {}
@@ -83,14 +86,19 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
 
 /// Returns whether the guarantee admits no order, in which case `order` is left with a cycle.
 /// Returns `None` if the check needs too much memory.
-fn contradicts(sight: &Sight, guarantee: Guarantee, order: &mut Order) -> Option<bool> {
+fn contradicts(
+    sight: &Sight,
+    guarantee: Guarantee,
+    memory: usize,
+    order: &mut Order,
+) -> Option<bool> {
     let known = match guarantee {
         Guarantee::WritesFollowReads => sight.known(order),
         _ => Known::default(),
     };
     let sorted = order.sorted()?;
     if guarantee == Guarantee::Causal {
-        return sight.causes(&sorted, order).then(|| order.sorted().is_none());
+        return sight.causes(&sorted, memory, order).then(|| order.sorted().is_none());
     }
     if guarantee.is_of_transactions() {
         (0..sight.processes()).for_each(|nth| sight.constrain(guarantee, nth, &known, order));

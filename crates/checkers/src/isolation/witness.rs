@@ -4,6 +4,7 @@ use super::Phenomenon;
 use super::facts::{Edge, Flaw, Kind};
 use super::table::{Fate, NONE, Table};
 use super::txn::Access;
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Debug, Write as _};
 use std::hash::Hash;
@@ -151,15 +152,14 @@ pub(super) fn of_cycle<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     derived: impl Fn(&Edge) -> Option<String>,
 ) -> Witness {
     let mut txns: Vec<u32> = Vec::new();
+    let mut numbers: FxHashMap<u32, usize> = FxHashMap::default();
     for edge in edges {
-        if !txns.contains(&edge.from) {
+        numbers.entry(edge.from).or_insert_with(|| {
             txns.push(edge.from);
-        }
+            txns.len()
+        });
     }
-    let label = |txn: u32| {
-        let at = txns.iter().position(|other| *other == txn).unwrap_or(0);
-        format!("T{}", at + 1)
-    };
+    let label = |txn: u32| format!("T{}", numbers.get(&txn).unwrap_or(&1));
     let steps = edges.iter().map(|edge| {
         let (before, after) = (label(edge.from), label(edge.to));
         let mut because = because(table, edge, &before, &after);

@@ -9,7 +9,7 @@ use super::sweep::{Line, Sweep};
 use super::taken;
 use crate::{Anomaly, Conflict, Model};
 use history::Actor;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -107,6 +107,10 @@ const LISTED: usize = 4;
 /// The number of operations before the culprit's completion that are candidates for the core.
 const WINDOW: usize = 256;
 
+/// The steps for each pass over the history that gathers evidence: a constant, and so many for each
+/// operation. Without its result the explanation has less detail.
+const PASS: (u64, u64) = (500_000, 24);
+
 /// The limits on steps and on configurations while minimizing the core.
 const CORE_STEPS: u64 = 200_000;
 const WIDTH: usize = 4_000;
@@ -172,6 +176,7 @@ fn no_place<M: Model>(
     options: &Options,
     words: Words<'_>,
 ) -> (Anomaly, Option<Explanation>) {
+    let steps = steps.min(PASS.0 + PASS.1 * part.len() as u64);
     let seen = watch(part, culprit, steps);
     let states = match &seen {
         Some(seen) => list(part.model, &seen.states),
@@ -186,11 +191,11 @@ fn no_place<M: Model>(
         let answer = ret.as_deref().unwrap_or("nothing");
         format!("; {op} by {actor} (call {call}) had already returned {answer}")
     });
-    let message = format!(
-        "{op} by {actor} (call {call}) returned {answer}, but while it ran the state could only \
-         be {}{since}",
-        or(&states)
-    );
+    let why = match states.is_empty() {
+        true => "no order of the operations allows that".to_owned(),
+        false => format!("while it ran the state could only be {}{since}", or(&states)),
+    };
+    let message = format!("{op} by {actor} (call {call}) returned {answer}, but {why}");
     let anomaly = Anomaly::new("linearizable", "not linearizable", message);
     let explanation = options.explain.then(|| {
         let mut explanation = Explanation {
@@ -208,7 +213,7 @@ fn no_place<M: Model>(
         if seen.is_some() {
             explanation.order = prefix_order(part, culprit, steps);
             explanation.ended_by = ended_by;
-            core(part, culprit, &mut explanation, words);
+            core(part, culprit, steps, &mut explanation, words);
         }
         explanation
     });
@@ -262,7 +267,7 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
     let mut sweep = Sweep::new(*part, steps, WIDTH);
     let mut seen = Seen { states: Vec::new(), ended_by: None, sure: true };
     let (mut running, mut possible) = (false, false);
-    let mut left = CORE_STEPS;
+    let mut left = CORE_STEPS.min(steps);
     let fits = |state: &M::State| part.model.step(state, call.op, call.ret).is_some();
     loop {
         let last = matches!(sweep.peek()?, Line::Complete(nth, _) if nth == culprit);
@@ -304,6 +309,7 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
 fn refusals<M: Model>(part: &Part<'_, M>, culprit: usize, mut steps: u64) -> Vec<M::State> {
     let mut search = Search::<M, taken::Words>::new(part.model, part.initial(), part.calls());
     search.watch(part.spans[culprit].1.completed as usize, LISTED + 1);
+    search.patience = CORE_STEPS;
     search.run(&mut steps);
     search.refusals().to_vec()
 }
@@ -320,8 +326,8 @@ fn prefix_order<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Vec
     let taken = sweep.order();
     let order = super::order::complete(part, &taken);
     // Drop the operations that are included only because they completed later.
-    let seen = |nth: usize| taken.iter().any(|taken| taken.number as usize == nth);
-    let inside = |&nth: &usize| part.spans[nth].1.completed < end || seen(nth);
+    let seen: FxHashSet<usize> = taken.iter().map(|taken| taken.number as usize).collect();
+    let inside = |&nth: &usize| part.spans[nth].1.completed < end || seen.contains(&nth);
     order.into_iter().filter(inside).map(|nth| part.id(nth)).collect()
 }
 
@@ -330,15 +336,15 @@ fn prefix_order<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Vec
 fn core<M: Model>(
     part: &Part<'_, M>,
     culprit: usize,
+    steps: u64,
     explanation: &mut Explanation,
     words: Words<'_>,
 ) {
     let end = part.spans[culprit].1.completed;
     let involved = part.spans.partition_point(|(_, span)| span.invoked < end);
-    let mut start = Sweep::new(*part, CORE_STEPS, WIDTH);
+    let mut start = Sweep::new(*part, steps, WIDTH);
     let first = involved.saturating_sub(WINDOW).min(culprit);
     if first > 0 {
-        start.frontier.steps = u64::MAX;
         let from = part.spans[first].1.invoked;
         while start.peek().is_some_and(
             |line| !matches!(line, Line::Invoke(nth) | Line::Unknown(nth) if nth == first),
@@ -356,15 +362,18 @@ fn core<M: Model>(
         }
         explanation.states_before = list(part.model, &states);
     }
-    let mut left = CORE_STEPS;
+    let mut left = CORE_STEPS.min(steps);
     // Never weaken the culprit or the operations that are already open at the start.
-    let mut weak = vec![false; involved];
+    let mut weak = vec![false; involved - first];
     // Returns whether the weakened history is still a violation, or `None` if undecided.
     let mut wrong = |weak: &[bool]| {
-        let known = weak[first..].iter().filter(|weak| !**weak).count();
+        if left == 0 {
+            return None;
+        }
+        let known = weak.iter().filter(|weak| !**weak).count();
         for relaxed in [false, true] {
             let mut sweep = start.clone();
-            sweep.weak = weak.to_vec();
+            sweep.weak = (first, weak.to_vec());
             sweep.frontier.relaxed = relaxed;
             sweep.frontier.steps = left;
             sweep.frontier.most = if known > 2 { WIDTH } else { NARROW };
@@ -385,7 +394,7 @@ fn core<M: Model>(
     let others = (first..involved).filter(|&nth| nth != culprit);
     for nth in others {
         let call = part.call(nth);
-        weak[nth] = part.model.observes(call.op, call.ret);
+        weak[nth - first] = part.model.observes(call.op, call.ret);
     }
     if wrong(&weak) != Some(true) {
         weak.fill(false);
@@ -393,14 +402,16 @@ fn core<M: Model>(
     // The weakenings that lost the violation, and whether that result is certain.
     let mut tried: FxHashMap<Vec<bool>, bool> = FxHashMap::default();
     let mut size = (involved - first).next_power_of_two();
-    while size > 0 {
+    // A culprit that ran for long overlaps too many operations to try each alone.
+    let smallest = size.div_ceil(4 * WINDOW);
+    while size >= smallest {
         // The last round tries each operation alone, and so decides minimality.
-        explanation.minimal = true;
+        explanation.minimal = size == 1;
         for from in (first..involved).step_by(size) {
             let before = weak.clone();
             (from..involved.min(from + size))
                 .filter(|&nth| nth != culprit)
-                .for_each(|nth| weak[nth] = true);
+                .for_each(|nth| weak[nth - first] = true);
             if weak == before {
                 continue;
             }
@@ -418,7 +429,7 @@ fn core<M: Model>(
     let known = |nth: &usize| {
         let completed = part.spans[*nth].1.completed;
         let open = *nth >= first || completed > part.spans[first].1.invoked;
-        open && completed != OPEN && !weak[*nth]
+        open && completed != OPEN && (*nth < first || !weak[*nth - first])
     };
     explanation.core = (0..involved).filter(known).map(|nth| tell(part, nth, words)).collect();
 }

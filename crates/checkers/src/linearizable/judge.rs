@@ -3,7 +3,8 @@
 //! - A short part first gets a depth-first search with a small budget, which decides most.
 //! - A very long part first gets just-in-time linearization, for as long as that keeps few
 //!   configurations and so needs almost no memory beyond the history.
-//! - Next comes the model's decision procedure, if it has one for these operations.
+//! - Next comes the model's decision procedure, if it has one for these operations. If it declines
+//!   a prefix, it is asked about the whole part only once a first search has failed.
 //! - If many outcomes are unknown, a depth-first search that assumes that those operations took
 //!   effect soon or never. It can only find an order.
 //! - Just-in-time linearization, whose cost depends on the number of concurrent operations. With
@@ -74,11 +75,11 @@ pub(super) enum GaveUp {
 }
 
 impl GaveUp {
-    /// Describes the reason. `steps` is the budget that was available.
-    pub fn why(self, steps: u64) -> String {
+    /// Describes the reason. `steps` and `memory` are the budget that was available.
+    pub fn why(self, steps: u64, memory: usize) -> String {
         match self {
             Self::Steps => format!("the search reached its limit of {steps} steps"),
-            Self::Memory => "the search reached its memory limit".to_owned(),
+            Self::Memory => format!("the search reached its memory limit of {memory} bytes"),
             Self::Method(method) => format!("{method:?} cannot judge them"),
         }
     }
@@ -120,6 +121,10 @@ const MANY_UNKNOWN: usize = 8;
 /// Those horizons, in events, and the steps that each has per operation.
 const HORIZONS: [usize; 2] = [256, 2048];
 const HORIZON_EACH: u64 = 64;
+
+/// The steps after which one of these early searches gives up if it gets no further. At a violation
+/// it would otherwise spend its whole budget on backtracking.
+const PATIENCE: u64 = 500_000;
 
 /// The limits on configurations that differ only in the unknown-outcome operations that they used.
 /// The next limit is tried if too many were dropped.
@@ -191,17 +196,33 @@ impl<M: Model> Work<'_, '_, M> {
         {
             return found;
         }
-        if let Some(found) = self.decide() {
+        let promising = self.probe();
+        if promising && let Some(found) = self.decide() {
             return found;
         }
-        if let Some(found) = self.within_horizon() {
+        if let Some(found) = self.within_horizon(HORIZONS[0]) {
+            return found;
+        }
+        // A procedure that cannot find an order may still find a conflict.
+        let mut asked = promising;
+        let mut decide = |work: &mut Self| {
+            if std::mem::replace(&mut asked, true) { None } else { work.decide() }
+        };
+        if self.has_many_unknown()
+            && let Some(found) = decide(self).or_else(|| self.within_horizon(HORIZONS[1]))
+        {
             return found;
         }
         if FIRST_TRIES.iter().all(|(most, _)| length > *most) {
-            let found = self.depth_first((LATE_TRY * length as u64).min(self.left / 2));
+            self.methods.push(Method::DepthFirst);
+            let steps = (LATE_TRY * length as u64).min(self.left / 2);
+            let found = self.search::<Words>(steps, None, PATIENCE);
             if !matches!(found, Found::GaveUp(_)) {
                 return found;
             }
+        }
+        if let Some(found) = decide(self) {
+            return found;
         }
         let short = (self.left / SHORT_TURN).max(SHORT_TURN_EACH * length as u64);
         if let Some(found) = self.just_in_time(short.min(self.left / 2)) {
@@ -213,18 +234,24 @@ impl<M: Model> Work<'_, '_, M> {
         }
     }
 
+    /// Returns whether the model's procedure decides the start of a long part.
+    fn probe(&self) -> bool {
+        if self.part.len() <= 16 * PROBE {
+            return true;
+        }
+        let (model, key) = (self.part.model, &self.part.spans[0].0);
+        let beginning = Part { spans: &self.part.spans[..PROBE], ..self.part };
+        // An operation that is still running may have seen one that is not in the prefix.
+        let cut = self.part.spans[PROBE].1.invoked as usize;
+        let decides = |end| model.decide(key, beginning.operations_until(end)).is_some();
+        decides(usize::MAX) || decides(cut)
+    }
+
     fn decide(&mut self) -> Option<Found> {
         if self.part.len().saturating_mul(BYTES_TO_DECIDE) > self.options.budget.memory {
             return None;
         }
         let (model, key) = (self.part.model, &self.part.spans[0].0);
-        if self.part.len() > 16 * PROBE {
-            let beginning = Part { spans: &self.part.spans[..PROBE], ..self.part };
-            // An operation that is still running may have seen one that is not in the prefix.
-            let cut = self.part.spans[PROBE].1.invoked as usize;
-            let probe = |end| model.decide(key, beginning.operations_until(end));
-            probe(usize::MAX).or_else(|| probe(cut))?;
-        }
         let decision = model.decide(key, self.part.operations_until(usize::MAX))?;
         self.methods.push(Method::Decision);
         Some(match decision {
@@ -250,6 +277,8 @@ impl<M: Model> Work<'_, '_, M> {
     fn just_in_time(&mut self, steps: u64) -> Option<Found> {
         self.methods.push(Method::JustInTime);
         let reserve = self.left - steps;
+        // A relaxed sweep may blame a later operation, but saves a long part one whole sweep.
+        let proving = if self.part.len() > FIRST_TRIES[1].0 { VARIANTS[0] } else { PROVING };
         for variants in VARIANTS {
             let found = self.full_sweep(variants, false, self.left - reserve);
             let Err((culprit, stop, lossy)) = found else { return found.ok() };
@@ -259,7 +288,7 @@ impl<M: Model> Work<'_, '_, M> {
             if !lossy {
                 return Some(Found::Wrong(Wrong::Culprit(culprit)));
             }
-            if variants == PROVING
+            if variants == proving
                 && let Err((culprit, Stop::Impossible, false)) =
                     self.full_sweep(variants, true, self.left - reserve)
             {
@@ -299,31 +328,35 @@ impl<M: Model> Work<'_, '_, M> {
     fn depth_first(&mut self, steps: u64) -> Found {
         self.methods.push(Method::DepthFirst);
         if self.part.len() <= u128::BITS as usize {
-            self.search::<u128>(steps, None)
+            self.search::<u128>(steps, None, u64::MAX)
         } else {
-            self.search::<Words>(steps, None)
+            self.search::<Words>(steps, None, u64::MAX)
         }
+    }
+
+    fn has_many_unknown(&self) -> bool {
+        let unknown = self.part.spans.iter().filter(|(_, span)| span.completed == OPEN);
+        self.part.len() >= HORIZONS[0] && unknown.count() >= MANY_UNKNOWN
     }
 
     /// Looks for an order in which operations of unknown outcome take effect soon or never.
-    fn within_horizon(&mut self) -> Option<Found> {
-        let unknown = self.part.spans.iter().filter(|(_, span)| span.completed == OPEN).count();
-        if unknown < MANY_UNKNOWN || self.part.len() < HORIZONS[0] {
+    fn within_horizon(&mut self, horizon: usize) -> Option<Found> {
+        if !self.has_many_unknown() {
             return None;
         }
-        self.methods.push(Method::DepthFirst);
-        HORIZONS.into_iter().find_map(|horizon| {
-            let steps = (HORIZON_EACH * self.part.len() as u64).min(self.left / 4);
-            let found = self.search::<Words>(steps, Some(horizon));
-            matches!(found, Found::Order(_)).then_some(found)
-        })
+        if horizon == HORIZONS[0] {
+            self.methods.push(Method::DepthFirst);
+        }
+        let steps = (HORIZON_EACH * self.part.len() as u64).min(self.left / 4);
+        let found = self.search::<Words>(steps, Some(horizon), PATIENCE);
+        matches!(found, Found::Order(_)).then_some(found)
     }
 
-    fn search<T: Taken>(&mut self, steps: u64, horizon: Option<usize>) -> Found {
+    fn search<T: Taken>(&mut self, steps: u64, horizon: Option<usize>, patience: u64) -> Found {
         let Part { model, .. } = self.part;
         let mut search = Search::<M, T>::new(model, self.part.initial(), self.part.calls());
         search.memory = self.options.budget.memory;
-        search.horizon = horizon;
+        (search.horizon, search.patience) = (horizon, patience);
         let mut left = steps;
         let end = search.run(&mut left);
         self.left -= steps - left;

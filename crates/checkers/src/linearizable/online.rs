@@ -11,7 +11,7 @@ use super::options::Budget;
 use crate::{Anomaly, Model, Verdict};
 use derive_where::derive_where;
 use history::{Actor, Event, What};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
@@ -32,6 +32,8 @@ pub struct Online<M: Model> {
     tracks: Vec<Track<M>>,
     /// The track of each operation that is open.
     open: FxHashMap<u32, usize>,
+    /// The operations whose outcome was reported as unknown. A late outcome of theirs is ignored.
+    abandoned: FxHashSet<u32>,
     lines: u32,
     steps: u64,
     /// The steps added to the budget for each event.
@@ -104,6 +106,7 @@ impl<M: Model<Op: Clone, Ret: Clone>> Online<M> {
             keys: BTreeMap::new(),
             tracks: Vec::new(),
             open: FxHashMap::default(),
+            abandoned: FxHashSet::default(),
             lines: 0,
             steps: budget.steps.unwrap_or(FIRST_STEPS),
             more: if budget.steps.is_none() { STEPS_PER_LINE } else { 0 },
@@ -117,7 +120,8 @@ impl<M: Model<Op: Clone, Ret: Clone>> Online<M> {
         &self.verdict
     }
 
-    /// Checks the next event of the history.
+    /// Checks the next event of the history. Operations may have any numbers, if no two open ones
+    /// share one.
     ///
     /// # Errors
     ///
@@ -134,7 +138,16 @@ impl<M: Model<Op: Clone, Ret: Clone>> Online<M> {
     }
 
     fn next(&mut self, event: &Event<M::Op, M::Ret>) -> Result<(), Verdict> {
+        let (index, number) = (self.lines, event.op);
+        let malformed = |defect: &str| {
+            Err(Verdict::Unknown(format!(
+                "linearizable: malformed history: event {index} {defect} (operation {number})"
+            )))
+        };
         let fate = match &event.what {
+            What::Invoke(_) if self.open.contains_key(&number) => {
+                return malformed("invokes an operation that is already open");
+            }
             What::Invoke(op) => {
                 let track = self.track(op);
                 self.open.insert(event.op, track);
@@ -145,8 +158,15 @@ impl<M: Model<Op: Clone, Ret: Clone>> Online<M> {
             What::Fail(_) => Fate::Failed,
             What::Info => Fate::Unknown,
         };
-        // Ignore a completion without an invocation.
-        let Some(track) = self.open.remove(&event.op) else { return Ok(()) };
+        let Some(track) = self.open.remove(&number) else {
+            let late = self.abandoned.contains(&number);
+            return if late {
+                Ok(())
+            } else {
+                malformed("completes an operation that is not open")
+            };
+        };
+        self.abandoned.extend(matches!(fate, Fate::Unknown).then_some(number));
         let track = &mut self.tracks[track];
         let (steps, most) = (&mut self.steps, self.most);
         let Some(culprit) = track.end(&self.model, event.op, fate.clone(), self.lines, steps, most)
@@ -312,8 +332,8 @@ where
                 ));
             }
             Stop::Impossible => "too many orders are possible to try them all",
-            Stop::OutOfSteps => "the search reached its step limit",
-            Stop::OutOfMemory => "the search reached its memory limit",
+            Stop::OutOfSteps => "the search reached its step limit, `Budget::steps`",
+            Stop::OutOfMemory => "the search reached its memory limit, `Budget::memory`",
             Stop::Crowded => "more than 128 operations on one object were open",
         };
         Verdict::Unknown(format!("linearizable: {why}"))

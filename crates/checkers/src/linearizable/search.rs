@@ -87,6 +87,10 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
     /// If set, an operation of unknown outcome takes effect within so many events or never. The
     /// search is then incomplete, so [`End::Impossible`] proves nothing.
     pub horizon: Option<usize>,
+    /// The steps for which the search goes on without getting further, before it gives up.
+    pub patience: u64,
+    /// The fewest operations that were missing so far, and the steps left at that time.
+    record: (usize, u64),
     watched: Option<usize>,
     most: usize,
     refusals: Vec<M::State>,
@@ -132,6 +136,8 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
             steps: 0,
             memory: usize::MAX,
             horizon: None,
+            patience: u64::MAX,
+            record: (usize::MAX, 0),
             watched: None,
             most: 0,
             refusals: Vec::new(),
@@ -214,7 +220,10 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
                     remember = true;
                 }
             }
-            if self.steps == 0 {
+            if self.missing < self.record.0 {
+                self.record = (self.missing, self.steps);
+            }
+            if self.steps == 0 || self.record.1 - self.steps > self.patience {
                 return End::OutOfSteps;
             }
             if self.memory == 0 {

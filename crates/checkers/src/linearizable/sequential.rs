@@ -47,7 +47,7 @@ pub(super) fn judge<M: Model>(
         memory: options.budget.memory,
     };
     let verdict = search.run().unwrap_or_else(|why| {
-        let why = why.why(steps);
+        let why = why.why(steps, options.budget.memory);
         Verdict::Unknown(format!("sequential: {missing} completed operations, and {why}"))
     });
     (verdict, steps - search.left, search.dead.len())

@@ -67,16 +67,16 @@ pub(super) struct Sweep<'a, M: Model> {
     pub frontier: Frontier<M, &'a M::Op, &'a M::Ret>,
     /// The slots of the operations that are open.
     slots: Vec<(usize, usize)>,
-    /// Which operations, by index, are treated as having an unknown outcome. The default is
-    /// `false`.
-    pub weak: Vec<bool>,
+    /// The index of an operation, and which operations from there on are treated as having an
+    /// unknown outcome.
+    pub weak: (usize, Vec<bool>),
 }
 
 impl<'a, M: Model> Sweep<'a, M> {
     pub fn new(part: Part<'a, M>, steps: u64, most: usize) -> Self {
         let frontier = Frontier::new(part.initial(), steps, most);
         let lines = Lines::new(part).peekable();
-        Self { part, lines, frontier, slots: Vec::new(), weak: Vec::new() }
+        Self { part, lines, frontier, slots: Vec::new(), weak: (0, Vec::new()) }
     }
 
     /// Remembers the order in which operations take effect.
@@ -94,7 +94,8 @@ impl<'a, M: Model> Sweep<'a, M> {
     pub fn advance(&mut self) -> Option<(Line, Result<(), Stop>)> {
         let line = self.lines.next()?;
         let Part { model, .. } = self.part;
-        let weak = |nth: usize| self.weak.get(nth) == Some(&true);
+        let (first, weak) = &self.weak;
+        let weak = |nth: usize| nth.checked_sub(*first).and_then(|at| weak.get(at)) == Some(&true);
         let outcome = match line {
             Line::Invoke(nth) if weak(nth) => {
                 self.frontier.invoke_unknown(model, nth as u32, self.part.call(nth).op);

@@ -15,6 +15,7 @@ pub fn validate<M: Model>(
     history: &History<M::Op, M::Ret>,
     orders: &[Vec<u32>],
 ) -> Result<(), String> {
+    history.validate().map_err(|malformed| malformed.to_string())?;
     let operations = history.operations();
     let mut placed = vec![false; operations.len()];
     let mut keys = Vec::new();

@@ -93,6 +93,6 @@ impl Model for KeyValue {
             };
             changes.push((Span::of(place, &operation)?, change));
         }
-        texts::order(&changes)
+        texts::decide(&changes)
     }
 }

@@ -75,7 +75,7 @@ where
         a == b
     }
 
-    /// Finds orders where each value that is read was written once, or is the initial one.
+    /// Decides histories where each value that is read was written once, or is the initial one.
     fn decide<'a>(
         &self,
         (): &(),
@@ -93,7 +93,7 @@ where
                 // The initial value has no number.
                 let mut number =
                     |key, value| (self.0.get(key) != Some(value)).then(|| values.number(value));
-                accesses.push(match (access, results.and_then(|results| results[nth].as_ref())) {
+                let access = match (access, results.and_then(|results| results[nth].as_ref())) {
                     (Access::Read(_), None) => continue,
                     (Access::Read(key), Some(read)) => {
                         RwOp::Read(keys.number(key), number(key, read))
@@ -102,10 +102,16 @@ where
                         RwOp::Write(keys.number(key), number(key, value)?)
                     }
                     (Access::Write(..), Some(_)) => return None,
-                });
+                };
+                // Writing the same value again changes nothing, but would hide who wrote it.
+                let last_write =
+                    |key| accesses.iter().rfind(|it| matches!(it, RwOp::Write(to, _) if to == key));
+                if !matches!(&access, RwOp::Write(key, _) if last_write(key) == Some(&access)) {
+                    accesses.push(access);
+                }
             }
             all.push((Span::of(place, &operation)?, accesses));
         }
-        transactions::order(all)
+        transactions::decide(all)
     }
 }

@@ -6,7 +6,8 @@
 //!
 //! If the amounts differ, finding the additions that a read saw is subset sum, so only bounds are
 //! checked: a read sees at least the additions that completed before it, and at most those that had
-//! begun. A read out of bounds is a conflict; otherwise the history is undecided.
+//! begun, and never less than an earlier read did. A read out of bounds is a conflict; otherwise
+//! the history is undecided.
 
 use super::blocks::pack;
 use super::{NONE, OPEN, Span, conflict};
@@ -103,20 +104,26 @@ fn too_little(operations: &[(Span, Step)], initial: i64, read: &Span, seen: i64)
 /// A conflict if a read is out of bounds.
 fn bounds(operations: &[(Span, Step)], initial: i64) -> Option<Decision> {
     let (mut least, mut most) = (initial, initial);
-    // For each read, the least that it can have seen.
+    // The highest total that was read, plus additions that certainly followed.
+    let mut floor = initial;
+    // For each operation, the least total that it can have met.
     let mut least_of: Vec<i64> = vec![initial; operations.len()];
     for event in events(operations) {
         let (at, nth) = ((event >> 32) as u32, event as u32 as usize);
         let (span, step) = &operations[nth];
         match *step {
-            Step::Add(amount) if at == span.invoked => most = most.checked_add(amount)?,
-            Step::Add(amount) => least += amount,
-            Step::Read(_) if at == span.invoked => least_of[nth] = least,
+            Step::Add(amount) if at == span.invoked => {
+                (most, least_of[nth]) = (most.checked_add(amount)?, floor);
+            }
+            Step::Add(amount) => {
+                (least, floor) = (least + amount, floor.max(least_of[nth].checked_add(amount)?));
+            }
+            Step::Read(_) if at == span.invoked => least_of[nth] = least.max(floor),
             Step::Read(seen) if seen < least_of[nth] => {
                 return Some(too_little(operations, initial, span, seen));
             }
             Step::Read(seen) if seen > most => return Some(too_much(span, seen, most)),
-            Step::Read(_) => {}
+            Step::Read(seen) => floor = floor.max(seen),
         }
     }
     None

@@ -2,7 +2,8 @@
 //! order of the additions, and one pass checks that order against real time.
 //!
 //! Gaps between totals are filled with unknown-outcome additions. If those all have the same
-//! amount, their number is determined, and the earliest invoked are used first.
+//! amount, their number is determined, and the earliest invoked are used first. Otherwise the
+//! gaps stay open, and only a conflict can be found.
 
 use super::{OPEN, Span, conflict, sequence};
 use crate::Decision;
@@ -30,7 +31,8 @@ pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> 
     let alike = unknown.iter().all(|addition| addition.amount == unknown[0].amount);
     known.sort_by_key(|addition| (addition.seen, addition.amount > 0));
     let mut order: Vec<Addition> = Vec::with_capacity(operations.len());
-    let mut total = initial;
+    let (mut total, mut gaps) = (initial, false);
+    let mut spare: i128 = unknown.iter().map(|addition| i128::from(addition.amount)).sum();
     for addition in known {
         let Addition { span, seen, .. } = addition;
         if seen < total {
@@ -59,10 +61,14 @@ pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> 
             order.push(Addition { seen: total, ..filler });
             total = total.checked_add(filler.amount)?;
         }
+        if seen > total && !alike {
+            spare -= i128::from(seen) - i128::from(total);
+            (total, gaps) = if spare < 0 { (total, gaps) } else { (seen, true) };
+        }
         if seen > total {
             let reason =
                 format!("a total of {seen} was observed, but no sequence of additions produces it");
-            return unknown.is_empty().then(|| conflict([span.place], reason));
+            return Some(conflict([span.place], reason));
         }
         if seen < total {
             return None;
@@ -72,7 +78,8 @@ pub(crate) fn decide(operations: &[Addition], initial: i64) -> Option<Decision> 
     }
     let Some((first, second)) = sequence::turned(order.iter().map(|addition| &addition.span))
     else {
-        return Some(Decision::Order(order.iter().map(|addition| addition.span.place).collect()));
+        let places = order.iter().map(|addition| addition.span.place);
+        return (!gaps).then(|| Decision::Order(places.collect()));
     };
     if first.completed == OPEN {
         return None;

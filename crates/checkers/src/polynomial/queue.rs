@@ -50,8 +50,12 @@ pub(crate) fn decide(
     let values = items.len();
     for empty in &empties {
         let Some(gap) = presence.gap(empty) else {
-            let conflict = || items::never_empty(&items[..values], empty, "queue", &name);
-            return lost.is_empty().then(conflict);
+            // Unknown-outcome dequeues cannot have taken the values that others returned.
+            items.truncate(values);
+            items.retain(|item| lost.is_empty() || item.leave.1 < FAR);
+            let presence = Presence::new(&items);
+            let empty = empties.iter().find(|empty| presence.gap(empty).is_none())?;
+            return Some(items::never_empty(&items, empty, "queue", &name));
         };
         let (enter, leave, places) = ((gap, gap), (gap, gap), (empty.place, empty.place));
         items.push(Item { enter, leave, places, value: NONE });

@@ -14,7 +14,7 @@
 //! rebuilt. If that does not succeed within a few rounds, a search decides.
 
 use super::blocks::{self, Block};
-use super::{NONE, OPEN, Span, conflict, observers};
+use super::{NONE, OPEN, Span, conflict, observers, repeated};
 use crate::Decision;
 
 /// An operation on the register, with interned values. The initial value is [`INITIAL`].
@@ -40,14 +40,16 @@ const ROUNDS: usize = 16;
 const NEAR: usize = 48;
 
 /// Decides operations given in invocation order; reads and refusals must be completed. `values` is
-/// the number of values, and `name` formats one. Returns `None` if a value is written twice, or if
-/// the refusals do not fit.
+/// the number of values, and `name` formats one. Returns `None` if the refusals do not fit. If a
+/// value is written twice, only some conflicts are found.
 pub(crate) fn decide(
     operations: &[(Span, Access)],
     values: usize,
     name: impl Fn(u32) -> String,
 ) -> Option<Decision> {
-    let mut register = Register::new(operations, values, &name)?;
+    let Some(mut register) = Register::new(operations, values, &name) else {
+        return repeated::refute(operations, values, &name);
+    };
     let refused: Vec<u32> = (0..)
         .zip(operations)
         .filter(|(_, (_, access))| matches!(access, Access::Refused(_)))

@@ -46,12 +46,22 @@ pub(crate) fn decide(
         item.leave = (FAR, OPEN);
     }
     let certain = lost.is_empty() || items.iter().all(|item| item.leave.0 != FAR);
-    match arrange(items.clone(), &empties) {
-        Ok(order) => Some(Decision::Order(order)),
-        Err(_) if !certain => guess(&items, &empties, &lost).map(Decision::Order),
-        Err(Stuck::Empty(empty)) => Some(items::never_empty(&items, &empty, "stack", &name)),
-        Err(Stuck::Run(run)) => Some(no_bottom(&run, name)),
+    let mut stuck = match arrange(items.clone(), &empties) {
+        Ok(order) => return Some(Decision::Order(order)),
+        Err(stuck) => stuck,
+    };
+    if !certain {
+        // The values that were popped must have an order whatever became of the others.
+        let popped: Vec<Item> = items.iter().copied().filter(|item| item.leave.0 != FAR).collect();
+        let Err(among_popped) = arrange(popped.clone(), &empties) else {
+            return guess(&items, &empties, &lost).map(Decision::Order);
+        };
+        (items, stuck) = (popped, among_popped);
     }
+    Some(match stuck {
+        Stuck::Empty(empty) => items::never_empty(&items, &empty, "stack", &name),
+        Stuck::Run(run) => no_bottom(&run, name),
+    })
 }
 
 /// Why there is no order.

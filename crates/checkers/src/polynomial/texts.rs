@@ -1,4 +1,4 @@
-//! Orders puts, appends and reads of a string in O(n log n), if no written piece is a prefix of
+//! Decides puts, appends and reads of a string in O(n log n), if no written piece is a prefix of
 //! another.
 //!
 //! A read then splits into pieces in only one way. So each observed string is a distinct value, an
@@ -6,11 +6,11 @@
 //! that no read saw was overwritten first, and is treated as an unread value.
 //!
 //! Among equal pieces, each string is attributed to the last one that can have been read. That is a
-//! guess, so only an order is trusted. Violations are left to the search, which also explains them
-//! more briefly.
+//! guess, so only an order is trusted then. The violations of a short history are left to the
+//! search, which explains them more briefly.
 
 use super::register::{self, Access, INITIAL};
-use super::{NONE, Span};
+use super::{NONE, Span, Values, conflict};
 use crate::Decision;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
@@ -23,17 +23,52 @@ pub(crate) enum Change<'a> {
     Append(&'a str),
 }
 
-/// Finds an order of operations given in invocation order; reads must be completed.
-pub(crate) fn order(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
+/// The most operations of a short history.
+const SHORT: usize = 256;
+
+/// Decides operations given in invocation order; reads must be completed.
+pub(crate) fn decide(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
+    let decision = without_appends(operations).or_else(|| by_pieces(operations))?;
+    (matches!(decision, Decision::Order(_)) || operations.len() > SHORT).then_some(decision)
+}
+
+/// Decides a string that is only ever replaced as a whole, and so is a register.
+fn without_appends(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
+    let mut values = Values::with_capacity(0);
+    values.number(&"");
+    let mut accesses = Vec::with_capacity(operations.len());
+    for (span, change) in operations {
+        let access = match change {
+            Change::Read(text) => Access::Read(values.number(text)),
+            Change::Put(text) => Access::Write(values.number(text)),
+            Change::Append(_) => return None,
+        };
+        accesses.push((*span, access));
+    }
+    register::decide(&accesses, values.len(), |value| format!("{:?}", values.get(value)))
+}
+
+fn by_pieces(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
     let mut texts = Texts::new(operations)?;
+    let distinct = texts.pieces.windows(2).all(|two| two[0].0 != two[1].0);
     let mut read = Vec::with_capacity(operations.len());
     for (span, change) in operations {
-        read.push(match change {
-            Change::Read(text) => texts.take_apart(text, span.completed)?,
-            Change::Put(_) | Change::Append(_) => NONE,
-        });
+        let Change::Read(text) = change else {
+            read.push(NONE);
+            continue;
+        };
+        let Some(value) = texts.take_apart(text, span) else {
+            return Some(conflict([span.place], "a part of it was never written".to_owned()));
+        };
+        read.push(value);
     }
-    let made = texts.writers()?;
+    let made = match texts.writers() {
+        Ok(made) => made,
+        Err(reader) => {
+            let reason = "no write can have put one of its parts there".to_owned();
+            return distinct.then(|| conflict([reader], reason));
+        }
+    };
     let mut values = texts.seen.len() as u32;
     let access = |((span, change), (read, made)): (&(Span, Change<'_>), (u32, u32))| {
         let access = match (change, made) {
@@ -47,9 +82,22 @@ pub(crate) fn order(operations: &[(Span, Change<'_>)]) -> Option<Decision> {
         };
         (*span, access)
     };
-    let accesses: Vec<_> = operations.iter().zip(read.into_iter().zip(made)).map(access).collect();
-    let decision = register::decide(&accesses, values as usize, |_| String::new())?;
-    matches!(decision, Decision::Order(_)).then_some(decision)
+    let uses = read.into_iter().zip(made.iter().copied());
+    let accesses: Vec<_> = operations.iter().zip(uses).map(access).collect();
+    match register::decide(&accesses, values as usize, |_| String::new())? {
+        Decision::Conflict(found) if distinct => {
+            // Only a read shows which string a write has produced.
+            let writes = operations.iter().zip(made);
+            let writes =
+                writes.filter(|((it, _), _)| found.operations.binary_search(&it.place).is_ok());
+            let readers =
+                writes.filter_map(|(_, made)| Some(texts.seen.get(made as usize)?.reader));
+            let reason = "the strings that were read contradict the order of the writes";
+            Some(conflict(readers.chain(found.operations.iter().copied()), reason.to_owned()))
+        }
+        Decision::Conflict(_) => None,
+        order @ Decision::Order(_) => Some(order),
+    }
 }
 
 /// A string that a read observed, in whole or as a prefix.
@@ -58,8 +106,9 @@ struct Seen {
     /// The text without its last piece, and which piece that is.
     before: u32,
     piece: u32,
-    /// The earliest completion of a read that observed it.
+    /// The earliest completion of a read that observed it, and that read.
     until: u32,
+    reader: u32,
 }
 
 struct Texts<'a> {
@@ -86,12 +135,12 @@ impl<'a> Texts<'a> {
         if pieces.windows(2).any(begins) || pieces.first().is_some_and(|(one, _)| one.is_empty()) {
             return None;
         }
-        let empty = Seen { before: NONE, piece: NONE, until: NONE };
+        let empty = Seen { before: NONE, piece: NONE, until: NONE, reader: NONE };
         Some(Self { operations, pieces, seen: vec![empty], numbers: FxHashMap::default() })
     }
 
-    /// Interns a string that was read by event `completed`. Returns `None` for an unwritten piece.
-    fn take_apart(&mut self, mut rest: &str, completed: u32) -> Option<u32> {
+    /// Interns a string that `read` returned. Returns `None` for an unwritten piece.
+    fn take_apart(&mut self, mut rest: &str, read: &Span) -> Option<u32> {
         let mut value = INITIAL;
         while !rest.is_empty() {
             let behind = self.pieces.partition_point(|(piece, _)| *piece <= rest);
@@ -100,21 +149,22 @@ impl<'a> Texts<'a> {
             let (before, next) = (value, self.seen.len() as u32);
             value = *self.numbers.entry((before, piece)).or_insert(next);
             if value == next {
-                self.seen.push(Seen { before, piece, until: completed });
+                self.seen.push(Seen { before, piece, until: NONE, reader: NONE });
             }
             let seen = &mut self.seen[value as usize];
-            seen.until = seen.until.min(completed);
+            (seen.until, seen.reader) = (seen.until, seen.reader).min((read.completed, read.place));
         }
         Some(value)
     }
 
-    /// Returns the observed string that each operation produced, or `None` if one has no writer.
-    fn writers(&self) -> Option<Vec<u32>> {
+    /// Returns the observed string that each operation produced, or else a reader of a string that
+    /// has no writer.
+    fn writers(&self) -> Result<Vec<u32>, u32> {
         let mut made = vec![NONE; self.operations.len()];
         let mut values: Vec<u32> = (1..self.seen.len() as u32).collect();
         values.sort_unstable_by_key(|&value| Reverse(self.seen[value as usize].until));
         for value in values {
-            let Seen { before, piece, until } = self.seen[value as usize];
+            let Seen { before, piece, until, reader } = self.seen[value as usize];
             let text = self.pieces[piece as usize].0;
             let same = self.pieces[..=piece as usize].iter().rev();
             let writer = same.take_while(|(other, _)| *other == text).find(|(_, writer)| {
@@ -123,8 +173,8 @@ impl<'a> Texts<'a> {
                     && span.invoked < until
                     && (before == INITIAL || matches!(change, Change::Append(_)))
             });
-            made[writer?.1 as usize] = value;
+            made[writer.ok_or(reader)?.1 as usize] = value;
         }
-        Some(made)
+        Ok(made)
     }
 }

@@ -1,16 +1,21 @@
-//! Finds an order of transactions on registers whose written values are unique.
+//! Decides transactions on registers whose written values are unique.
 //!
-//! Such a history is linearizable if it is strict-serializable, which the isolation checker shows
-//! without copying a state of all registers at each step. Violations are left to the search.
+//! Such a history is linearizable if it is strict-serializable, which the isolation checker decides
+//! without copying a state of all registers at each step. The violations of a short history are
+//! left to the search, which explains them by the states.
 
-use super::{OPEN, Span};
+use super::{OPEN, Span, conflict};
 use crate::Decision;
 use crate::isolation::{RwOp, rw_register};
 use history::{Actor, Event, History, What};
 
-/// Returns an order of transactions, which come in the order of invocation, if one is found in
-/// linear time. Keys and values are numbered.
-pub(crate) fn order(transactions: Vec<(Span, Vec<RwOp<u32, u32>>)>) -> Option<Decision> {
+/// The most transactions of a short history.
+const SHORT: usize = 256;
+
+/// Decides transactions given in invocation order, if that takes linear time. Keys and values are
+/// numbered.
+pub(crate) fn decide(transactions: Vec<(Span, Vec<RwOp<u32, u32>>)>) -> Option<Decision> {
+    let is_long = transactions.len() > SHORT;
     let mut events = Vec::with_capacity(2 * transactions.len());
     for (Span { place, invoked, completed }, accesses) in transactions {
         let (op, actor) = (place, Actor::Client(0));
@@ -23,5 +28,11 @@ pub(crate) fn order(transactions: Vec<(Span, Vec<RwOp<u32, u32>>)>) -> Option<De
         }
     }
     events.sort_unstable_by_key(|event| event.at);
-    rw_register(&History { events }).linearization().map(Decision::Order)
+    let history = History { events };
+    let analysis = rw_register(&history);
+    analysis.linearization().map(Decision::Order).or_else(|| {
+        let witness = is_long.then(|| analysis.refutation())??;
+        let reason = format!("the transactions have the anomaly `{}`", witness.phenomenon);
+        Some(conflict(witness.transactions.iter().map(|named| named.op), reason))
+    })
 }

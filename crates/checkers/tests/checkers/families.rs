@@ -382,6 +382,10 @@ impl<Op, Ret> Lines<Op, Ret> {
             self.next += 1;
         }
         let op = self.numbers[&name];
+        // A retried request is answered again, but completes only once.
+        if self.history.events.iter().any(|it| it.op == op && matches!(it.what, What::Ok(_))) {
+            return;
+        }
         let actor = Actor::Client(name.0 as u16);
         let event = history::Event { at: 0, op, actor, process: op, call: name.0, what };
         self.history.events.push(event);

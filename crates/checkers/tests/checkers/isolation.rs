@@ -263,7 +263,7 @@ fn a_search_that_ends_at_its_bound_says_how_far_it_came() {
         let history = registers(&medium(&mut Dice(seed)));
         let bounded = rw_register(&history).within(1).check(Level::SERIALIZABLE);
         if let Verdict::Unknown(reason) = &bounded {
-            bounds += u32::from(reason.contains("pairs of writes; the search for the remaining"));
+            bounds += u32::from(reason.contains("the search reached its limit of 1 steps"));
         } else {
             assert_eq!(bounded, rw_register(&history).check(Level::SERIALIZABLE));
         }

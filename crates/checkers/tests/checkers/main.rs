@@ -27,6 +27,8 @@ mod golden;
 mod guarantees;
 mod isolation;
 mod isolation_properties;
+mod long;
+mod malformed;
 mod models;
 mod polynomial;
 mod portfolio;

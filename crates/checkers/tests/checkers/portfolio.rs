@@ -122,7 +122,7 @@ fn a_budget_of_memory_ends_in_unknown() {
     let budget = Budget { steps: Some(u64::MAX / 2), memory: 30_000 };
     let report = check(&Register(0), &history, &Options { budget, ..Options::default() });
     let Verdict::Unknown(reason) = report.verdict else { panic!("{}", report.verdict) };
-    assert!(reason.ends_with("and the search reached its memory limit"), "{reason}");
+    assert!(reason.contains("and the search reached its memory limit of"), "{reason}");
     let verdict = linearizable_within(300, &Register(0), &history);
     assert!(matches!(verdict, Verdict::Unknown(_)), "{verdict}");
 }

@@ -4,11 +4,14 @@
 //! So an order found for a stronger level, or a refutation of a weaker one, decides a level too.
 //! Results are cached and do not depend on which level was asked first, which makes verdicts
 //! monotone in the level.
+//!
+//! The closure is quadratic. So in a long history it is used only to reach a verdict, and the
+//! evidence of a violation comes from *brief* searches, whose budget is linear.
 
 use super::{Analysis, Certificate, Judgement, Moment};
-use crate::isolation::cycle::kinds;
+use crate::isolation::cycle::{Effort, kinds};
 use crate::isolation::facts::Edge;
-use crate::isolation::solve::{Solution, Solver};
+use crate::isolation::solve::{Limit, STEP, Solution, Solver};
 use crate::isolation::table::{Fate, NONE, Txn};
 use crate::isolation::witness::Witness;
 use crate::isolation::{Guarantee, Isolation, Level, Order, Phenomenon, weak};
@@ -33,11 +36,22 @@ const SEARCHED: [Level; 6] = [
     Level::SNAPSHOT_ISOLATION,
 ];
 
+/// The most transactions for which the evidence of a violation may take quadratic time.
+const SHORT: u32 = 256;
+
+/// The steps of a brief search: a constant, and so many for each transaction.
+const BRIEF: (u64, u64) = (20_000_000, 1_000);
+
+/// The node visits in the search for a short cycle, if the history is short and if it is long.
+const VISITS: (u64, u64) = (2_000_000, 100_000);
+
 /// The results of the searches so far, indexed like [`SEARCHED`].
 #[derive(Default)]
 pub(super) struct Searches {
     quick: [OnceLock<Option<Solution>>; SEARCHED.len()],
     full: [OnceLock<Solution>; SEARCHED.len()],
+    brief: [OnceLock<Solution>; SEARCHED.len()],
+    guarantee: OnceLock<Option<Witness>>,
 }
 
 /// Returns the index of the search that decides `level`.
@@ -57,47 +71,87 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
     /// Decides a level that no flaw and no cycle of known dependencies rules out.
     pub(super) fn solve(&self, level: Level) -> Judgement {
         let own = SEARCHED[index(level)];
-        if let Some((found, order)) = self.quick_order(level) {
-            return Judgement::Holds(self.weaken(found, order, level));
+        let witness = match self.search(level) {
+            (found, Solution::Order(order)) => {
+                return Judgement::Holds(self.weaken(found, order, level));
+            }
+            (found, Solution::Cycle(derived)) => {
+                self.derived(if found == own { level } else { found }, derived)
+            }
+            (found, Solution::Exhausted(derived, tried)) => Witness {
+                phenomenon: Phenomenon::NoVersionOrder(found.order),
+                message: format!(
+                    "Every write order that was tried leads to a cycle; this is the last one, \
+                     after {tried} choices"
+                ),
+                ..self.witness(found, derived)
+            },
+            (_, Solution::Bound(progress, limit)) => match self.broken_guarantee(level) {
+                Some(witness) => witness.clone(),
+                None => {
+                    let limit = match limit {
+                        Limit::Steps => format!("limit of {} steps", self.steps),
+                        Limit::Memory => format!("memory limit of {} bytes", self.memory),
+                    };
+                    return Judgement::Unknown(format!(
+                        "{progress}, and the search reached its {limit}; a recorded version order \
+                         would help"
+                    ));
+                }
+            },
+        };
+        Judgement::Violated(vec![witness])
+    }
+
+    /// Like [`solve`](Self::solve), but without the evidence.
+    pub(super) fn holds_eventually(&self, level: Level) -> Option<bool> {
+        self.search(level).1.holds().or_else(|| self.broken_guarantee(level).map(|_| false))
+    }
+
+    /// Decides a level by the searches so far, or else by a brief one.
+    pub(super) fn holds_briefly(&self, level: Level) -> Option<bool> {
+        let Searches { quick, full, guarantee, .. } = &self.searches;
+        let at = index(level);
+        let done = quick[at].get().into_iter().flatten().chain(full[at].get());
+        let broken =
+            guarantee.get().is_some_and(Option::is_some) && SEARCHED[at].implies(SESSION_SNAPSHOT);
+        let mut known = done.filter_map(Solution::holds).chain(broken.then_some(false));
+        known.next().or_else(|| self.brief(level).holds())
+    }
+
+    /// Returns the solution that decides `level`, and the level for which it was found. If there is
+    /// none, returns the limit that the level's own search reached.
+    fn search(&self, level: Level) -> (Level, &Solution) {
+        let own = SEARCHED[index(level)];
+        if let Some(found) = self.quick_order(level) {
+            return found;
         }
         let weaker = SEARCHED.into_iter().rev().filter(|it| *it != own && own.implies(*it));
-        let mut bound = None;
-        for other in at_least(level).chain(weaker) {
-            match self.full(other) {
-                Solution::Order(order) if other.implies(own) => {
-                    return Judgement::Holds(self.weaken(other, order, level));
-                }
-                Solution::Cycle(derived) if own.implies(other) => {
-                    let refuted = if other == own { level } else { other };
-                    return Judgement::Violated(vec![self.derived(refuted, derived)]);
-                }
-                Solution::Exhausted(derived, tried) if own.implies(other) => {
-                    let mut witness = self.witness(other, derived);
-                    witness.phenomenon = Phenomenon::NoVersionOrder(other.order);
-                    witness.message = format!(
-                        "Every write order that was tried leads to a cycle; this is the last one, \
-                         after {tried} choices"
-                    );
-                    return Judgement::Violated(vec![witness]);
-                }
-                Solution::Bound(reason) if other == own => bound = Some(reason),
-                _ => {}
-            }
-        }
-        if own.implies(SESSION_SNAPSHOT)
-            && let Some(witness) = self.broken_guarantee()
-        {
-            return Judgement::Violated(vec![witness]);
-        }
-        let reason = bound.map_or("the search reached its limit", String::as_str);
-        Judgement::Unknown(format!("{reason}; a recorded version order would help"))
+        let mut solutions = at_least(level).chain(weaker).map(|other| (other, self.full(other)));
+        let decides = |(other, solution): &(Level, &Solution)| match solution.holds() {
+            Some(true) => other.implies(own),
+            Some(false) => own.implies(*other),
+            None => false,
+        };
+        solutions.find(decides).unwrap_or_else(|| (own, self.full(own)))
+    }
+
+    pub(super) fn is_short(&self) -> bool {
+        self.facts.txns() <= SHORT
+    }
+
+    /// Returns the limits of the search for a short cycle.
+    pub(super) fn effort(&self) -> Effort {
+        let visits = if self.is_short() { VISITS.0 } else { VISITS.1 };
+        let times = (!self.is_short()).then(|| self.ranks());
+        Effort { visits: visits.min(self.steps / STEP) as usize, times }
     }
 
     /// Returns an order for `level` or a stronger one, if one is found in linear time.
-    pub(super) fn quick_order(&self, level: Level) -> Option<(Level, &[u32])> {
+    fn quick_order(&self, level: Level) -> Option<(Level, &Solution)> {
         for (nth, other) in at_least(level).enumerate() {
             match self.quick(other) {
-                Some(Solution::Order(order)) => return Some((other, order)),
+                Some(order @ Solution::Order(_)) => return Some((other, order)),
                 Some(_) if nth == 0 => return None,
                 _ => {}
             }
@@ -110,8 +164,20 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         if !self.facts.flaws.is_empty() || self.facts.ambiguous > 0 {
             return None;
         }
-        let (_, order) = self.quick_order(Level::STRICT_SERIALIZABLE)?;
+        let Solution::Order(order) = self.quick(Level::STRICT_SERIALIZABLE)? else { return None };
         Some(self.serial(order).collect())
+    }
+
+    /// Returns evidence against strict serializability, if some is found in linear time.
+    pub(crate) fn refutation(&self) -> Option<Witness> {
+        let level = Level::STRICT_SERIALIZABLE;
+        self.flaws(level).into_iter().next().or_else(|| match self.known_order(level) {
+            None => Some(self.witness(level, &[])),
+            Some(_) => match self.quick(level)? {
+                Solution::Cycle(derived) => Some(self.witness(level, derived)),
+                _ => None,
+            },
+        })
     }
 
     /// Returns the transactions that took effect, from an order with one node for each.
@@ -120,20 +186,24 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         order.iter().copied().filter(took_effect)
     }
 
-    /// Finds a violated guarantee, which rules out [`SESSION_SNAPSHOT`].
-    fn broken_guarantee(&self) -> Option<Witness> {
+    /// Finds a violated guarantee, if `level` implies them all.
+    fn broken_guarantee(&self, level: Level) -> Option<&Witness> {
         // An internal anomaly breaks a guarantee, but repeatable read allows it.
-        if self.is_internal() {
+        if !SEARCHED[index(level)].implies(SESSION_SNAPSHOT) || self.is_internal() {
             return None;
         }
-        let check = |guarantee| weak::check(&self.table, &self.facts, guarantee, &crate::by_call);
-        let verdict = Guarantee::ALL.into_iter().map(check).find(|it| it.is_violated())?;
-        Some(Witness {
-            phenomenon: Phenomenon::NoVersionOrder(Order::Session),
-            transactions: Vec::new(),
-            steps: Vec::new(),
-            message: verdict.anomaly()?.message.clone(),
-        })
+        let Self { table, facts, memory, .. } = self;
+        let check = |guarantee| weak::check(table, facts, guarantee, *memory, &crate::by_call);
+        let find = || {
+            let verdict = Guarantee::ALL.into_iter().map(check).find(|it| it.is_violated())?;
+            Some(Witness {
+                phenomenon: Phenomenon::NoVersionOrder(Order::Session),
+                transactions: Vec::new(),
+                steps: Vec::new(),
+                message: verdict.anomaly()?.message.clone(),
+            })
+        };
+        self.searches.guarantee.get_or_init(find).as_ref()
     }
 
     /// Converts an order that was found for the level `found` into a certificate for `level`.
@@ -148,25 +218,46 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
     /// Runs the searches that take linear time.
     fn quick(&self, level: Level) -> Option<&Solution> {
         let search = || {
-            let ranks = self.ranks();
-            let solver = self.solver(level, &ranks, self.steps);
-            solver.first_guess().or_else(|| solver.schedule(&self.agenda()))
+            if self.is_short() {
+                return self.schedule(level, self.steps);
+            }
+            let banded = || self.solver(level, &self.ranks(), self.steps).propagate(&self.agenda());
+            self.schedule(level, self.brief_steps()).or_else(banded)
         };
         self.searches.quick[index(level)].get_or_init(search).as_ref()
+    }
+
+    fn schedule(&self, level: Level, steps: u64) -> Option<Solution> {
+        let ranks = self.ranks();
+        let solver = self.solver(level, &ranks, steps);
+        solver.first_guess().or_else(|| solver.schedule(&self.agenda()))
     }
 
     /// Runs all searches.
     fn full(&self, level: Level) -> &Solution {
         let quick = self.quick(level);
-        if let Some(order @ Solution::Order(_)) = quick {
-            return order;
-        }
         // The closure explains a violation better than the scheduler, if it is affordable.
+        if let Some(quick) = quick.filter(|it| it.holds() == Some(true) || !self.is_short()) {
+            return quick;
+        }
         let search = || self.solver(level, &self.ranks(), self.steps).run();
         match (self.searches.full[index(level)].get_or_init(search), quick) {
-            (Solution::Bound(_), Some(refutation)) => refutation,
+            (Solution::Bound(..), Some(refutation)) => refutation,
             (solution, _) => solution,
         }
+    }
+
+    /// Runs all searches with a linear budget.
+    fn brief(&self, level: Level) -> &Solution {
+        let steps = self.brief_steps();
+        self.searches.brief[index(level)].get_or_init(|| {
+            let closure = || self.solver(level, &self.ranks(), steps).run();
+            self.schedule(level, steps).unwrap_or_else(closure)
+        })
+    }
+
+    fn brief_steps(&self) -> u64 {
+        self.steps.min(BRIEF.0 + BRIEF.1 * u64::from(self.facts.txns()))
     }
 
     fn ranks(&self) -> Vec<u32> {
@@ -195,6 +286,7 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
             recorded: &self.recorded,
             ranks,
             steps,
+            memory: self.memory,
         }
     }
 
@@ -224,12 +316,16 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
 
     /// Returns edges that follow from `level` and close a cycle, if a short search finds some.
     fn forced_cycle(&self, level: Level) -> Option<Vec<Edge>> {
+        if !self.is_short() {
+            let Solution::Cycle(derived) = self.brief(level) else { return None };
+            return Some(derived.clone());
+        }
         if self.quick_order(level).is_some() {
             return None;
         }
         match (self.solver(level, &self.ranks(), self.steps / 16).run(), self.quick(level)) {
             (Solution::Cycle(derived), _) => Some(derived),
-            (Solution::Bound(_), Some(Solution::Cycle(derived))) => Some(derived.clone()),
+            (Solution::Bound(..), Some(Solution::Cycle(derived))) => Some(derived.clone()),
             _ => None,
         }
     }

@@ -20,7 +20,7 @@ use std::ops::Range;
 const STEPS_PER_NODE: u64 = 1024;
 
 /// The cost of one step, in the unit of [`Solver::steps`].
-const STEP: u64 = 32;
+pub(in crate::isolation) const STEP: u64 = 32;
 
 /// The longest chain of tentative decisions that is followed.
 const DEPTH: u32 = 64;
@@ -346,7 +346,7 @@ mod tests {
     use super::*;
     use crate::isolation::facts::{Group, Kind};
     use crate::isolation::graph::Shape;
-    use crate::isolation::solve::STEPS;
+    use crate::isolation::solve::{BYTES, STEPS};
     use proptest::prelude::Rng as _;
     use proptest::test_runner::{RngAlgorithm, TestRng};
 
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn the_scheduler_agrees_with_the_closure() {
+    fn the_scheduler_and_the_band_agree_with_the_closure() {
         let mut rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
         let (mut orders, mut cycles, mut undecided) = (0, 0, 0);
         for round in 0..2000 {
@@ -390,7 +390,10 @@ mod tests {
                 recorded: &[],
                 ranks: &agenda,
                 steps: STEPS,
+                memory: BYTES,
             };
+            let banded = solver.propagate(&agenda).and_then(|solution| solution.holds());
+            assert!(banded.is_none() || banded == solver.run().holds(), "round {round}");
             match (solver.schedule(&agenda), solver.run()) {
                 (Some(Solution::Order(_)), Solution::Order(_)) => orders += 1,
                 (Some(Solution::Cycle(_)), Solution::Cycle(_) | Solution::Exhausted(..)) => {

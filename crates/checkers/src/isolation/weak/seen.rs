@@ -9,9 +9,6 @@ use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
-/// The maximum number of vector clock entries that are stored at one time.
-const MOST: usize = 1 << 26;
-
 /// A transaction's process, and its one-based position in that process.
 #[derive(Clone, Copy, Default)]
 struct Place {
@@ -272,11 +269,11 @@ impl Sight {
     }
 
     /// Adds the causal constraints, using vector clocks along the topological order `sorted`.
-    /// Returns `false` if the clocks need too much memory.
+    /// Returns `false` if the clocks need more than `memory` bytes.
     #[must_use]
-    pub fn causes(&self, sorted: &[u32], order: &mut Order) -> bool {
+    pub fn causes(&self, sorted: &[u32], memory: usize, order: &mut Order) -> bool {
         let beginning = order.beginning();
-        let mut clocks = Clocks::new(self.processes.len(), self.followers(beginning));
+        let mut clocks = Clocks::new(self.processes.len(), self.followers(beginning), memory);
         let mut clock = vec![0_u32; self.processes.len()];
         let nothing = clock.clone();
         for &reader in sorted.iter().filter(|txn| **txn < beginning) {
@@ -335,6 +332,8 @@ impl Sight {
 /// The vector clock of each transaction, which is kept only while a successor still needs it.
 struct Clocks {
     width: usize,
+    /// The memory limit, in bytes.
+    memory: usize,
     /// The number of remaining uses of each clock.
     followers: Vec<u32>,
     /// The row of each transaction's clock in `numbers`.
@@ -345,9 +344,9 @@ struct Clocks {
 }
 
 impl Clocks {
-    fn new(width: usize, followers: Vec<u32>) -> Self {
+    fn new(width: usize, followers: Vec<u32>, memory: usize) -> Self {
         let rows = vec![0; followers.len()];
-        Self { width, followers, rows, numbers: Vec::new(), free: Vec::new() }
+        Self { width, memory, followers, rows, numbers: Vec::new(), free: Vec::new() }
     }
 
     fn of(&self, txn: u32) -> &[u32] {
@@ -365,7 +364,7 @@ impl Clocks {
         });
         self.rows[txn as usize] = row;
         self.numbers[row as usize * self.width..][..self.width].copy_from_slice(clock);
-        self.numbers.len() <= MOST
+        size_of_val(&self.numbers[..]) <= self.memory
     }
 
     /// Releases one use of a transaction's clock.
@@ -469,7 +468,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_nobody_asks_for_gives_its_place_to_the_next() {
-        let mut clocks = Clocks::new(2, vec![1, 2, 0, 1]);
+        let mut clocks = Clocks::new(2, vec![1, 2, 0, 1], 16);
         assert!(clocks.keep(0, &[1, 0]) && clocks.keep(1, &[1, 1]) && clocks.keep(2, &[2, 2]));
         assert_eq!(clocks.numbers.len(), 4, "nobody will ask for the third");
         clocks.followed(0);
