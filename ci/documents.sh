@@ -38,7 +38,7 @@ step cargo run --release
 step cargo bench -p benches --bench facts
 step cargo bench -p benches --bench speed
 step cargo bench -p benches --bench speed -- curve
-step cargo bench -p benches --bench scaling
+step cargo bench -p check --bench scaling
 step cargo bench -p benches --bench peers
 step cargo bench -p benches --bench loopback
 DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential

@@ -58,7 +58,7 @@ pub struct Against {
     /// For --checker bank: allow balances below 0
     #[arg(long)]
     pub(crate) negative_balances: bool,
-    /// How many steps the search for an order may take [default: 10 million]
+    /// How many steps a search may take [default: 10 million, or 2 billion for --txn]
     #[arg(long, allow_negative_numbers = true, value_name = "N")]
     pub(crate) steps: Option<u64>,
     /// How much memory the check may use [default: what is free, and 256 per search]

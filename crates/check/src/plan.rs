@@ -2,11 +2,18 @@
 
 use crate::recorded::{self, Judge, Opinion, Source, Terms};
 use crate::{Against, Refused};
+use checkers::Verdict;
 use checkers::conservation::Bank;
 use checkers::isolation::{Criterion, Order};
 use history::recorded::{Assumptions, Format};
 use history::value::Scalar;
 use std::borrow::Cow;
+
+/// How the checkers report each limit, and the flag that raises it.
+const LIMITS: [(&str, &str); 2] = [
+    ("the search reached its limit of", "--steps N raises the limit"),
+    ("the search reached its memory limit", "--memory MIB raises the limit to half of MIB"),
+];
 
 /// A description of the check, for the report.
 pub(crate) struct Checked {
@@ -63,13 +70,13 @@ pub(crate) fn check(
         Some(None) => ignored.push("--initial"),
         None => {}
     }
-    ignored.extend(arguments.steps.filter(|_| flag != "--model").map(|_| "--steps"));
+    ignored.extend(arguments.steps.filter(|_| flag == "--checker").map(|_| "--steps"));
     let assumptions = Assumptions::default();
     assumed.into_iter().for_each(|note| assumptions.note(note));
     let source = Source::text(format, text, &assumptions);
     let (opinion, level) = match (flag, judge.name) {
         ("--txn", _) => {
-            let opinion = judge.isolation(criterion, &terms.dialect.initial, source);
+            let opinion = judge.isolation(criterion, &terms, source);
             (opinion, format!(" --isolation {criterion}"))
         }
         (_, "bank") => {
@@ -77,7 +84,15 @@ pub(crate) fn check(
         }
         _ => (judge.run(&terms, source), String::new()),
     };
-    let opinion = opinion.map_err(|misread| Refused::bad_input(format!("{file}: {misread}")))?;
+    let mut opinion =
+        opinion.map_err(|misread| Refused::bad_input(format!("{file}: {misread}")))?;
+    if let Verdict::Unknown(reason) = &mut opinion.verdict {
+        let limits = LIMITS.iter().filter(|(limit, _)| reason.contains(limit));
+        *reason += &limits.map(|(_, advice)| format!("; {advice}")).collect::<String>();
+    }
+    if flag == "--model" && opinion.verdict.holds() && opinion.constrained == 0 {
+        assumptions.note("updates alone are linearizable, as in Knossos: no result was checked");
+    }
     let checked = Checked {
         file,
         format,

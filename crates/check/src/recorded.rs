@@ -266,7 +266,7 @@ pub struct Judge {
 pub struct Terms {
     /// The conventions for reading the lines.
     pub dialect: Dialect,
-    /// The options of the linearizability checker.
+    /// The options of the linearizability checker. Their budget also applies to transactions.
     pub options: Options,
     /// The isolation level that transactions must satisfy.
     pub level: Level,
@@ -330,12 +330,13 @@ impl Judge {
     pub(crate) fn isolation(
         &self,
         criterion: Criterion,
-        initial: &Scalar,
+        terms: &Terms,
         source: Source<'_>,
     ) -> Result<Opinion, Misread> {
+        let budget = terms.options.budget;
         match self.name {
-            "list-append" => transactions::lists(criterion, source),
-            _ => transactions::registers(criterion, initial, source),
+            "list-append" => transactions::lists(criterion, budget, source),
+            _ => transactions::registers(criterion, budget, &terms.dialect.initial, source),
         }
     }
 }
@@ -395,7 +396,7 @@ pub fn guarantee<'a>(
     text: impl Into<Cow<'a, str>>,
 ) -> Result<Opinion, Misread> {
     let criterion = Criterion::Guarantee(guarantee);
-    let judge = |source: Source<'_>| txn.isolation(criterion, &Scalar::Nil, source);
+    let judge = |source: Source<'_>| txn.isolation(criterion, &Terms::of(format), source);
     with_assumptions(Lines::Text(format, text.into()), judge)
 }
 
@@ -443,6 +444,21 @@ fn tally<Op, Ret>(
 fn declined(recorded: &Recorded<'_>, value: &Value<'_>, argument: Option<&Scalar>) -> bool {
     recorded.kind == Kind::Fail
         || *value == Value::Bool(false) && !matches!(argument, Some(Scalar::Bool(_)))
+}
+
+/// Splits a transaction's micro-operation into its function, key and value. A read needs no value
+/// until it has completed.
+fn micro_operation<'r, 'a>(
+    recorded: &Recorded<'_>,
+    micro: &'r Value<'a>,
+) -> Option<(&'r str, &'r Value<'a>, &'r Value<'a>)> {
+    match micro.list()? {
+        [f, key, value] => Some((f.name()?, key, value)),
+        [f, key] if recorded.kind != Kind::Ok => {
+            Some((f.name().filter(|f| matches!(*f, "r" | "read"))?, key, &Value::Nil))
+        }
+        _ => None,
+    }
 }
 
 /// Parses an integer.

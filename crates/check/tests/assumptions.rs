@@ -27,9 +27,9 @@ fn a_read_of_nil_is_checked_or_counted() {
     let txn = "0 invoke txn [[:r 1 nil]]; 0 ok txn [[:r 1 nil]]";
     let skipped = "skipped 2 results (the first on line 4), as Knossos does; --initial nil";
     expect(&[
-        (&[WRITE, NIL, NIL], "--model cas-register", 0, skipped),
+        (&[WRITE, NIL, NIL], "--model cas-register", 2, skipped),
         (&[WRITE, NIL], "--model cas-register --initial nil", 1, "Value(nil)"),
-        (&[txn], "--model multi-register", 0, "skipped 1 read (line 2)"),
+        (&[txn], "--model multi-register", 2, "skipped 1 read (line 2)"),
         (&[ADD, NIL], "--model set", 1, "nil means the empty set"),
         (&[ADD, NIL], "--checker set", 1, "nil means the empty set"),
         (&[ADD, NIL], "--checker set-full", 1, "lost"),
@@ -203,6 +203,57 @@ fn equal_times_leave_operations_concurrent() {
             "order of :time",
         ),
         (&[&writer, &early, untimed], "--model cas-register", 65, "line 9: no time"),
+    ]);
+}
+
+#[test]
+fn the_order_of_a_jepsen_history_is_that_of_its_entries() {
+    let history = |times: [u32; 6], indexed: bool| {
+        let writes = "0 invoke write 1; 0 ok write 1; 0 invoke write 2; 0 ok write 2";
+        let lines = writes.split(';').chain(["1 invoke read nil", "1 ok read 1"]).zip(times);
+        let lines = lines.enumerate().map(|(index, (line, time))| match indexed {
+            true => format!("{line}, :time {time}, :index {index}"),
+            false => format!("{line}, :time {time}"),
+        });
+        lines.collect::<Vec<_>>().join(";")
+    };
+    let (overtaken, merged) = ([10, 20, 30, 40, 39, 50], [10, 20, 30, 40, 21, 22]);
+    let flags = "--model cas-register";
+    expect(&[
+        (&[&history(overtaken, true)], flags, 1, "order of the entries"),
+        (&[&history(overtaken, false)], flags, 1, "order of the entries"),
+        (&[&history(merged, true)], flags, 1, "order of the entries"),
+        (&[&history(merged, false)], flags, 0, "order of :time"),
+    ]);
+}
+
+#[test]
+fn a_write_may_complete_with_the_value_that_it_stored() {
+    let versioned = "0 invoke write [0 [nil 3]]; 0 ok write [0 [1 3]]";
+    let read = |value: &str| format!("1 invoke read [0 [nil nil]]; 1 ok read [0 {value}]");
+    let lost = "2 invoke write [0 [nil 4]]; 2 info write [0 [nil 4]]";
+    let (changed, flags) = ("0 invoke write 1; 0 ok write 2", "--model cas-register");
+    expect(&[
+        (&[versioned, &read("[1 3]")], flags, 0, "the value on :ok was written"),
+        (&[versioned, &read("[2 3]")], flags, 1, "the value on :ok was written"),
+        (&[versioned, lost, &read("[2 4]")], flags, 2, "the write on line 3"),
+        (&[changed, "1 invoke read; 1 ok read 2"], flags, 0, "the value on :ok was written"),
+        (&[changed, "1 invoke read; 1 ok read 1"], flags, 0, "another value is ignored"),
+        (&["0 invoke write :a; 0 ok write :b"], flags, 0, "another value is ignored"),
+    ]);
+}
+
+#[test]
+fn micro_operations_have_several_spellings() {
+    let write = r#"0 invoke txn [[":w" 1 2]]; 0 ok txn [[":w" 1 2]]"#;
+    let append = "0 invoke txn [[:append 1 2]]; 0 ok txn [[:append 1 2]]";
+    let read = |result: &str| format!("1 invoke txn [[:r 1]]; 1 ok txn [[:r 1 {result}]]");
+    expect(&[
+        (&[write, &read("2")], "--txn rw-register", 0, "HOLDS"),
+        (&[write, &read("2")], "--model multi-register", 0, "HOLDS"),
+        (&[write, &read("3")], "--model multi-register", 1, "VIOLATED"),
+        (&[append, &read("[2]")], "--txn list-append", 0, "HOLDS"),
+        (&[append, &read("")], "--txn list-append", 65, "line 4"),
     ]);
 }
 

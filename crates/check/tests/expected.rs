@@ -33,20 +33,21 @@ fn hold(folder: &Path) {
         let [file, flags, verdict, ..] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("not three columns: {line}");
         };
-        let wanted = match verdict {
+        let code = |verdict: &str| match verdict {
             "holds" => check::HOLDS,
             "violated" => check::VIOLATED,
             "unknown" => check::UNKNOWN,
             code => code.parse().expect("an exit code"),
         };
+        let wanted: Vec<u8> = verdict.split('|').map(code).collect();
         let unnamed = flags.strip_prefix("--format ").and_then(|rest| rest.split_once(' '));
         for flags in [Some(flags), unnamed.map(|(_, rest)| rest)].into_iter().flatten() {
             let row = format!("{file} {flags}");
             let (code, said) = check(folder, file, flags);
-            if code == wanted {
+            if wanted.contains(&code) {
                 right += 1;
             } else {
-                complaints.push(format!("{row}: {code}, wanted {wanted}:\n{said}\n"));
+                complaints.push(format!("{row}: {code}, wanted {verdict}:\n{said}\n"));
             }
         }
     }
@@ -55,7 +56,7 @@ fn hold(folder: &Path) {
 }
 
 fn main() -> ExitCode {
-    let trials = ["histories", "found", "found-2"].map(|name| {
+    let trials = ["histories", "found", "found-2", "found-3"].map(|name| {
         let folder = shared().map(|shared| shared.join(name));
         let missing = folder.is_none();
         let run = || {

@@ -57,10 +57,10 @@ fn what_proves_nothing_is_unknown() {
             assert!(matches!(verdict, Verdict::Unknown(_)), "{name}: {verdict}");
         }
     }
-    // A successful write makes the history valid rather than unknown, even if no read observes it.
+    // The only read is skipped, so nothing observes the write.
     let writes = ["0 invoke write 1", "0 ok write 1", "0 invoke read", "0 ok read nil"];
     let opinion = judge(named(MODELS, "cas-register"), &writes).expect("a history");
-    assert_eq!((opinion.verdict, opinion.constrained), (Verdict::Holds, 0));
+    assert!(matches!(opinion.verdict, Verdict::Unknown(_)) && opinion.constrained == 0);
     let failed = ["0 invoke write 1", "0 fail write 1", "0 invoke read", "0 fail read nil"];
     let opinion = judge(named(MODELS, "cas-register"), &failed).expect("a history");
     assert!(matches!(opinion.verdict, Verdict::Unknown(why) if why.contains("can be wrong")));
@@ -112,7 +112,10 @@ fn the_dialect_decides_what_nil_and_failures_mean() {
     let line = |rest: &str| format!("INFO  jepsen.util - 0\t{rest}\n");
     let read_nil = line(":invoke\t:read\tnil") + &line(":ok\t:read\tnil");
     let write = line(":invoke\t:write\t4") + &line(":ok\t:write\t4");
-    assert_eq!(log(&(write.clone() + &read_nil)), Verdict::Holds, "nil is no observation");
+    assert!(
+        matches!(log(&(write.clone() + &read_nil)), Verdict::Unknown(_)),
+        "nil is no observation"
+    );
     let refused = line(":invoke\t:cas\t[4 2]") + &line(":fail\t:cas\t[4 2]");
     assert_eq!(log(&(write.clone() + &refused)), Verdict::Holds, "nobody knows why it failed");
     let why = refused.trim_end().to_owned() + "\t:precondition-failed\n";

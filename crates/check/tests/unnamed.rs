@@ -188,7 +188,7 @@ fn the_verdict_is_the_best_of_all_arguments() {
             let with = |argument: &str| code(&history.replace('?', argument), flags);
             let best = ["0", "1", "2", "3"].map(with).into_iter().min().expect("four verdicts");
             assert_eq!(with("nil"), best, "{flags}\n{history}");
-            verdicts[usize::from(best)] += 1;
+            verdicts[usize::from(best == 1)] += 1;
         }
         assert!(verdicts.iter().all(|count| *count >= 3), "{flags}: {verdicts:?}");
     }
@@ -219,7 +219,10 @@ fn the_set_model_agrees_with_the_plain_one() {
         // A long prefix that changes nothing makes the checker try its polynomial algorithm.
         let padded = done("read nil -> #{}").repeat(70) + &history;
         for text in [&history, &padded] {
-            assert_eq!(code(text, "--model set"), u8::from(plain.is_violated()), "{history}");
+            // If no read completed, a valid history may be unknown.
+            let code = code(text, "--model set");
+            let code = if code == 2 && !text.contains(":ok, :f :read") { 0 } else { code };
+            assert_eq!(code, u8::from(plain.is_violated()), "{history}");
         }
         verdicts[usize::from(plain.is_violated())] += 1;
     }

@@ -3,11 +3,13 @@
 use super::linearized::{object, open};
 use super::rules::rule;
 use super::{Judge, counters, locks, maelstrom, registers, sets, transactions, workloads};
+use checkers::Verdict;
 use checkers::conservation::Bank;
 use checkers::delivery::{causal_reverse_citing, monotonic_citing, unique_ids_citing};
 use checkers::isolation::{Criterion, long_fork_citing};
 use checkers::models::{Counter, FencedMutex, FetchAndAdd, Log, Mutex};
 use checkers::models::{Queue, ReentrantMutex, Stack, UnownedMutex};
+use history::What;
 use history::value::Scalar;
 
 /// The models for `--model`, which checks linearizability.
@@ -111,7 +113,13 @@ pub static CHECKERS: &[Judge] = &[
         name: "unique-ids",
         about: "generate, or any operation that returns an identifier: all are unique",
         judge: |terms, lines| {
-            rule::<workloads::Generate>(terms, lines, "delivery", unique_ids_citing)
+            rule::<workloads::Generate>(terms, lines, "delivery", |history, cite| {
+                let issued = history.events.iter().filter(|it| matches!(it.what, What::Ok(_)));
+                match issued.count() {
+                    1 => Verdict::Unknown("delivery: only one identifier was given".into()),
+                    _ => unique_ids_citing(history, cite),
+                }
+            })
         },
     },
     Judge {
@@ -167,13 +175,16 @@ pub static TXNS: &[Judge] = &[
     Judge {
         name: "list-append",
         about: "[:append k v], [:r k vs]: lists, each of whose values is appended once",
-        judge: |terms, lines| transactions::lists(Criterion::Level(terms.level), lines),
+        judge: |terms, lines| {
+            transactions::lists(Criterion::Level(terms.level), terms.options.budget, lines)
+        },
     },
     Judge {
         name: "rw-register",
         about: "[:w k v], [:r k v]: registers, each of whose values is written once",
         judge: |terms, lines| {
-            transactions::registers(Criterion::Level(terms.level), &terms.dialect.initial, lines)
+            let (criterion, budget) = (Criterion::Level(terms.level), terms.options.budget);
+            transactions::registers(criterion, budget, &terms.dialect.initial, lines)
         },
     },
 ];

@@ -164,7 +164,7 @@ fn steps(value: &Value<'_>) -> Option<Vec<Step>> {
 
 fn step(value: &Value<'_>) -> Option<Step> {
     let (f, arguments) = value.list()?.split_first()?;
-    Some(match (f.word()?, arguments) {
+    Some(match (f.name()?, arguments) {
         ("send", [log, sent]) => {
             let (offset, value) = match sent.pair() {
                 Some((Value::Nil, value)) => (None, value),

@@ -10,7 +10,7 @@ use super::{Evidence, Opinion, Recording, Shown, Terms, tally};
 use checkers::{Method, Model, Options, PartReport, Report, Verdict, check};
 use history::recorded::Misread;
 use history::value::Scalar;
-use history::{History, Outcome, Told, What};
+use history::{Event, History, Outcome, Told, What};
 use std::collections::BTreeMap;
 
 /// A type-erased history of the objects of one model.
@@ -114,7 +114,7 @@ fn erased(
     sayings: Sayings,
 ) -> Opinion {
     let opinion = across_ties(doubts.ties, told, |Told { history, lines }| {
-        judge(model, terms, history, lines, sayings)
+        judge(model, terms, history, lines, doubts.queries, sayings)
     });
     unless(doubts.omitted.as_deref(), opinion)
 }
@@ -124,6 +124,7 @@ fn judge(
     terms: &Terms,
     history: &Asked,
     lines: &[u32],
+    queries: bool,
     sayings: Sayings,
 ) -> Opinion {
     let opinion = tally(history, |of, ret| (sayings.constrained_by)(&of.op, ret));
@@ -143,6 +144,16 @@ fn judge(
                 Report { verdict: Verdict::Unknown(format!("{reason}; {far}")), ..report }
             }
         };
+    }
+    // A history of updates alone is linearizable as it stands, as in Knossos. One that also asks
+    // questions needs an answer.
+    let observes =
+        |it: &Event<_, _>| matches!(&it.what, What::Invoke(op) if model.observes(op, None));
+    if report.verdict.holds()
+        && opinion.constrained == 0
+        && (queries || history.events.iter().any(observes))
+    {
+        return opinion;
     }
     let mut evidence = report.explanation.map(|explanation| {
         Evidence::new(Shown::NoOrder(Box::new(explanation)), history, lines.to_vec())

@@ -8,6 +8,7 @@
 
 mod cells;
 mod growing;
+mod lifetimes;
 
 use cells::{Cell, Cells};
 use checkers::models::{ListedSetOp, ListedSetRet, SetOp, SetRet};
@@ -171,7 +172,9 @@ impl Model for Members {
         (): &(),
         operations: impl ExactSizeIterator<Item = Operation<'a, Self::Op, Self::Ret>> + Clone,
     ) -> Option<Decision> {
-        if self.tokens { None } else { growing::decide(&operations.collect::<Vec<_>>()) }
+        let operations: Vec<_> = operations.collect();
+        let exact = if self.tokens { None } else { growing::decide(&operations) };
+        exact.or_else(|| lifetimes::refute(&operations))
     }
 
     fn show(&self, state: &State) -> String {

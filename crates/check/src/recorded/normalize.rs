@@ -8,6 +8,8 @@ mod arguments;
 mod drains;
 mod times;
 
+pub(super) use times::Origin;
+
 use super::Recording;
 use super::parse::{Doubts, Reading};
 use super::source::Occurrences;
@@ -164,13 +166,14 @@ pub(super) struct Normal<'a> {
 pub(super) fn normalize<'a>(
     grammar: &Grammar,
     mut lines: Vec<Recorded<'a>>,
+    origin: Origin,
     notes: &Assumptions,
 ) -> Result<Normal<'a>, Misread> {
     let mut doubts = Doubts::default();
     if grammar.reading.skips_others {
         doubts.omitted = skip_others(grammar, &mut lines, notes)?;
     }
-    (lines, doubts.ties) = times::sort(lines, notes)?;
+    (lines, doubts.ties) = times::sort(lines, origin, notes)?;
     let invocations = lines.iter().any(|line| line.kind == Kind::Invoke);
     // Selects one line per operation: its invocation, or its completion if there are no
     // invocations.
@@ -186,6 +189,8 @@ pub(super) fn normalize<'a>(
     if grammar.drains {
         lines = drains::expand(lines, keyed)?;
     }
+    let incomplete = arguments::replace(grammar, keyed, &mut lines, notes);
+    doubts.omitted = doubts.omitted.or(incomplete);
     let (lines, unnamed) = arguments::fill(grammar, keyed, lines, notes)?;
     Ok(Normal { lines, keyed, unnamed, doubts })
 }

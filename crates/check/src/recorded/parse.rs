@@ -2,7 +2,7 @@
 //! at a time as they are read. If the history first needs rewriting, for example because its lines
 //! are not in time order, all lines are collected and passed to `normalize` instead.
 
-use super::normalize::{Grammar, Survey, normalize};
+use super::normalize::{Grammar, Origin, Survey, normalize};
 use super::source::{Occurrences, Source};
 use super::unnamed::Unnamed;
 use super::{Dialect, Recording};
@@ -10,7 +10,7 @@ use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Process, Rec
 use history::value::{Scalar, Value};
 use history::{Answer, Event, History, Told, What};
 use rustc_hash::FxHashMap;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -55,13 +55,15 @@ pub(super) struct Parsed<Op, Ret> {
     pub(super) doubts: Doubts,
 }
 
-/// Reasons why a violation may be due to how the file was read.
+/// Reasons why a verdict may be due to how the file was read.
 #[derive(Clone, Default)]
 pub(super) struct Doubts {
     /// Whether an order had to be chosen for events with equal times.
     pub(super) ties: bool,
     /// The description of an operation that was left out, although it may have changed the state.
     pub(super) omitted: Option<String>,
+    /// Whether an operation without an argument, such as a read, was invoked.
+    pub(super) queries: bool,
 }
 
 /// Parses a source into a typed history, in which each operation is tagged with its object.
@@ -83,9 +85,15 @@ pub(super) fn parse_with<Op: Recording>(
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
 ) -> Result<Parsed<Op, Op::Ret>, Misread> {
     let (grammar, notes) = (Grammar::of::<Op>(reading), &source.assumptions);
+    let indexed = &Cell::new(true);
     let client_lines = || {
-        let entries = source.entries().map(|entry| {
+        let mut last = None;
+        let entries = source.entries().map(move |entry| {
             let mut entry = entry?;
+            if entry.recorded.process.is_client() {
+                indexed.set(indexed.get() && entry.index > last);
+                last = entry.index;
+            }
             if entry.recorded.f.bytes().any(|byte| byte.is_ascii_uppercase()) {
                 entry.recorded.f.to_mut().make_ascii_lowercase();
             }
@@ -111,19 +119,23 @@ pub(super) fn parse_with<Op: Recording>(
     let built = build(&mut plain, keyed, &asked, &answer);
     // With times or keys, an error is not final: normalising may fix it by reordering the lines or
     // by reading pairs differently.
+    survey.found |= built.as_ref().is_ok_and(|(_, results)| results.different.any());
     if !survey.found && (built.is_ok() || !survey.timed && !keyed) {
         let (told, results) = built?;
         results.note::<Op>(notes);
-        return Ok(Parsed { told, unnamed: Vec::new(), doubts: Doubts::default() });
+        let doubts = Doubts { queries: results.queries, ..Doubts::default() };
+        return Ok(Parsed { told, unnamed: Vec::new(), doubts });
     }
     let error = built.err();
     let lines = if streamed { client_lines().peekable() } else { lines };
     let lines = lines.collect::<Result<_, _>>().map_err(|late| error.unwrap_or(late))?;
-    let normal = normalize(&grammar, lines, notes)?;
+    let origin = Origin { format: source.format(), indexed: indexed.get() };
+    let normal = normalize(&grammar, lines, origin, notes)?;
     let (told, results) =
         build(&mut normal.lines.into_iter().map(Ok), normal.keyed, &asked, &answer)?;
     results.note::<Op>(notes);
-    Ok(Parsed { told, unnamed: normal.unnamed, doubts: normal.doubts })
+    let doubts = Doubts { queries: results.queries, ..normal.doubts };
+    Ok(Parsed { told, unnamed: normal.unnamed, doubts })
 }
 
 /// Counts the `:ok` lines whose values needed interpreting, so that the report can list each
@@ -138,6 +150,8 @@ struct Results {
     declined: Occurrences,
     /// The value differed from the argument that it should repeat.
     different: Occurrences,
+    /// See [`Doubts::queries`].
+    queries: bool,
 }
 
 impl Results {
@@ -166,9 +180,9 @@ fn build<'a, Op: Recording>(
     asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
 ) -> Result<Built<Op>, Misread> {
-    let mut results = Results::default();
+    let (mut results, mut queries) = (Results::default(), false);
     // Each process's latest argument, which its completion should repeat.
-    let arguments: RefCell<FxHashMap<Process<'a>, Scalar>> = RefCell::default();
+    let arguments: RefCell<FxHashMap<Process<'a>, Value<'a>>> = RefCell::default();
     let echoes = |line: &Recorded<'_>| {
         Op::ECHOES && Op::takes_value(&line.f) && line.process != Process::Unnamed
     };
@@ -176,8 +190,9 @@ fn build<'a, Op: Recording>(
         lines,
         |line| {
             let (object, value) = split::<Op>(line, keyed)?;
+            queries |= !Op::takes_value(&line.f);
             if echoes(line) && !Op::RETOLD {
-                let argument = value.scalar().unwrap_or_default();
+                let argument = without_own_key::<Op>(line, value).clone();
                 arguments.borrow_mut().insert(line.process.clone(), argument);
             }
             Ok(Of { object: object.unwrap_or_default(), op: asked(line, value)? })
@@ -192,20 +207,15 @@ fn build<'a, Op: Recording>(
                 _ => return Err(Problem::shape(line, "the key of its invocation")),
             };
             let answer = answer(op, line, value)?;
-            let own = value.pair().filter(|_| Op::OWN_KEYS && line.key.is_none());
-            match (&answer, own.map_or(value, |(_, value)| value)) {
+            match (&answer, without_own_key::<Op>(line, value)) {
                 _ if !ok => {}
                 (Answer::Nothing, _) => results.skipped.add(line.line),
                 (Answer::Fail, _) => results.declined.add(line.line),
                 (Answer::Ok(_), Value::Nil) if !Op::takes_value(&line.f) => {
                     results.nil.add(line.line);
                 }
-                (Answer::Ok(ret), Value::Int(_) | Value::Text(_))
-                    if echoes(line) && !op.constrained_by(ret) =>
-                {
-                    let arguments = arguments.borrow();
-                    let argument = arguments.get(&line.process).filter(|it| **it != Scalar::Nil);
-                    if argument.is_some_and(|argument| *argument != value.canonical()) {
+                (Answer::Ok(ret), result) if echoes(line) && !op.constrained_by(ret) => {
+                    if arguments.borrow().get(&line.process).is_some_and(|it| differs(it, result)) {
                         results.different.add(line.line);
                     }
                 }
@@ -214,7 +224,26 @@ fn build<'a, Op: Recording>(
             Ok(answer)
         },
     )?;
-    Ok((told, results))
+    Ok((told, Results { queries, ..results }))
+}
+
+/// Strips the key from the value of an operation that takes its key as an argument.
+fn without_own_key<'r, 'a, Op: Recording>(
+    line: &Recorded<'_>,
+    value: &'r Value<'a>,
+) -> &'r Value<'a> {
+    let pair = value.pair().filter(|_| Op::OWN_KEYS && line.key.is_none());
+    pair.map_or(value, |(_, value)| value)
+}
+
+/// Returns whether a completion has a value, other than its argument or an acknowledgement.
+fn differs(argument: &Value<'_>, result: &Value<'_>) -> bool {
+    match (argument, result) {
+        (Value::Nil, _) | (_, Value::Nil | Value::Bool(_)) => false,
+        (Value::Word(a), Value::Word(b)) => a != b,
+        (_, Value::Word(_)) => false,
+        _ => argument != result && argument.canonical() != result.canonical(),
+    }
 }
 
 /// Splits a line's value into the object's key, if it has one, and the rest.

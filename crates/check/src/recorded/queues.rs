@@ -4,18 +4,27 @@ use super::parse::{Reading, parse};
 use super::rules::rule_parsed;
 use super::source::Source;
 use super::{Dialect, Opinion, Recording, Terms, declined, int};
+use checkers::Verdict;
 use checkers::delivery::TotalQueue;
 use checkers::models::{LogOp, LogRet, QueueOp, QueueRet, StackOp, StackRet};
-use history::Answer;
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
+use history::{Answer, What};
 
 /// Checks that every enqueued element is also dequeued. The order does not matter.
 pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let reading = Reading { rewrite: Some(found_empty), ..Reading::WORKLOAD };
     let parsed = parse::<QueueOp<Scalar>>(&terms.dialect, source, reading)?;
     let check = TotalQueue::default();
-    Ok(rule_parsed(parsed, "delivery", |history, cite| check.check_citing(history, cite)))
+    Ok(rule_parsed(parsed, "delivery", |history, cite| {
+        let verdict = check.check_citing(history, cite);
+        let moved =
+            |what: &What<_, _>| matches!(what, What::Ok(QueueRet::Done | QueueRet::Value(_)));
+        if verdict.holds() && !history.events.iter().any(|event| moved(&event.what)) {
+            return Verdict::Unknown("delivery: no element was enqueued or dequeued".into());
+        }
+        verdict
+    }))
 }
 
 /// Rewrites a dequeue that failed because the queue was empty as a successful dequeue that returned
@@ -46,7 +55,7 @@ fn taken(value: &Value<'_>) -> Option<Scalar> {
     match value {
         Value::Nil => None,
         // JSON and CSV have no keywords, so accept the string "empty" as well as `:empty`.
-        value if value.word() == Some("empty") => None,
+        value if value.name() == Some("empty") => None,
         value => Some(value.canonical()),
     }
 }

@@ -4,7 +4,7 @@ use super::linearized::{open, open_parsed, symbolically};
 use super::parse::{Of, Reading, parse};
 use super::source::{Occurrences, Source};
 use super::unnamed::any_unknown;
-use super::{Dialect, Opinion, Recording, Terms, declined};
+use super::{Dialect, Opinion, Recording, Terms, declined, micro_operation};
 use checkers::models::{Access, Accessed, KeyValue, KeyValueOp, KeyValueRet, MultiRegister};
 use checkers::models::{Register, RegisterOp, RegisterRet};
 use history::recorded::{Kind, Misread, Problem, Recorded};
@@ -141,7 +141,7 @@ fn is_success(value: &Value<'_>, old: &Scalar, new: &Scalar) -> bool {
         }
         _ => {
             let is_word = |word: &str| WORDS.iter().any(|it| it.eq_ignore_ascii_case(word));
-            value.word().is_some_and(is_word) || [old, new].contains(&&value.canonical())
+            value.name().is_some_and(is_word) || [old, new].contains(&&value.canonical())
         }
     }
 }
@@ -157,10 +157,10 @@ fn access<'r, 'a>(
     access: &'r Value<'a>,
 ) -> Result<(Scalar, bool, &'r Value<'a>), Problem> {
     let wrong = || Problem::shape(recorded, ACCESSES);
-    let Some([f, key, value]) = access.list() else { return Err(wrong()) };
-    let write = match f.word() {
-        Some("r" | "read") => false,
-        Some("w" | "write") => true,
+    let (f, key, value) = micro_operation(recorded, access).ok_or_else(wrong)?;
+    let write = match f {
+        "r" | "read" => false,
+        "w" | "write" => true,
         _ => return Err(wrong()),
     };
     Ok((key.canonical(), write, value))

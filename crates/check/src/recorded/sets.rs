@@ -59,6 +59,10 @@ fn as_one_object(
     doubts: &Doubts,
 ) -> Opinion {
     let counts = tally(&history, |of, ret| of.op.constrained_by(ret));
+    let asks = |it: &Event<Of<Op>, Ret>| {
+        matches!(it.what, What::Invoke(Of { op: Op::List | Op::One(SetOp::Contains(_)), .. }))
+    };
+    let vacuous = counts.constrained == 0 && history.events.iter().any(asks);
     let mut added = FxHashSet::default();
     let grows = history.operations().iter().all(|it| match (&it.op.op, &it.outcome) {
         (Op::List, _) | (_, Outcome::Fail) => true,
@@ -87,6 +91,9 @@ fn as_one_object(
     let told = insert(Told { history, lines }, unnamed, any.collect());
     let told = if tokens { with_tokens(told) } else { told };
     let opinion = objects(terms, model, told, doubts, Sayings::NONE);
+    if vacuous && opinion.verdict.holds() {
+        return counts;
+    }
     let Opinion { operations, unknown, constrained, .. } = counts;
     Opinion { operations, unknown, constrained, ..opinion }
 }

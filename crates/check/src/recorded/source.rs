@@ -47,6 +47,10 @@ impl Occurrences {
         self.count += 1;
     }
 
+    pub(super) fn any(self) -> bool {
+        self.count > 0
+    }
+
     /// Records an assumption, unless no line was counted. `text` builds the note from a phrase such
     /// as "3 reads (the first on line 7)".
     pub(super) fn note(self, notes: &Assumptions, noun: &str, text: impl FnOnce(String) -> String) {

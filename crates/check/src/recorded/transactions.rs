@@ -6,32 +6,38 @@ use super::parse::{Doubts, Of, Parsed, Reading, parse_with};
 use super::rules::{by_lines, each};
 use super::source::{Lines, Source};
 use super::unnamed::{Unnamed, any_unknown};
-use super::{Dialect, Evidence, Opinion, Recording, Shown, sessions, tally};
+use super::{Dialect, Evidence, Opinion, Recording, Shown, micro_operation, sessions, tally};
 use checkers::isolation::{
     Analysis, Criterion, Judgement, Level, ListOp, Phenomenon, RwOp, Witness, list_append,
     rw_register,
 };
-use checkers::{Anomaly, Verdict};
+use checkers::{Anomaly, Budget, Verdict};
 use history::recorded::{Format, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
 use history::{Answer, History, Told, What};
 use rustc_hash::FxHashSet;
 
 /// Checks list-append transactions.
-pub(super) fn lists(criterion: Criterion, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn lists(
+    criterion: Criterion,
+    budget: Budget,
+    source: Source<'_>,
+) -> Result<Opinion, Misread> {
     let Parsed { told, unnamed, doubts } = transactions::<ListOp<Name, Name>>(source)?;
     let writer = unknown_writer(&told.history, &unnamed);
-    let opinion = each(told, &doubts, |told| check(criterion, told, list_append(&told.history)));
+    let opinion =
+        each(told, &doubts, |told| check(criterion, budget, told, list_append(&told.history)));
     Ok(unless_written_by(writer.as_deref(), opinion))
 }
 
 /// Checks transactions on registers that start at `initial`.
 pub(super) fn registers(
     criterion: Criterion,
+    budget: Budget,
     initial: &Scalar,
     source: Source<'_>,
 ) -> Result<Opinion, Misread> {
-    let check = |told: &Told<_, _>| check(criterion, told, rw_register(&told.history));
+    let check = |told: &Told<_, _>| check(criterion, budget, told, rw_register(&told.history));
     if let Lines::Text(format @ (Format::Sessions | Format::Plume), text) = &source.lines {
         let told = sessions::told(*format, text)?;
         drop(source);
@@ -122,9 +128,14 @@ fn unless_written_by(writer: Option<&str>, opinion: Opinion) -> Opinion {
 
 fn check<Op>(
     criterion: Criterion,
+    budget: Budget,
     told: &Told<Op, Op>,
-    analysis: Analysis<'_, Name, Name>,
+    mut analysis: Analysis<'_, Name, Name>,
 ) -> Opinion {
+    analysis = analysis.within_memory(budget.memory);
+    if let Some(steps) = budget.steps {
+        analysis = analysis.within(steps);
+    }
     if let Criterion::Level(level) = criterion {
         return judged(level, &told.history, &told.lines, analysis);
     }
@@ -159,7 +170,7 @@ fn judged<Op>(
         Judgement::Unknown(reason) => (Verdict::Unknown(format!("{level}: {reason}")), None),
         Judgement::Violated(witnesses) => {
             let verdict = Verdict::Violated(anomaly(level, &witnesses));
-            let shown = Shown::Phenomena(witnesses, analysis.standing());
+            let shown = Shown::Phenomena(witnesses, analysis.quick_standing());
             (verdict, Some(Evidence::new(shown, history, lines.to_vec())))
         }
     };
@@ -258,8 +269,7 @@ fn transaction<M: Micro>(
     }
     let wrong = || Problem::shape(recorded, M::EXPECTED);
     all(value.list().ok_or_else(wrong)?, |micro| {
-        let Some([f, key, value]) = micro.list() else { return Err(wrong()) };
-        let f = f.word().ok_or_else(wrong)?;
+        let (f, key, value) = micro_operation(recorded, micro).ok_or_else(wrong)?;
         let key = names.of(key.canonical());
         M::of(f, key, value, |value| names.of(value.canonical())).ok_or_else(wrong)
     })

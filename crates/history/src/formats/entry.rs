@@ -17,19 +17,21 @@ pub struct Entry<'a> {
     pub error: Value<'a>,
     /// Whether the line has `:final? true`, which marks a read made after all faults have ended.
     pub is_final: bool,
+    /// The `:index` field, with which Jepsen numbers the entries of a history.
+    pub index: Option<i64>,
 }
 
 impl Entry<'_> {
     /// Returns an owned copy that does not borrow the text.
     pub fn into_owned(self) -> Entry<'static> {
-        let Self { recorded, error, is_final } = self;
-        Entry { recorded: recorded.into_owned(), error: error.into_owned(), is_final }
+        let Self { recorded, error, is_final, index } = self;
+        Entry { recorded: recorded.into_owned(), error: error.into_owned(), is_final, index }
     }
 }
 
 impl<'a> From<Recorded<'a>> for Entry<'a> {
     fn from(recorded: Recorded<'a>) -> Self {
-        Self { recorded, error: Value::Nil, is_final: false }
+        Self { recorded, error: Value::Nil, is_final: false, index: None }
     }
 }
 

@@ -141,7 +141,7 @@ impl Log {
         if recorded.process == Process::Unnamed {
             self.processes.pair_unnamed(&recorded, None)?;
         }
-        let mut entry = Entry { recorded, error: error(after), is_final: false };
+        let mut entry = Entry { recorded, error: error(after), is_final: false, index: None };
         observe_failed_cas(&mut entry, &self.assumptions);
         Ok(entry)
     }

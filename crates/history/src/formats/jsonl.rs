@@ -319,7 +319,7 @@ pub(crate) fn entries(text: &str) -> impl Iterator<Item = Result<Entry<'_>, Misr
             let f = asked.get(op).cloned().unwrap_or_default().into();
             let (process, time) = (Process::Number(process), Some(event.at));
             let recorded = Recorded { line, kind, process, f, key: None, value, time };
-            return Some(Ok(Entry { recorded, error, is_final: false }));
+            return Some(Ok(Entry { recorded, error, is_final: false, index: None }));
         }
     })
 }

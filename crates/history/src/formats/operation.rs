@@ -216,7 +216,7 @@ impl Interpreter {
         for field in fields.others.iter().filter(|field| !field.value.is_nil()) {
             self.names.ignore(&field.name);
         }
-        let mut entry = Entry { recorded, error, is_final };
+        let mut entry = Entry { recorded, error, is_final, index };
         observe_failed_cas(&mut entry, &self.assumptions);
         Ok((entry, time))
     }

@@ -46,7 +46,10 @@ impl<'a> Value<'a> {
     /// Looks up a map's entry by a keyword or string key.
     pub fn get(&self, key: &str) -> Option<&Self> {
         let Self::Map(entries) = self else { return None };
-        entries.iter().find(|(k, _)| k.word() == Some(key)).map(|(_, value)| value)
+        entries
+            .iter()
+            .find(|(k, _)| k.word() == Some(key) || k.name() == Some(key))
+            .map(|(_, value)| value)
     }
 
     /// Returns the text of a keyword, symbol or string. Formats use these interchangeably.
@@ -55,6 +58,12 @@ impl<'a> Value<'a> {
             Self::Word(word) | Self::Text(word) => Some(word),
             _ => None,
         }
+    }
+
+    /// Like [`word`](Self::word), but without the colon that some tools keep when they write a
+    /// keyword as a string.
+    pub fn name(&self) -> Option<&str> {
+        self.word().map(|word| word.strip_prefix(':').unwrap_or(word))
     }
 
     /// Returns whether the value is nil.

@@ -1,17 +1,55 @@
-//! Sorts lines by their times.
+//! Decides whether the order of the lines or their times give the order of events.
 
-use history::recorded::{Assumptions, Kind, Misread, Problem, Process, Recorded};
+use history::recorded::{Assumptions, Format, Kind, Misread, Problem, Process, Recorded};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// Sorts the lines by time. Keeps the file's order instead if it is a possible history and time
-/// order is not (each process must alternate between invocations and completions). The returned
-/// flag says whether operations that may be concurrent had to be ordered arbitrarily, because their
-/// times are equal.
+/// What is known about the tool that wrote a history.
+#[derive(Clone, Copy)]
+pub(in crate::recorded) struct Origin {
+    pub(in crate::recorded) format: Option<Format>,
+    /// Whether every line has an `:index`, and each is greater than the one before.
+    pub(in crate::recorded) indexed: bool,
+}
+
+impl Origin {
+    /// Returns whether Jepsen may have written these lines in this order.
+    fn is_jepsen(self, lines: &[Recorded<'_>]) -> bool {
+        match self.format {
+            Some(Format::Edn | Format::PorcupineKv) => self.indexed || is_one_log(lines),
+            Some(Format::Json) => self.indexed,
+            _ => false,
+        }
+    }
+}
+
+/// Returns whether the processes may have appended these lines to one log as they went. A process
+/// reads the clock just before it appends a line. Others can overtake it in between, but its time
+/// is never earlier than those that were in the log after its previous line.
+fn is_one_log(lines: &[Recorded<'_>]) -> bool {
+    let mut floors: FxHashMap<&Process<'_>, u64> = FxHashMap::default();
+    let mut latest = 0;
+    lines.iter().all(|line| {
+        let Some(time) = line.time else { return true };
+        latest = latest.max(time);
+        floors.insert(&line.process, latest).is_none_or(|floor| floor <= time)
+    })
+}
+
+/// Sorts the lines by time, unless they are Jepsen's, whose order decides. Also keeps the file's
+/// order if it is a possible history and time order is not (each process must alternate between
+/// invocations and completions). The returned flag says whether operations that may be concurrent
+/// had to be ordered arbitrarily, because their times are equal.
 pub(super) fn sort<'a>(
     mut lines: Vec<Recorded<'a>>,
+    origin: Origin,
     notes: &Assumptions,
 ) -> Result<(Vec<Recorded<'a>>, bool), Misread> {
     if lines.iter().filter_map(|line| line.time).is_sorted() {
+        return Ok((lines, false));
+    }
+    let only_completions = lines.iter().all(|line| line.kind != Kind::Invoke);
+    if origin.is_jepsen(&lines) && (only_completions || is_possible(lines.iter())) {
+        notes.note("in the order of the entries, as in Jepsen, although :time differs from it");
         return Ok((lines, false));
     }
     if let Some(line) = lines.iter().find(|line| line.time.is_none()) {
@@ -25,7 +63,7 @@ pub(super) fn sort<'a>(
         order
     };
     let mut order = by_time((0..lines.len()).collect());
-    if lines.iter().any(|line| line.kind == Kind::Invoke) && !alternates(&order) {
+    if !only_completions && !alternates(&order) {
         // Lines with equal times may be listed newest first, or grouped by type.
         let reversed = by_time((0..lines.len()).rev().collect());
         let mut grouped = order.clone();

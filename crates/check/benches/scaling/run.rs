@@ -56,7 +56,7 @@ impl Operation {
 pub type Workload = Box<dyn FnMut(&mut Turn<'_>) -> Operation>;
 
 /// A line of a history.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Line {
     pub process: usize,
     /// The operation's number, counted by invocations.

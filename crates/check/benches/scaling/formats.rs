@@ -19,16 +19,13 @@ pub fn write(format: Format, lines: &[Line], out: &mut impl Write) -> io::Result
         _ => {}
     }
     for (index, line) in lines.iter().enumerate() {
-        let Line { process, kind, f, value, last, .. } = line;
+        let Line { process, kind, f, value, .. } = line;
         let time = 1000 * index;
-        let head = || format!(":time {time}, :type :{kind}, :process {process}, :f :{f}");
         match format {
-            Format::Edn => {
-                let last = if *last { ", :final? true" } else { "" };
-                writeln!(out, "{{:index {index}, {}, :value {}{last}}}", head(), edn(value))?;
-            }
+            Format::Edn => writeln!(out, "{{:index {index}, :time {time}, {}}}", fields(line))?,
             Format::PorcupineKv => {
-                writeln!(out, "{{{}, :key {}, :value {}}}", head(), value[0], edn(&value[1]))?;
+                let head = format!(":time {time}, :type :{kind}, :process {process}, :f :{f}");
+                writeln!(out, "{{{head}, :key {}, :value {}}}", value[0], edn(&value[1]))?;
             }
             // One array on one line, as `JSON.stringify` writes it.
             Format::Json => {
@@ -53,6 +50,12 @@ pub fn write(format: Format, lines: &[Line], out: &mut impl Write) -> io::Result
         }
     }
     Ok(())
+}
+
+/// Formats the fields of an EDN operation map, except for its index and time.
+pub fn fields(Line { process, kind, f, value, last, .. }: &Line) -> String {
+    let last = if *last { ", :final? true" } else { "" };
+    format!(":type :{kind}, :process {process}, :f :{f}, :value {}{last}", edn(value))
 }
 
 fn edn(value: &Value) -> String {

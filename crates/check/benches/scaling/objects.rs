@@ -4,10 +4,14 @@ use crate::run::{Operation, Turn, Workload};
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, VecDeque};
 
+/// The name of Jepsen's usual register workload, which writes only five different values.
+pub const FEW_VALUES: &str = "cas-register of 5 values";
+
 /// Returns the workload of a model.
 pub fn of(model: &str) -> Option<Workload> {
     Some(match model {
-        "cas-register" => register(),
+        "cas-register" => register(|turn| turn.unique),
+        FEW_VALUES => register(|turn| turn.below(5)),
         "multi-register" => multi_register(),
         "kv" => key_value(),
         "counter" => counter(1),
@@ -31,15 +35,16 @@ fn store<T>(turn: &Turn<'_>, place: &mut T, value: T) {
     }
 }
 
-fn register() -> Workload {
+fn register(draw: fn(&mut Turn<'_>) -> u64) -> Workload {
     let mut held: Option<u64> = None;
     Box::new(move |turn| {
+        let new = draw(turn);
         let operation = match (turn.below(3), held) {
             (0, _) => return Operation::read(json!(held)),
-            (1, Some(old)) => Operation::update("cas", json!([old, turn.unique])),
-            _ => Operation::update("write", json!(turn.unique)),
+            (1, Some(old)) => Operation::update("cas", json!([old, new])),
+            _ => Operation::update("write", json!(new)),
         };
-        store(turn, &mut held, Some(turn.unique));
+        store(turn, &mut held, Some(new));
         operation
     })
 }
