@@ -128,7 +128,9 @@ impl Kernel {
     ) -> Result<(), Errno> {
         let kind = target.file.map(|file| self.descriptors.file(file)).transpose()?;
         let nested = match kind.map(|file| &file.kind) {
-            Some(Kind::Inode(_)) => return fail(libc::EPERM),
+            Some(Kind::Inode(handle)) if !self.fs[handle.inode].is_output() => {
+                return fail(libc::EPERM);
+            }
             kind => matches!(kind, Some(Kind::Epoll(_))),
         };
         self.epoll(epoll)?;

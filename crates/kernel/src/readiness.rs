@@ -1,6 +1,7 @@
 //! The readiness of open files, as `poll` and `epoll` report it.
 
 use crate::descriptor::{FileId, Kind};
+use crate::fs::{Body, Device, Inode};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
 
@@ -29,10 +30,18 @@ pub(crate) fn of_native(fd: i32) -> Events {
     when(fd == libc::STDOUT_FILENO || fd == libc::STDERR_FILENO, WRITABLE)
 }
 
+impl Inode {
+    /// Returns whether this is standard output or error, which can be polled like a pipe.
+    pub(crate) fn is_output(&self) -> bool {
+        matches!(self.body, Body::Device(Device::Stdout | Device::Stderr))
+    }
+}
+
 impl Kernel {
     /// Returns the events for which a file is ready.
     pub(crate) fn readiness(&mut self, id: FileId) -> Events {
         match self.descriptors.file(id).map(|file| &file.kind) {
+            Ok(Kind::Inode(handle)) if self.fs[handle.inode].is_output() => WRITABLE,
             Ok(Kind::Inode(_)) => READABLE | WRITABLE,
             Ok(&Kind::Socket(socket)) => self.net.readiness(socket),
             Ok(&Kind::Pipe(end)) => self.descriptors.pipes[end.pipe].readiness(end.writes),

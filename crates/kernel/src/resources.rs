@@ -119,7 +119,7 @@ impl Attributes {
 }
 
 impl Kernel {
-    /// Returns the resources of a process on the machine `here`: a program's, or else the closure's.
+    /// Returns the resources of a program's process, or else of the closure on the machine `here`.
     pub(crate) fn resources(&mut self, here: Id, pid: Pid) -> &mut Resources {
         match self.programs.processes.get_mut(&pid) {
             Some(process) => &mut process.resources,

@@ -1,12 +1,11 @@
 //! The C library's directory streams, and the functions that are built on them.
 
 use crate::harness::{compare, simulated};
-use libc::{DIR, c_char, c_int, c_void, dirent64};
+use libc::{DIR, dirent64};
 use std::ffi::{CStr, CString};
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
-use std::ptr::null_mut;
 
 fn c_path(path: &Path) -> CString {
     CString::new(path.as_os_str().as_bytes()).unwrap()
@@ -74,6 +73,8 @@ fn a_removed_directory_is_empty_and_its_descriptor_closes_on_exec() {
 #[test]
 #[cfg(target_arch = "x86_64")]
 fn scandir_glob_and_nftw_see_every_entry() {
+    use libc::{c_char, c_int, c_void};
+    use std::ptr::null_mut;
     type Visit = extern "C" fn(*const c_char, *const c_void, c_int, *mut c_void) -> c_int;
     unsafe extern "C" {
         fn scandir(

@@ -112,8 +112,8 @@ impl Cursor {
     }
 }
 
-/// Defines the functions that take a `DIR*`. A stream can pass between simulated threads and others,
-/// so its marker decides whether the body or the original runs, and not the calling thread.
+/// Defines the functions that take a `DIR*`. A stream can pass between simulated threads and
+/// others, so its marker decides whether the body or the original runs.
 macro_rules! on_streams {
     ($(
         fn $name:ident($stream:ident $(, $parameter:ident: $type:ty)*) -> $ret:ty = $body:expr;

@@ -289,7 +289,24 @@ pub(crate) fn capget(call: &mut Call<'_>, header: Addr, sets: Addr) -> SysResult
     Ok(0)
 }
 
-pub(crate) fn prctl(call: &mut Call<'_>, option: i32, argument: Addr, len: usize) -> SysResult {
+/// Checks the name for an anonymous map. Only `/proc` would show it.
+fn check_map_name(call: &Call<'_>, name: Addr) -> SysResult<()> {
+    const MAX_LEN: usize = 80;
+    let is_allowed = |byte: &u8| (b' '..=b'~').contains(byte) && !b"\\`$[]".contains(byte);
+    match call.memory.string_within(name, MAX_LEN)? {
+        Some(name) if name.iter().all(is_allowed) => Ok(()),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+pub(crate) fn prctl(
+    call: &mut Call<'_>,
+    option: i32,
+    argument: Addr,
+    len: usize,
+    _map_len: usize,
+    map_name: Addr,
+) -> SysResult {
     match option {
         libc::PR_SET_NAME => {
             let mut name = [0; 16];
@@ -302,7 +319,9 @@ pub(crate) fn prctl(call: &mut Call<'_>, option: i32, argument: Addr, len: usize
             call.task().name = name;
         }
         libc::PR_GET_NAME => call.memory.put(argument, &{ call.task().name })?,
-        libc::PR_SET_VMA => {}
+        libc::PR_SET_VMA if !argument.is_null() => return fail(libc::EINVAL),
+        libc::PR_SET_VMA if map_name.is_null() => {}
+        libc::PR_SET_VMA => check_map_name(call, map_name)?,
         libc::PR_CAPBSET_READ => return if argument.0 <= 40 { Ok(1) } else { fail(libc::EINVAL) },
         process::PR_GET_AUXV => {
             let image = call.process().image.clone();

@@ -242,3 +242,16 @@ fn wait_checks_its_options() {
         seen
     });
 }
+
+#[test]
+fn standard_output_can_be_polled_and_a_map_name_is_checked() {
+    compare(|_| {
+        let (mut seen, epoll) = (Vec::new(), c!(epoll_create1(0)).unwrap() as i32);
+        let mut event =
+            libc::epoll_event { events: (libc::EPOLLIN | libc::EPOLLOUT) as u32, u64: 0 };
+        see!(seen, c!(epoll_ctl(epoll, libc::EPOLL_CTL_ADD, 1, &mut event)));
+        see!(seen, c!(epoll_wait(epoll, &mut event, 1, 0)), { event.events });
+        see!(seen, c!(prctl(libc::PR_SET_VMA, 0_usize, 0_usize, 0_usize, c"[name]".as_ptr())));
+        seen
+    });
+}

@@ -112,7 +112,10 @@ fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
         let mut signals = Vec::new();
         while signals.len() < 2 {
             compute(TICK);
+            // The handler takes the same lock.
+            block(&[libc::SIGPROF, SIGALRM]);
             signals.extend(handled());
+            block(&[]);
         }
         signals.sort();
         see!(
