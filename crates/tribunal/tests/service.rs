@@ -34,6 +34,9 @@ mod restarts;
 mod schedules;
 #[path = "service/syscalls.rs"]
 mod syscalls;
+#[cfg(target_os = "linux")]
+#[path = "service/wall.rs"]
+mod wall;
 
 use std::collections::BTreeSet;
 use std::fs::File;
