@@ -51,12 +51,15 @@ pub(super) fn check(pool: &Pool, is_log: bool, path: &Path) -> Result<(), String
     let (problem, finding) = match (saved.status, replay(pool, is_log, &saved)) {
         (Status::Fixed, None) => return Ok(()),
         (Status::Open, Some(finding)) if saved.matches(&finding.anomaly) => return Ok(()),
-        _ if has_drifted() => return Err(format!("{shown}: {DRIFTED}")),
+        (Status::Open, None) if has_drifted() => return Err(format!("{shown}: {DRIFTED}")),
         (Status::Open, None) => {
             return Err(format!("{shown}: this open case passes now: set `status = \"fixed\"`"));
         }
         (Status::Open, Some(finding)) => {
             (format!("it no longer fails as {signature:?}, but"), finding)
+        }
+        (Status::Fixed, Some(finding)) if has_drifted() => {
+            ("drifted: an unlink that it lost now survives, and it fails:".to_owned(), finding)
         }
         (Status::Fixed, Some(finding)) => ("this fixed case fails:".to_owned(), finding),
     };
