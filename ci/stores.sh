@@ -110,6 +110,25 @@ lose_growth() {
   done
 }
 
+# Kills fjall at the sync of a batch, and zeroes one page in the middle of that unsynced append.
+lose_appended_page() {
+  local nth journal length
+  for nth in {1..20}; do
+    directory=$(mktemp -d -p "$work")
+    start fjall 0 >/dev/null
+    # Recovery cuts off the journal's preallocated end.
+    start fjall '' >/dev/null
+    journal=$(echo "$directory"/db/*.jnl)
+    length=$(stat -c %s "$journal")
+    start fjall 1 -e "inject=fsync:signal=KILL:when=$nth" >"$work/out"
+    if [ "$(stat -c %s "$journal")" -gt "$length" ] && ! grep -q 'commit 1' "$work/out"; then
+      dd if=/dev/zero of="$journal" bs=4096 seek=$((length / 4096 + 1)) count=1 conv=notrunc
+      start fjall ''
+      return
+    fi
+  done
+}
+
 # Usage: expect REGEX COMMAND...
 expect() {
   local output
@@ -121,6 +140,7 @@ expect() {
 repeat_pinned() {
   expect 'next start: .*AlreadyExists' inject fjall new fsync:signal=KILL:when=1
   expect 'commit 2: Err\(Poisoned' inject fjall existing write:error=ENOSPC:when=3
+  expect 'JournalRecovery' lose_appended_page
   expect 'next start: .*Did not find meta page' inject jammdb new write:signal=KILL:when=1
   expect 'next start: .*INVALID PAGE TYPE' inject jammdb existing fsync:error=EIO:when=1 '1 0'
   expect 'next start: .*magic code' inject okaywal new write:signal=KILL:when=1

@@ -51,6 +51,14 @@ fn a_failed_sync_splits_a_batch() -> Sweep {
         .expect_failure("inconsistent state after an I/O error")
 }
 
+#[tribunal::test]
+fn a_lost_page_of_the_journal_prevents_opening() -> Sweep {
+    Sweep::key_value::<Fjall>()
+        .io_errors(false)
+        .set_aside("cannot create")
+        .expect_failure("cannot open after a power loss / FjallError: JournalRecovery")
+}
+
 /// Finds fjall-rs/fjall#308.
 #[cfg(feature = "old")]
 #[tribunal::test]
@@ -65,4 +73,5 @@ fn survives_otherwise() -> Sweep {
     Sweep::key_value::<Fjall>()
         .set_aside("cannot create")
         .set_aside("inconsistent state after an I/O error")
+        .set_aside("after a power loss / FjallError: JournalRecovery")
 }
