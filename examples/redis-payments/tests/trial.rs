@@ -26,8 +26,11 @@ async fn check_then_set_charges_twice(trial: Trial) -> Verdict {
 
 async fn payments(trial: Trial, bug: &str) -> Verdict {
     // Redis keeps its files in its working directory, which is its machine's disk.
-    let options = "--appendonly yes --appendfsync always --protected-mode no --loglevel warning";
-    trial.node("redis").run(Command::new("redis-server").args(options.split(' ')));
+    // A power loss can leave zeros in its log. It then refuses to start until the log is repaired.
+    let script = "echo y | redis-check-aof --fix appendonlydir/appendonly.aof.manifest
+        exec redis-server --appendonly yes --appendfsync always --protected-mode no \
+            --loglevel warning";
+    trial.node("redis").run(Command::new("sh").args(["-c", script]));
 
     let instances = trial.nodes("api", 2..=2);
     for instance in &instances {

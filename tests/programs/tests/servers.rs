@@ -18,7 +18,9 @@ use tribunal::prelude::{Strategy, Verdict, any};
 use tribunal::serde::de::DeserializeOwned;
 use tribunal::{Client, Failure, Machine, Trial};
 
-#[tribunal::test(seeds = 2000, faults = "power_loss,pause,cut,delay,slow_sync")]
+/// The tests with power losses assume XFS. On ext4, Redis's log can end in zeros, and Redis then
+/// refuses to start until `redis-check-aof` has repaired it.
+#[tribunal::test(seeds = 2000, faults = "power_loss,pause,cut,delay,slow_sync", disk = "xfs")]
 async fn redis_always(trial: Trial) -> Verdict {
     redis_alone(trial, "always").await
 }
@@ -30,13 +32,13 @@ async fn redis_always_with_crashes(trial: Trial) -> Verdict {
     redis_alone(trial, "always").await
 }
 
-#[tribunal::test(faults = "power_loss", expected = "violated")]
+#[tribunal::test(faults = "power_loss", disk = "xfs", expected = "violated")]
 async fn redis_everysec(trial: Trial) -> Verdict {
     redis_alone(trial, "everysec").await
 }
 
 /// Replication needs forks and pipes, which must repeat too.
-#[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut,delay")]
+#[tribunal::test(seeds = 100, faults = "crash,power_loss,pause,cut,delay", disk = "xfs")]
 async fn redis_lock_with_a_replica(trial: Trial) -> Verdict {
     redis_pair(trial, false).await
 }
