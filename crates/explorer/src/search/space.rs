@@ -70,6 +70,10 @@ pub(super) fn place_fault(case: &mut AnyCase, place: Place, mut kind: Kind) {
     {
         *late = MAX_DELAY.min(*late);
     }
-    let id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
-    case.faults.push(Fault { id, place, kind });
+    case.faults.push(Fault { id: free_id(case), place, kind });
+}
+
+/// Returns the id for a fault that is added to a case.
+pub(super) fn free_id(case: &AnyCase) -> u32 {
+    case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0)
 }

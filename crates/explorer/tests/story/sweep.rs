@@ -6,7 +6,7 @@ use explorer::{
     AnyScenario as _, Budget, Progress, Report, Run, Scenario, Shape, Shard, Strategy as Search,
     Swept, explore_shard, merge,
 };
-use node::{Cx, Node, NodeId, RequestId};
+use node::{Cx, Node, NodeId, RequestId, Step};
 use proptest::prelude::{Just, Strategy};
 use std::num::NonZero;
 use std::time::Duration;
@@ -148,6 +148,110 @@ impl Scenario for Arrival {
     }
 }
 
+/// A node with a bug that a single fault shows, at one particular place. It logs 2 if it has done
+/// all that it has reported.
+struct Fragile {
+    bug: Bug,
+    has_update: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
+enum Bug {
+    /// Reports success with `complete` between two writes.
+    EarlyComplete,
+    /// Keeps an update in memory until a second message arrives, which then finds it gone.
+    SilentUpdate,
+    /// Writes two records that only work together, and syncs neither.
+    UnsyncedPair,
+}
+
+impl Node for Fragile {
+    type Config = Bug;
+    type Op = u8;
+    type Ret = ();
+    type Msg = bool;
+    type Record = u8;
+    type Timer = ();
+
+    fn new(_: NodeId, bug: &Bug) -> Self {
+        Self { bug: *bug, has_update: false }
+    }
+
+    fn on_start(&mut self, _: &[u8], _: &mut Cx<Self>) {}
+
+    fn on_request(&mut self, request: RequestId, op: u8, cx: &mut Cx<Self>) {
+        match self.bug {
+            Bug::EarlyComplete => {
+                let step = cx.invoke(op);
+                cx.force(1);
+                cx.complete(step, Step::Ok(()));
+                cx.force(2);
+            }
+            Bug::SilentUpdate => {
+                cx.send(NodeId(1), false);
+                cx.set_timer(Duration::from_millis(100), ());
+            }
+            Bug::UnsyncedPair => [0, 0, 1, 2, 0, 0].into_iter().for_each(|it| cx.persist(it)),
+        }
+        cx.reply(request, ());
+    }
+
+    fn on_message(&mut self, _: NodeId, is_commit: bool, cx: &mut Cx<Self>) {
+        if is_commit {
+            cx.force(if self.has_update { 2 } else { 1 });
+        }
+        self.has_update = true;
+    }
+
+    fn on_timer(&mut self, (): (), cx: &mut Cx<Self>) {
+        cx.send(NodeId(1), true);
+    }
+}
+
+impl Scenario for Bug {
+    type Node = Fragile;
+
+    fn name(&self) -> String {
+        "fragile".into()
+    }
+
+    fn shape(&self) -> Shape {
+        let kind =
+            if *self == Self::UnsyncedPair { FaultKind::PowerLoss } else { FaultKind::Restart };
+        Shape { calls: 1, faults: Faults::of(&[kind]), ..Shape::default() }
+    }
+
+    fn op(&self) -> impl Strategy<Value = u8> {
+        Just(0)
+    }
+
+    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Self>> {
+        Just(vec![*self; 2])
+    }
+
+    fn entries(&self, _: &[Self], _: u16) -> Vec<NodeId> {
+        vec![NodeId(0)]
+    }
+
+    fn check(&self, run: &Run<'_, Fragile>) -> Verdict {
+        let succeeded =
+            run.history().events.iter().any(|it| matches!(it.what, history::What::Ok(())));
+        let is_half_done = run.ids().any(|id| run.durable(id).last() == Some(&1));
+        match succeeded && is_half_done {
+            true => Verdict::violated("fragile", "half done", "success without the last record"),
+            false => Verdict::Holds,
+        }
+    }
+}
+
+#[test]
+fn one_deviation_includes_every_crash_point_and_every_loss() {
+    for bug in [Bug::EarlyComplete, Bug::SilentUpdate, Bug::UnsyncedPair] {
+        let report = bug.explore(&budget(20_000), &Progress::default());
+        assert_eq!(deviations(&report), Some(1), "{bug:?}");
+    }
+}
+
 fn budget(seeds: u64) -> Budget {
     Budget { strategy: Search::Sweep, first: true, ..Budget::seeds(seeds) }
 }
@@ -196,7 +300,8 @@ fn it_ends_by_itself_and_states_its_bound() {
     let all = "exhausted: every schedule of 18 workloads (54 effects, 36 messages) with up to";
     let whole = sweep(4, u64::MAX);
     let pairs_end = whole.swept.expect("a sweep").cases();
-    assert_eq!(shown(5), "only 5 of 18 workloads ran, without deviations");
+    let calm = sweep(4, 5).verdict();
+    assert!(matches!(&calm, Verdict::Unknown(why) if why.contains("no fault")), "{calm}");
     assert!(shown(25).starts_with("no bound was exhausted: the first 7 of 108 schedules"));
     for (seeds, rest) in [
         (BEFORE_PAIRS, "1 deviation passes; none with 2 was tried"),

@@ -200,7 +200,7 @@ impl<N: Node> World<N> {
         let machine = &mut self.machines[id.index()];
         if let Some(outline) = &mut self.outline {
             let origin = self.env.origins.get(origin);
-            outline.add_input((self.env.now, id), None, origin, &machine.disk.written());
+            outline.add_start((self.env.now, id), origin, &machine.disk.written());
         }
         let cx = &mut self.cx;
         cx.context =

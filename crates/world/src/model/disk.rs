@@ -10,6 +10,20 @@ pub const DOWN_WHEN_FULL: Duration = Duration::from_millis(50);
 /// How long a starting node waits before it retries a failed read.
 pub const READ_AGAIN: Duration = Duration::from_millis(10);
 
+/// Predicts how many of `unsynced` records a power loss with this RNG discards, or a torn write if
+/// `is_torn` is set. Returns `None` if a pending snapshot replaces the log instead.
+pub fn records_lost(
+    dice: &mut Dice,
+    unsynced: usize,
+    has_snapshot: bool,
+    is_torn: bool,
+) -> Option<usize> {
+    let (log, snapshot) = (vec![(); unsynced], has_snapshot.then(Vec::new));
+    let mut disk = Disk { log, snapshot, ..Disk::new() };
+    let lost = if is_torn { disk.tear(dice) } else { disk.lose_power(dice) };
+    (disk.rewrites == 0).then_some(lost.len())
+}
+
 /// A log with a synced prefix, and a suffix that a power loss may discard.
 pub(crate) struct Disk<R> {
     log: Vec<R>,

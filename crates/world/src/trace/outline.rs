@@ -83,6 +83,8 @@ pub struct Handled {
     pub content: u64,
     /// The number of effects that were applied before this input's handler ran.
     pub effects: usize,
+    /// Whether this is the node's start.
+    pub is_start: bool,
 }
 
 /// The start or end of an operation in the history.
@@ -105,7 +107,21 @@ impl Outline {
         content: &impl Hash,
     ) {
         let (content, effects) = (hash(content), self.effects.len());
-        self.inputs.push(Handled { at, node, from, origin, content, effects });
+        self.inputs.push(Handled { at, node, from, origin, content, effects, is_start: false });
+    }
+
+    /// Adds the start of a node that has read `log`.
+    pub(crate) fn add_start(&mut self, (at, node): (u64, NodeId), origin: Origin, log: &impl Hash) {
+        let (content, effects) = (hash(log), self.effects.len());
+        self.inputs.push(Handled {
+            at,
+            node,
+            from: None,
+            origin,
+            content,
+            effects,
+            is_start: true,
+        });
     }
 
     /// Sets the history, at the end of the run.

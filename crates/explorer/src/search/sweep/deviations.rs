@@ -1,13 +1,17 @@
 //! Lists the deviations (faults or reordered deliveries) that can be added to a schedule after its
 //! last one.
 
-use super::places::{self, Position, REPEATS, Site};
+use super::places::{self, Places, Position, REPEATS, Silent, Site};
 use super::{MOST_DEVIATIONS, Schedule, Tree};
 use crate::generate::MAX_DELAY;
-use node::{EffectKind, Map};
+use crate::search::space::free_id;
+use node::{EffectKind, Map, NodeId, Set};
 use std::time::Duration;
 use world::fault::Direction;
-use world::{Address, Edge, FaultKind, Kind, Origin, Outline, Place, Profile, Sent, SyncFailure};
+use world::parts::{disk_dice, records_lost};
+use world::{
+    Address, Edge, Fault, FaultKind, Kind, Origin, Outline, Place, Profile, Sent, SyncFailure,
+};
 
 /// The kinds of deviations, in the order in which schedules with a single deviation try them.
 pub(super) const KINDS: [FaultKind; 15] = [
@@ -35,11 +39,26 @@ pub(super) const BASIC_KINDS: usize = 9;
 /// The maximum number of later inputs that may overtake a delayed message at its receiver.
 pub(super) const MOST_OVERTAKERS: usize = 32;
 
+/// How many fault ids to try for each possible result of a power loss. The chance that a result is
+/// not drawn by any of them is below one in a million.
+const IDS_PER_RESULT: usize = 64;
+
 /// A fault, and its position in the run.
 pub(super) struct Deviation {
     pub(super) position: Position,
     pub(super) place: Place,
     pub(super) kind: Kind,
+    /// How far the fault's id is above the first free one. The id selects which unsynced records a
+    /// power loss discards.
+    pub(super) id_offset: u32,
+}
+
+/// The state of a node's disk when a fault hits the node.
+#[derive(Clone, Copy)]
+struct Disk {
+    unsynced: usize,
+    /// Whether a snapshot is being synced.
+    has_snapshot: bool,
 }
 
 /// Returns the deviations of one kind that can be added to `parent`. `outline` summarizes the
@@ -51,9 +70,9 @@ pub(super) fn list(
     kind: FaultKind,
 ) -> Vec<Deviation> {
     let nodes = parent.case.nodes.len();
-    let sites = places::sites(outline, nodes);
+    let places = Places::of(outline, nodes);
     let mut list = List { tree, parent, outline, deviations: Vec::new() };
-    let messages = places::messages(outline, &sites, nodes).filter(|(at, ..)| *at > parent.last);
+    let messages = places::messages(outline, &places, nodes).filter(|(at, ..)| *at > parent.last);
     for (position, sent, site) in messages {
         match (kind, site) {
             (FaultKind::Loss, _) => list.add(position, Place::Message(sent.address), Kind::Loss),
@@ -63,10 +82,9 @@ pub(super) fn list(
             _ => {}
         }
     }
-    for site in &sites {
-        for edge in [Edge::Before, Edge::During, Edge::After] {
-            list.at_effect(kind, site, edge);
-        }
+    list.at_effects(kind, &places.sites);
+    for silent in places.silent.iter().filter(|silent| silent.position > parent.last) {
+        list.after_silent(kind, silent);
     }
     list.deviations
 }
@@ -80,7 +98,10 @@ struct List<'a> {
 
 impl List<'_> {
     fn add(&mut self, position: Position, place: Place, kind: Kind) {
-        let deviation = Deviation { position, place, kind };
+        self.push(Deviation { position, place, kind, id_offset: 0 });
+    }
+
+    fn push(&mut self, deviation: Deviation) {
         if self.tree.space.admits(&self.parent.with(&deviation).case) {
             self.deviations.push(deviation);
         }
@@ -96,7 +117,7 @@ impl List<'_> {
     /// returns the run's outline. A run with a shorter delay is identical until the messages
     /// arrive, so this one run shows every timeout and retry that can overtake them.
     fn probe(&self, position: Position, place: Place, kind: Kind) -> Outline {
-        let mut case = self.parent.with(&Deviation { position, place, kind }).case;
+        let mut case = self.parent.with(&Deviation { position, place, kind, id_offset: 0 }).case;
         if !self.tree.space.admits(&case) {
             return self.outline.clone();
         }
@@ -151,76 +172,160 @@ impl List<'_> {
         let next = next.map(|other| Duration::from_nanos(other.at.saturating_sub(sent.at))).next();
         for by in self.delays_past_inputs(&probe, sent, sent.arrives).into_iter().chain([MAX_DELAY])
         {
-            let is_alone = next.is_none_or(|next| next > by + latency);
+            let is_alone = next.is_none_or(|next| next > by + latency)
+                && !self.may_block(from)
+                && !self.may_block(to);
             if !(is_alone && self.is_covered_by(FaultKind::Delay)) {
                 self.add(position, site.place(Edge::Before), slow(by));
             }
         }
     }
 
-    /// Adds the faults of one kind that hit a node before, during or after an effect, as `edge`
-    /// selects.
-    fn at_effect(&mut self, kind: FaultKind, site: &Site, edge: Edge) {
-        let (start, end) = (Position::before(site.index), Position::after(site.index));
-        let position = if edge == Edge::After { end } else { start };
-        let is_sync = matches!(site.kind, EffectKind::Force | EffectKind::Snapshot);
-        if position <= self.parent.last
-            || edge == Edge::During && !is_sync
-            || self.is_redundant(kind, site, edge)
-        {
-            return;
-        }
-        let (node, case) = (site.node, &self.parent.case);
-        let long = (case.heal_at / 3).min(MAX_DELAY);
-        let fails = |leaves| Kind::FailedSync { node, leaves, down: long };
-        let faults = match (kind, edge == Edge::During) {
-            (FaultKind::PowerLoss, _) => vec![Kind::PowerLoss { nodes: vec![node], down: long }],
-            (FaultKind::Restart, false) => vec![Kind::Restart { node }],
-            (FaultKind::Crash, false) => vec![Kind::Crash { node, down: long }],
-            (FaultKind::Reboot, false) => vec![Kind::Reboot { node, down: long }],
-            (FaultKind::Pause, false) => vec![Kind::Pause { node, lasts: long }],
-            (FaultKind::Cut, false) => {
-                vec![Kind::Cut { nodes: vec![node], direction: Direction::Both, lasts: long }]
+    /// Adds the faults of one kind that hit a node before, during or after an effect. Of several
+    /// edges in a row at which a fault has the same result, only the first is listed.
+    fn at_effects(&mut self, kind: FaultKind, sites: &[Site]) {
+        // For each node, whether a fault at its current edge equals one that is already listed.
+        let mut is_listed = vec![false; self.parent.case.nodes.len()];
+        for site in sites {
+            let is_listed = &mut is_listed[site.node.index()];
+            let may_merge = self.tree.prunes && !self.may_block(site.node);
+            let separates = match kind {
+                // A partition matters only when a message arrives, which is never within a handler.
+                FaultKind::Cut => false,
+                // A timer keeps running during a pause, if it was set before.
+                FaultKind::Pause => site.kind != EffectKind::Mark,
+                _ => site.is_visible(),
+            };
+            *is_listed = *is_listed && may_merge && !site.is_first
+                || self.at_effect(kind, site, Edge::Before);
+            if site.is_sync() {
+                self.at_effect(kind, site, Edge::During);
             }
-            (FaultKind::Retire, false) if self.tree.space.may_lose(case, node) => {
-                vec![Kind::Retire { node }]
-            }
-            (FaultKind::TornWrite, true) => vec![Kind::TornWrite { node, down: long }],
-            (FaultKind::FailedSync, true) => {
-                vec![fails(SyncFailure::Lost), fails(SyncFailure::Kept)]
-            }
-            (FaultKind::FullDisk, true) => vec![Kind::FullDisk { node }],
-            (FaultKind::SlowSync, true) => vec![Kind::SlowSync { node, by: long, lasts: long }],
-            _ => return,
-        };
-        // A node that the fault stops never completes the effect. So record the deviation at the
-        // effect's end, which keeps later deviations from being placed within the effect.
-        let goes_on = matches!(kind, FaultKind::Cut | FaultKind::Pause | FaultKind::SlowSync);
-        for fault in faults {
-            self.add(if goes_on { position } else { end }, site.place(edge), fault);
+            *is_listed =
+                *is_listed && may_merge && !separates || self.at_effect(kind, site, Edge::After);
         }
     }
 
-    /// Returns whether a fault at an effect has the same result as another one that is listed.
-    fn is_redundant(&self, kind: FaultKind, site: &Site, edge: Edge) -> bool {
-        let is_dirty = match (edge, site.kind) {
-            (Edge::After, EffectKind::Persist) => true,
-            (Edge::After, EffectKind::Force | EffectKind::Snapshot) => false,
-            _ => site.is_dirty,
-        };
-        match kind {
-            _ if !self.tree.prunes => false,
-            // A fault before an effect is the same as one after the handler's previous effect.
-            _ if edge == Edge::Before && !site.is_first => true,
-            // A partition only matters when a message arrives, so it has the same result anywhere
-            // in a handler. Keep only the one before the handler's first effect.
-            FaultKind::Cut => edge == Edge::After,
-            // If the node has no other unsynced record, these faults have the same result as a
-            // crash just before or just after the effect.
-            FaultKind::PowerLoss | FaultKind::TornWrite | FaultKind::FailedSync => {
-                !is_dirty && self.is_covered_by(FaultKind::Crash)
+    /// Returns whether time can pass within one of a node's handlers.
+    fn may_block(&self, node: NodeId) -> bool {
+        let blocks = |fault: &Fault| match fault.kind {
+            Kind::Pause { node: blocked, .. } | Kind::SlowSync { node: blocked, .. } => {
+                blocked == node
             }
             _ => false,
+        };
+        !self.parent.case.sync.is_zero() || self.parent.case.faults.iter().any(blocks)
+    }
+
+    /// Adds the faults of one kind at one edge of an effect. Returns `false` if the edge is not
+    /// after the parent's last deviation.
+    fn at_effect(&mut self, kind: FaultKind, site: &Site, edge: Edge) -> bool {
+        let (start, end) = (Position::before(site.index), Position::after(site.index));
+        let position = if edge == Edge::After { end } else { start };
+        if position <= self.parent.last {
+            return false;
+        }
+        // A node that the fault stops never completes the effect. So record the deviation at the
+        // effect's end, which keeps later deviations from being placed within the effect.
+        let goes_on = matches!(kind, FaultKind::Cut | FaultKind::Pause | FaultKind::SlowSync);
+        let position = if goes_on { position } else { end };
+        let faults = match edge {
+            Edge::During => self.during_sync(kind, site),
+            _ => self.between_effects(kind, site.node).into_iter().collect(),
+        };
+        let has_snapshot = edge == Edge::During && site.kind == EffectKind::Snapshot;
+        let disk = Disk { unsynced: site.unsynced(edge), has_snapshot };
+        for fault in faults {
+            self.add_for_each_loss(position, site.place(edge), fault, (site.node, disk));
+        }
+        true
+    }
+
+    /// Adds the faults of one kind that stop a node just after a handler without effects.
+    fn after_silent(&mut self, kind: FaultKind, silent: &Silent) {
+        let stops = !matches!(kind, FaultKind::Cut | FaultKind::Pause);
+        if let Some(fault) = self.between_effects(kind, silent.node).filter(|_| stops) {
+            let disk = Disk { unsynced: silent.unsynced, has_snapshot: false };
+            self.add_for_each_loss(silent.position, silent.place(), fault, (silent.node, disk));
+        }
+    }
+
+    /// Returns how long the faults last.
+    fn duration(&self) -> Duration {
+        (self.parent.case.heal_at / 3).min(MAX_DELAY)
+    }
+
+    /// Returns the fault of one kind that can hit a node between two effects, if there is one.
+    fn between_effects(&self, kind: FaultKind, node: NodeId) -> Option<Kind> {
+        let (down, lasts) = (self.duration(), self.duration());
+        Some(match kind {
+            FaultKind::PowerLoss => Kind::PowerLoss { nodes: vec![node], down },
+            FaultKind::Restart => Kind::Restart { node },
+            FaultKind::Crash => Kind::Crash { node, down },
+            FaultKind::Reboot => Kind::Reboot { node, down },
+            FaultKind::Pause => Kind::Pause { node, lasts },
+            FaultKind::Cut => Kind::Cut { nodes: vec![node], direction: Direction::Both, lasts },
+            FaultKind::Retire if self.tree.space.may_lose(&self.parent.case, node) => {
+                Kind::Retire { node }
+            }
+            _ => return None,
+        })
+    }
+
+    /// Returns the faults of one kind that can hit a sync.
+    fn during_sync(&self, kind: FaultKind, site: &Site) -> Vec<Kind> {
+        let (node, down) = (site.node, self.duration());
+        let fails = |leaves| Kind::FailedSync { node, leaves, down };
+        // An interrupted sync leaves a log that a power loss just before or just after it can leave
+        // too. So can a crash, if no other record is unsynced.
+        let is_covered = self.is_covered_by(FaultKind::PowerLoss)
+            || site.unsynced(Edge::Before) == 0 && self.is_covered_by(FaultKind::Crash);
+        match kind {
+            FaultKind::PowerLoss | FaultKind::TornWrite | FaultKind::FailedSync if is_covered => {
+                Vec::new()
+            }
+            FaultKind::PowerLoss => vec![Kind::PowerLoss { nodes: vec![node], down }],
+            FaultKind::TornWrite => vec![Kind::TornWrite { node, down }],
+            FaultKind::FailedSync => vec![fails(SyncFailure::Lost), fails(SyncFailure::Kept)],
+            FaultKind::FullDisk => vec![Kind::FullDisk { node }],
+            FaultKind::SlowSync => vec![Kind::SlowSync { node, by: down, lasts: down }],
+            _ => Vec::new(),
+        }
+    }
+
+    /// Adds a fault. One that cuts the power is added once for each number of records that it can
+    /// lose.
+    fn add_for_each_loss(
+        &mut self,
+        position: Position,
+        place: Place,
+        kind: Kind,
+        (node, Disk { unsynced, has_snapshot }): (NodeId, Disk),
+    ) {
+        let is_torn = match kind {
+            Kind::PowerLoss { .. } | Kind::Reboot { .. } => false,
+            Kind::TornWrite { .. } => true,
+            _ => return self.add(position, place, kind),
+        };
+        let case = &self.parent.case;
+        let mut seen = Set::new();
+        if kind.kind() == FaultKind::PowerLoss && self.is_covered_by(FaultKind::Crash) {
+            // A power loss that loses nothing is a crash.
+            seen.insert(Some(0));
+        }
+        let results = unsynced + 1 + usize::from(has_snapshot);
+        let (seed, first_id) = (case.seed.0, free_id(case));
+        let mut fault = Fault { id: first_id, place, kind };
+        for id_offset in 0..(results * IDS_PER_RESULT) as u32 {
+            if seen.len() == results {
+                break;
+            }
+            fault.id = first_id + id_offset;
+            let dice = &mut disk_dice(seed, &fault, node);
+            if seen.insert(records_lost(dice, unsynced, has_snapshot, is_torn)) {
+                let (place, kind) = (fault.place.clone(), fault.kind.clone());
+                self.push(Deviation { position, place, kind, id_offset });
+            }
         }
     }
 

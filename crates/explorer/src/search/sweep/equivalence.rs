@@ -3,13 +3,13 @@
 //!
 //! Two runs of a workload are equivalent if they agree in all of these:
 //!
-//! - the inputs of each node until the heal, in order, and its log each time it starts;
-//! - the types of each node's effects, in order;
-//! - the messages in flight at the heal, and the history;
+//! - the inputs of each node until the heal, with their times, and its log each time it starts;
+//! - the types of each node's effects, with their times;
+//! - the arrival times of replies and of the messages in flight at the heal, and the history;
 //! - the faults that have a duration, such as a partition, even if they affected no event.
 //!
-//! Times are not compared. This assumes that times affect a run only through the order of its
-//! events.
+//! The same order of events is not enough. A message that is late without being overtaken can still
+//! meet a later fault, or be overtaken because of one.
 
 use super::Schedule;
 use super::places::Position;
@@ -17,7 +17,7 @@ use node::mix;
 use rustc_hash::FxHashMap;
 use std::hash::{Hash, Hasher as _};
 use world::parts::nanos;
-use world::{Digest, Fault, Kind, Outline};
+use world::{Digest, Fault, Kind, Outline, Place, Sent};
 
 /// The runs that have been expanded, by their fingerprints.
 #[derive(Default)]
@@ -56,35 +56,42 @@ fn closed(Schedule { case, last, .. }: &Schedule, outline: &Outline) -> Box<[u32
         let is_closed = Position::of_message(index, sent, case.nodes.len()) <= *last;
         closed[sent.address.from.index()] += u32::from(is_closed);
     }
+    for input in &outline.inputs {
+        closed[input.node.index()] += u32::from(Position::after_silent(input) <= *last);
+    }
     closed.into()
 }
 
 fn fingerprint(Schedule { workload, case, .. }: &Schedule, outline: &Outline) -> u64 {
     let mut machines = vec![Digest::default(); case.nodes.len() + usize::from(case.clients.count)];
     for input in &outline.inputs {
-        (input.from, input.content).hash(&mut machines[input.node.index()]);
+        (input.at, input.from, input.content).hash(&mut machines[input.node.index()]);
     }
     for acted in &outline.effects {
-        (acted.kind as u8, acted.variant).hash(&mut machines[acted.node.index()]);
+        (acted.at, acted.kind as u8, acted.variant).hash(&mut machines[acted.node.index()]);
     }
     for sent in &outline.messages {
         sent.address.to.hash(&mut machines[sent.address.from.index()]);
     }
-    let mut late: Vec<_> =
-        outline.messages.iter().filter(|sent| sent.arrives >= nanos(case.heal_at)).collect();
-    late.sort_by_key(|sent| sent.arrives);
-    for sent in late {
-        sent.address.hash(&mut machines[sent.address.to.index()]);
+    let is_no_input = |sent: &&Sent| {
+        sent.arrives >= nanos(case.heal_at) || sent.address.to.index() >= case.nodes.len()
+    };
+    for sent in outline.messages.iter().filter(is_no_input) {
+        (sent.arrives, sent.address).hash(&mut machines[sent.address.to.index()]);
     }
     let mut whole = Digest::default();
     (workload, &outline.history).hash(&mut whole);
-    case.faults.iter().for_each(|fault| hash_lasting(fault, &mut whole));
+    case.faults.iter().for_each(|fault| hash_lasting(fault, case.nodes.len(), &mut whole));
     machines.iter().map(Digest::finish).fold(whole.finish(), mix)
 }
 
 /// Hashes the lasting state that a fault leaves behind, which could affect a later deviation.
-fn hash_lasting(fault: &Fault, digest: &mut Digest) {
+fn hash_lasting(fault: &Fault, nodes: usize, digest: &mut Digest) {
     match &fault.kind {
+        // The history does not show that a reply was lost, if another copy has arrived.
+        Kind::Loss if matches!(fault.place, Place::Message(it) if it.to.index() >= nodes) => {
+            fault.place.hash(digest);
+        }
         Kind::Loss | Kind::Delay { .. } | Kind::Duplicate { .. } | Kind::Restart { .. } => {}
         Kind::Crash { node, .. }
         | Kind::Reboot { node, .. }

@@ -142,9 +142,12 @@ impl Sweep {
 }
 
 impl Schedule {
-    fn with(&self, Deviation { position, place, kind }: &Deviation) -> Self {
+    fn with(&self, Deviation { position, place, kind, id_offset }: &Deviation) -> Self {
         let mut case = self.case.clone();
         place_fault(&mut case, place.clone(), kind.clone());
+        if let Some(added) = case.faults.get_mut(self.case.faults.len()) {
+            added.id += id_offset;
+        }
         Self { workload: self.workload, case, last: *position }
     }
 }

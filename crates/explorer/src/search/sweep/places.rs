@@ -1,11 +1,12 @@
-//! The points in a run at which a deviation can be placed, which are effects and messages, and the
-//! order of those points.
+//! The points in a run at which a deviation can be placed, and their order. The points are effects,
+//! messages, and the ends of handlers that have no effect.
 
 use node::{EffectKind, Map, NodeId, Set};
+use std::time::Duration;
 use world::fault::EffectPattern;
-use world::{Acted, Edge, Origin, Outline, Place, Sent};
+use world::{Acted, Edge, Handled, Origin, Outline, Place, Sent};
 
-/// The maximum number of effects in a run at which deviations are placed.
+/// The maximum number of visible effects in a run at which deviations are placed.
 pub(super) const MOST_EFFECTS: usize = 256;
 
 /// The number of repetitions of a background event at which deviations are placed. Without this
@@ -17,30 +18,40 @@ pub(super) const REPEATS: u32 = 2;
 /// the start of the run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct Position {
-    /// The slot number. Each effect has four consecutive slots: one for the client requests sent
-    /// before it, and one each for its start, the message that it sends, and its end.
+    /// The slot number. Each effect has four consecutive slots: one for the client requests and the
+    /// silent handlers before it, and one each for its start, the message that it sends, and its
+    /// end.
     slot: usize,
+    /// The time of a request or a silent handler, which orders those within a slot. Otherwise 0.
+    at: u64,
     /// The message's number, counted from 1, or 0 if this position is not a message.
     message: usize,
 }
 
 impl Position {
     pub(super) fn before(effect: usize) -> Self {
-        Self { slot: 4 * effect + 1, message: 0 }
+        Self { slot: 4 * effect + 1, ..Self::default() }
     }
 
     pub(super) fn after(effect: usize) -> Self {
-        Self { slot: 4 * effect + 3, message: 0 }
+        Self { slot: 4 * effect + 3, ..Self::default() }
     }
 
     /// Returns the position of the message with this index, in a cluster of `nodes` nodes.
     pub(super) fn of_message(index: usize, sent: &Sent, nodes: usize) -> Self {
-        let is_request = sent.address.from.index() >= nodes;
-        Self { slot: 4 * sent.effects - if is_request { 0 } else { 2 }, message: index + 1 }
+        match sent.address.from.index() >= nodes {
+            true => Self { slot: 4 * sent.effects, at: sent.at, message: index + 1 },
+            false => Self { slot: 4 * sent.effects - 2, at: 0, message: index + 1 },
+        }
+    }
+
+    /// Returns the position just after a handler, if the handler has no effect.
+    pub(super) fn after_silent(input: &Handled) -> Self {
+        Self { slot: 4 * input.effects, at: input.at + 1, message: 0 }
     }
 }
 
-/// An effect at which a run can deviate: a write, a send or a reply.
+/// An effect at which a run can deviate.
 pub(super) struct Site {
     /// The index of the effect in the outline.
     pub(super) index: usize,
@@ -50,8 +61,8 @@ pub(super) struct Site {
     nth: u32,
     /// Whether this is the first site in the handler invocation that performs the effect.
     pub(super) is_first: bool,
-    /// Whether the node has unsynced records before the effect.
-    pub(super) is_dirty: bool,
+    /// The number of unsynced records before the effect.
+    unsynced: usize,
 }
 
 impl Site {
@@ -59,51 +70,109 @@ impl Site {
         let (node, nth) = (self.node, self.nth);
         Place::Effect { edge, node, effect: EffectPattern::default(), origin: None, nth }
     }
-}
 
-/// Returns the effects at which a run can deviate, in a cluster of `nodes` nodes. A background
-/// effect, such as a heartbeat, is included only the first [`REPEATS`] times that it occurs. That
-/// count restarts with each new call.
-pub(super) fn sites(outline: &Outline, nodes: usize) -> Vec<Site> {
-    use EffectKind::{Force, Persist, Reply, Send, Snapshot};
-    let (mut counts, mut is_first) = (vec![0; nodes], vec![true; nodes]);
-    // For each node, the incarnation that has unsynced records, if any. A new incarnation has none,
-    // because a node's log is synced when it starts.
-    let mut dirty = vec![None; nodes];
-    let (mut calls, mut repeats) = (Set::new(), Map::new());
-    let (mut inputs, mut sites) = (outline.inputs.iter().peekable(), Vec::new());
-    for (index, acted) in outline.effects.iter().enumerate() {
-        let Acted { node, incarnation, origin, kind, variant, .. } = *acted;
-        while let Some(input) = inputs.next_if(|input| input.effects <= index) {
-            is_first[input.node.index()] = true;
-        }
-        counts[node.index()] += 1;
-        let is_dirty = dirty[node.index()] == Some(incarnation);
-        match kind {
-            Persist => dirty[node.index()] = Some(incarnation),
-            Force | Snapshot => dirty[node.index()] = None,
-            Send | Reply => {}
-            _ => continue,
-        }
-        if let Origin::Call(call) = origin {
-            if calls.insert(call) {
-                repeats.clear();
+    pub(super) fn is_sync(&self) -> bool {
+        matches!(self.kind, EffectKind::Force | EffectKind::Snapshot)
+    }
+
+    /// Returns whether the effect outlives a crash: in the log, the network or the history.
+    pub(super) fn is_visible(&self) -> bool {
+        !matches!(self.kind, EffectKind::SetTimer | EffectKind::CancelTimer | EffectKind::Mark)
+    }
+
+    /// Returns the number of the node's unsynced records at an edge of the effect.
+    pub(super) fn unsynced(&self, edge: Edge) -> usize {
+        match (edge, self.kind) {
+            (Edge::After, _) if self.is_sync() => 0,
+            (Edge::During | Edge::After, EffectKind::Persist | EffectKind::Force) => {
+                self.unsynced + 1
             }
-        } else if kind != Reply {
-            let key = (node, receiver(outline, index), origin, kind as u8, variant);
-            let times: &mut u32 = repeats.entry(key).or_default();
-            *times += 1;
-            if *times > REPEATS {
-                continue;
-            }
-        }
-        let is_first = std::mem::take(&mut is_first[node.index()]);
-        sites.push(Site { index, node, kind, nth: counts[node.index()], is_first, is_dirty });
-        if sites.len() == MOST_EFFECTS {
-            break;
+            _ => self.unsynced,
         }
     }
-    sites
+}
+
+/// The end of a handler that has no effect. It may still have changed the node's memory, which a
+/// crash loses.
+pub(super) struct Silent {
+    pub(super) position: Position,
+    pub(super) node: NodeId,
+    /// The number of the node's unsynced records.
+    pub(super) unsynced: usize,
+}
+
+impl Silent {
+    pub(super) fn place(&self) -> Place {
+        Place::At(Duration::from_nanos(self.position.at))
+    }
+}
+
+/// The points of a run at which a node can be hit, in order.
+#[derive(Default)]
+pub(super) struct Places {
+    pub(super) sites: Vec<Site>,
+    pub(super) silent: Vec<Silent>,
+    /// The number of effects up to the last site, if [`MOST_EFFECTS`] cut the list short.
+    end: Option<usize>,
+}
+
+impl Places {
+    /// Lists the places in a cluster of `nodes` nodes. A background event, such as a heartbeat, is
+    /// included only the first [`REPEATS`] times that it occurs. That count restarts with each new
+    /// call.
+    pub(super) fn of(outline: &Outline, nodes: usize) -> Self {
+        let (mut counts, mut is_first) = (vec![0; nodes], vec![true; nodes]);
+        let (mut unsynced, mut visible) = (vec![0; nodes], 0);
+        let (mut calls, mut repeats) = (Set::new(), Map::new());
+        let mut is_repeated = |origin, event| {
+            if let Origin::Call(call) = origin {
+                if calls.insert(call) {
+                    repeats.clear();
+                }
+                return false;
+            }
+            let times: &mut u32 = repeats.entry((origin, event)).or_default();
+            *times += 1;
+            *times > REPEATS
+        };
+        let (mut inputs, mut places) = (outline.inputs.iter().peekable(), Self::default());
+        for index in 0..=outline.effects.len() {
+            let acted = outline.effects.get(index);
+            while let Some(input) = inputs.next_if(|input| input.effects <= index) {
+                let node = input.node;
+                is_first[node.index()] = true;
+                let is_silent = acted.is_none_or(|acted| acted.node != node)
+                    || inputs.peek().is_some_and(|next| next.effects == index);
+                if input.is_start {
+                    // A node's log is synced when it starts.
+                    unsynced[node.index()] = 0;
+                } else if is_silent && !is_repeated(input.origin, (node, input.from, None)) {
+                    let position = Position::after_silent(input);
+                    places.silent.push(Silent { position, node, unsynced: unsynced[node.index()] });
+                }
+            }
+            let Some(&Acted { node, origin, kind, variant, .. }) = acted else { break };
+            let at = node.index();
+            counts[at] += 1;
+            let (nth, before) = (counts[at], unsynced[at]);
+            let site = Site { index, node, kind, nth, is_first: is_first[at], unsynced: before };
+            unsynced[at] = site.unsynced(Edge::After);
+            let event = (node, receiver(outline, index), Some((kind, variant)));
+            let is_background_reply =
+                kind == EffectKind::Reply && !matches!(origin, Origin::Call(_));
+            if !is_background_reply && is_repeated(origin, event) {
+                continue;
+            }
+            is_first[at] = false;
+            visible += usize::from(site.is_visible());
+            places.sites.push(site);
+            if visible == MOST_EFFECTS {
+                places.end = Some(index + 1);
+                break;
+            }
+        }
+        places
+    }
 }
 
 /// Returns the other machine to which an effect sends a message, if any.
@@ -117,10 +186,10 @@ fn receiver(outline: &Outline, effect: usize) -> Option<NodeId> {
 /// comes with its position, and with its site if it has one.
 pub(super) fn messages<'a>(
     outline: &'a Outline,
-    sites: &'a [Site],
+    Places { sites, end, .. }: &'a Places,
     nodes: usize,
 ) -> impl Iterator<Item = (Position, &'a Sent, Option<&'a Site>)> {
-    let end = sites.get(MOST_EFFECTS - 1).map_or(usize::MAX, |last| last.index + 1);
+    let end = end.unwrap_or(usize::MAX);
     let messages = outline.messages.iter().take_while(move |sent| sent.effects <= end);
     messages.enumerate().filter_map(move |(index, sent)| {
         let position = Position::of_message(index, sent, nodes);

@@ -76,9 +76,9 @@ impl Swept {
     pub fn limits() -> String {
         format!(
             "not tried: other workloads, other timings of the same order of events, clock and \
-             client faults, deviations after a run's first {MOST_EFFECTS} effects or {REPEATS} \
-             repeats of a background event, and moving a message past more than {MOST_OVERTAKERS} \
-             events"
+             client faults, partitions and pauses that start between handlers, deviations after a \
+             run's first {MOST_EFFECTS} effects or {REPEATS} repeats of a background event, and \
+             moving a message past more than {MOST_OVERTAKERS} events"
         )
     }
 

@@ -1,111 +1,205 @@
 //! Checks that skipping equivalent schedules loses no outcome, by comparing a sweep that skips them
-//! with one that does not.
+//! with one that does not, on generated protocols.
 
 use super::*;
 use crate::run::scenario::{Run, Scenario};
 use crate::run::shape::Shape;
 use checkers::Verdict;
-use node::{Cx, Node, NodeId, RequestId};
+use node::{Cx, Dice, Node, NodeId, RequestId, Step, StepId, mix};
 use proptest::prelude::{Just, Strategy};
-use std::collections::BTreeSet;
-use world::{FaultKind, Faults, Observed};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use world::{FaultKind, Faults};
 
-/// A node in a cluster of two counters. It logs an increment, notifies the other node, and answers
-/// with its own count.
-struct Counter {
+/// The number of messages and timers that can follow from one another.
+const MAX_HOPS: u8 = 2;
+
+/// One of two nodes that run a random program. Its records, messages and results all depend on the
+/// inputs that it has handled, so that different runs have different outcomes.
+struct Generated {
+    program: u64,
     other: NodeId,
-    count: usize,
+    state: u64,
+    step: Option<StepId>,
 }
 
-impl Node for Counter {
-    type Config = ();
-    type Op = u8;
-    type Ret = usize;
-    type Msg = ();
-    type Record = ();
-    type Timer = ();
+impl Generated {
+    /// Runs the handler with this number: up to three effects, and the reply to `request`.
+    fn handle(&mut self, handler: u64, hops: u8, request: Option<RequestId>, cx: &mut Cx<Self>) {
+        let dice = &mut Dice::at(self.program, [handler, hops.into()]);
+        self.state = mix(self.state, handler);
+        let (state, count) = (self.state, dice.below(4));
+        let reply_at = dice.below(count + 1);
+        for nth in 0..=count {
+            if let Some(request) = request.filter(|_| nth == reply_at) {
+                cx.reply(request, state);
+            }
+            match dice.below(11) {
+                _ if nth == count => {}
+                0 | 1 => cx.persist(state),
+                2 => cx.force(state),
+                3 => cx.snapshot(vec![state]),
+                4 | 5 if hops < MAX_HOPS => cx.send(self.other, (hops + 1, state)),
+                6 if hops < MAX_HOPS => cx.set_timer(Duration::from_millis(30), hops + 1),
+                7 => cx.cancel_timer(1),
+                8 | 9 => match self.step.take() {
+                    Some(step) => cx.complete(step, Step::Ok(state)),
+                    None => self.step = Some(cx.invoke(0)),
+                },
+                _ => cx.mark("mark"),
+            }
+        }
+    }
+}
 
-    fn new(me: NodeId, (): &()) -> Self {
-        Self { other: NodeId(1 - me.0), count: 0 }
+impl Node for Generated {
+    type Config = u32;
+    type Op = u8;
+    type Ret = u64;
+    type Msg = (u8, u64);
+    type Record = u64;
+    type Timer = u8;
+
+    fn new(me: NodeId, program: &u32) -> Self {
+        Self { program: (*program).into(), other: NodeId(1 - me.0), state: 0, step: None }
     }
 
-    fn on_start(&mut self, log: &[()], _: &mut Cx<Self>) {
-        self.count = log.len();
+    fn on_start(&mut self, log: &[u64], cx: &mut Cx<Self>) {
+        self.state = log.iter().copied().fold(0, mix);
+        if !log.is_empty() {
+            self.handle(0, MAX_HOPS - 1, None, cx);
+        }
     }
 
     fn on_request(&mut self, request: RequestId, _: u8, cx: &mut Cx<Self>) {
-        self.count += 1;
-        cx.force(());
-        cx.send(self.other, ());
-        cx.reply(request, self.count);
+        self.handle(1, 0, Some(request), cx);
     }
 
-    fn on_message(&mut self, _: NodeId, (): (), cx: &mut Cx<Self>) {
-        self.count += 1;
-        cx.persist(());
+    fn on_message(&mut self, _: NodeId, (hops, state): (u8, u64), cx: &mut Cx<Self>) {
+        self.state = mix(self.state, state);
+        self.handle(2, hops, None, cx);
     }
 
-    fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
+    fn on_timer(&mut self, hops: u8, cx: &mut Cx<Self>) {
+        self.handle(3, hops, None, cx);
+    }
 }
 
-struct Counters(Faults);
+struct Program {
+    program: u32,
+    faults: Faults,
+    /// A hash of the nodes' memories and logs at the end of the latest run.
+    last_state: Mutex<u64>,
+}
 
-impl Scenario for Counters {
-    type Node = Counter;
+impl Scenario for Program {
+    type Node = Generated;
 
     fn name(&self) -> String {
-        "counters".into()
+        "generated".into()
     }
 
     fn shape(&self) -> Shape {
-        Shape { faults: self.0, ..Shape::default() }
+        Shape { faults: self.faults, ..Shape::default() }
     }
 
     fn op(&self) -> impl Strategy<Value = u8> {
         Just(0)
     }
 
-    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<()>> {
-        Just(vec![(); 2])
+    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<u32>> {
+        Just(vec![self.program; 2])
     }
 
-    fn check(&self, _: &Run<'_, Counter>) -> Verdict {
+    fn check(&self, run: &Run<'_, Generated>) -> Verdict {
+        let memory = |id| run.state(id).map_or(0, |node| node.state);
+        let states = run.ids().map(|id| run.durable(id).iter().copied().fold(memory(id), mix));
+        *self.last_state.lock().expect("no panic") = states.fold(0, mix);
         Verdict::Holds
     }
 }
 
-/// Sweeps one workload of three calls up to a depth. Returns the number of cases and the histories.
-fn outcomes(faults: Faults, depth: usize, prunes: bool) -> (u64, BTreeSet<Vec<u64>>) {
-    let (scenario, narrow) = (Counters(faults), Narrow::default());
-    let (runner, space) = (Runner::new(&scenario, None), Space::new(&scenario, &narrow));
-    let workloads = workloads::choose(runner, &space, 1)[..1].to_vec();
+/// Sweeps one workload of three calls up to a depth. Returns the number of cases, and the faults of
+/// the first case with each outcome: a history, and the nodes' final states.
+fn outcomes(scenario: &Program, depth: usize, prunes: bool) -> (u64, BTreeMap<u64, String>) {
+    let narrow = Narrow::default();
+    let (runner, space) = (Runner::new(scenario, None), Space::new(scenario, &narrow));
+    let workloads = vec![Workload::nth(0, scenario.program.into())];
     let (sweep, mut cursor) = (Sweep::of(runner, &space, workloads, prunes), Cursor::default());
-    let (mut cases, mut histories) = (0, BTreeSet::new());
+    let (mut cases, mut outcomes) = (0, BTreeMap::new());
     while sweep.reach(runner, &narrow, cases + 1, &|| false) > Some(cases) {
         let case = sweep.case(runner, &space, cases, &mut cursor);
         if case.faults.len() > depth {
             break;
         }
         let history = runner.sketch(&case).1.history;
-        histories.insert(history.iter().map(|&Observed { content, .. }| content).collect());
+        let state = *scenario.last_state.lock().expect("no panic");
+        let outcome = history.iter().map(|event| event.content).fold(state, mix);
+        outcomes.entry(outcome).or_insert_with(|| format!("{:?}", case.faults));
         cases += 1;
     }
-    (cases, histories)
+    (cases, outcomes)
+}
+
+/// Compares both sweeps on some programs, each with at most `kinds` random kinds of faults.
+fn compare(programs: impl Iterator<Item = u32>, kinds: usize, depth: usize) {
+    let (mut pruned_cases, mut all_cases, mut missed) = (0, 0, Vec::new());
+    for program in programs {
+        let dice = &mut Dice::new(program.into());
+        let pick = |_| deviations::KINDS[dice.below(deviations::KINDS.len() as u64) as usize];
+        let faults = Faults::of(&(0..kinds).map(pick).collect::<Vec<_>>());
+        let scenario = &Program { program, faults, last_state: Mutex::default() };
+        let ((few, pruned), (all, whole)) =
+            (outcomes(scenario, depth, true), outcomes(scenario, depth, false));
+        let first = whole.iter().find(|(outcome, _)| !pruned.contains_key(outcome));
+        missed.extend(first.map(|(_, case)| format!("program {program}: {case}")));
+        (pruned_cases, all_cases) = (pruned_cases + few, all_cases + all);
+    }
+    assert!(missed.is_empty(), "pruning loses the outcomes of:\n{}", missed.join("\n"));
+    assert!(pruned_cases * 4 < all_cases * 3, "{pruned_cases} of {all_cases} cases");
 }
 
 #[test]
-fn pruning_runs_fewer_cases_and_reaches_the_same_outcomes() {
-    use FaultKind::{Crash, Delay, Duplicate, Loss, PowerLoss};
-    for (faults, depth) in [
-        (Faults::ALL, 1),
-        (Faults::ALL, 2),
-        (Faults::of(&[Loss, Delay, Duplicate]), 3),
-        (Faults::of(&[Loss, Crash, PowerLoss]), 3),
-    ] {
-        let ((few, pruned), (all, whole)) =
-            (outcomes(faults, depth, true), outcomes(faults, depth, false));
-        let sizes = (pruned.len(), whole.len());
-        assert!(pruned == whole, "{faults:?} to depth {depth}: {sizes:?} outcomes");
-        assert!(few < all && whole.len() > 5, "{few} of {all} cases, {sizes:?} outcomes");
+fn pruning_loses_no_outcome_of_one_deviation() {
+    compare(0..100, 40, 1);
+    compare(0..300, 2, 1);
+}
+
+#[test]
+fn pruning_loses_no_outcome_of_two_deviations() {
+    compare((0..120).chain([1216]), 3, 2);
+}
+
+#[test]
+fn pruning_loses_no_outcome_of_three_deviations() {
+    compare((0..25).chain([121]), 2, 3);
+}
+
+#[test]
+fn power_losses_discard_every_possible_number_of_records() {
+    for program in 0..50 {
+        let faults = Faults::of(&[FaultKind::PowerLoss]);
+        let scenario = &Program { program, faults, last_state: Mutex::default() };
+        let narrow = Narrow::default();
+        let (runner, space) = (Runner::new(scenario, None), Space::new(scenario, &narrow));
+        let workloads = [Workload::nth(0, program.into())];
+        let tree = Tree { runner, space: &space, workloads: &workloads, prunes: true };
+        let root = Cursor::default().schedule(tree, 0, &|_| unreachable!("a root has no parent"));
+        let outline = runner.sketch(&root.case).1;
+        let outcome = |deviation: &Deviation| runner.sketch(&root.with(deviation).case).1.inputs;
+        let listed = deviations::list(tree, &root, &outline, FaultKind::PowerLoss);
+        // Any other id must give the logs that a listed one gives. Starts record their logs.
+        let logs = |deviation: &Deviation| -> Vec<u64> {
+            let starts = outcome(deviation).into_iter().filter(|input| input.is_start);
+            starts.map(|start| start.content).collect()
+        };
+        let known: Vec<_> = listed.iter().map(logs).collect();
+        for Deviation { position, place, kind, .. } in &listed {
+            for id_offset in 1000..1008 {
+                let (position, place, kind) = (*position, place.clone(), kind.clone());
+                let other = Deviation { position, place, kind, id_offset };
+                assert!(known.contains(&logs(&other)), "program {program}: {:?}", other.place);
+            }
+        }
     }
 }

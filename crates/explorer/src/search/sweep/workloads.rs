@@ -58,7 +58,7 @@ pub(super) struct Workload {
 pub(super) fn choose(runner: Runner<'_>, space: &Space<'_>, campaign: u64) -> Vec<Workload> {
     let best = |nth: usize| {
         let seeds = (nth * CANDIDATES..).take(CANDIDATES).map(|n| seed_of(campaign, n as u64));
-        let all = seeds.map(|seed| Workload { seed, pattern: PATTERNS[nth % PATTERNS.len()] });
+        let all = seeds.map(|seed| Workload::nth(nth, seed.0));
         // Writes conflict the most, but reads may take a separate code path, so some workloads
         // favor them too.
         let counts_reads = nth / PATTERNS.len() == 1;
@@ -90,6 +90,11 @@ fn score(runner: Runner<'_>, space: &Space<'_>, case: &AnyCase, counts_reads: bo
 }
 
 impl Workload {
+    /// Creates a candidate for the workload with this index.
+    pub(super) fn nth(index: usize, seed: u64) -> Self {
+        Self { seed: Seed(seed), pattern: PATTERNS[index % PATTERNS.len()] }
+    }
+
     /// Generates the workload's case by adjusting a random one. An adjustment is skipped if the
     /// scenario rejects its result.
     pub(super) fn case(&self, space: &Space<'_>) -> AnyCase {
