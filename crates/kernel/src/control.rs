@@ -93,6 +93,17 @@ pub fn slow_link(from: Id, to: Id, nanos: u64) {
     with_kernel(|kernel| kernel.net.extra_latency.insert((from, to), nanos));
 }
 
+/// Ends the random delay, loss and duplication of packets.
+pub fn heal_network() {
+    with_kernel(|kernel| kernel.heal_network());
+}
+
+/// Returns the time of the next arrival or retransmission that was pending at [`heal_network`].
+/// Until there is none, a connection may still be stalled by an earlier fault.
+pub fn network_backlog() -> Option<u64> {
+    with_kernel(|kernel| kernel.network_backlog())
+}
+
 /// Sets a machine's clocks. Waits and timers for a time on its wall clock follow the change.
 pub fn set_clock(machine: Id, clock: Clock) {
     with_kernel(|kernel| kernel.set_clock(machine, clock));

@@ -179,6 +179,16 @@ impl Kernel {
         self.timers.remove(&TimerId { at, ..id });
     }
 
+    /// Returns the timers that have not fired, earliest first.
+    pub(crate) fn pending_timers(&self) -> impl Iterator<Item = (TimerId, &Event)> {
+        self.timers.iter().map(|(id, event)| (*id, event))
+    }
+
+    /// Returns the time of a timer, unless it has fired or was cancelled.
+    pub(crate) fn pending_until(&self, id: TimerId) -> Option<u64> {
+        self.timers.contains_key(&id).then_some(id.at)
+    }
+
     /// Fires the timers that are due.
     pub(crate) fn fire_timers(&mut self) {
         while let Some(timer) = self.timers.first_entry().filter(|t| t.key().at <= self.now) {

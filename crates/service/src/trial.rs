@@ -254,9 +254,10 @@ impl Trial {
         typed(self.stage.work(workload).await)
     }
 
-    /// Waits until all faults have ended: links work, crashed nodes have restarted, and paused ones
-    /// have resumed. A node that was just disturbed gets a second, or the trial's `startup_time`,
-    /// to recover and listen.
+    /// Waits until all faults have ended: links work, no packet is delayed or lost any more,
+    /// stalled connections have caught up, crashed nodes have restarted, and paused ones have
+    /// resumed. A node that was just disturbed gets a second, or the trial's `startup_time`, to
+    /// recover and listen. Clocks keep their errors, because correcting one would be another jump.
     ///
     /// If the faults lasted longer than two seconds, this also waits for their duration minus two
     /// seconds, because retransmissions and retries may have backed off for that long.

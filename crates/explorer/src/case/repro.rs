@@ -170,7 +170,7 @@ impl<C> Repro<C> {
 /// Returns the suffix of [`Repro::tribunal`] that identifies the revision of an engine's
 /// simulation, such as `+kernel.2`. It is empty for engines without revisions.
 fn revision(engine: Option<&str>) -> &'static str {
-    if engine == Some("service") { "+kernel.2" } else { "" }
+    if engine == Some("service") { "+kernel.3" } else { "" }
 }
 
 impl<C: Serialize> Repro<C> {

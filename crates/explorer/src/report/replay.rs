@@ -108,6 +108,13 @@ pub(crate) fn replay(
         story.extend(runner.inputs(&repro.case).changes_since(&saved));
     }
     let mut replayed = compare(&repro, &outcome, &record);
+    if repro.status == Status::Fixed && outcome.verdict.is_violated() && repro.predates_engine() {
+        story.push(
+            "  note     the case was saved under an earlier simulated kernel, which may have \
+             hidden this failure"
+                .to_owned(),
+        );
+    }
     let as_saved = repro::hex(outcome.digest) == repro.digest
         && (replayed == Replayed::Reproduces) == (repro.status == Status::Open);
     if repeat
@@ -138,7 +145,9 @@ fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replay
         Verdict::Unknown(why) => Replayed::Drifted(format!("undecided: {why}")),
         Verdict::Holds if repro.status == Status::Open && repro.predates_engine() => {
             Replayed::Drifted(
-                "it was saved under an earlier simulated kernel, and passes now".into(),
+                "it was saved under an earlier simulated kernel, so its pass does not show that \
+                 the bug is fixed"
+                    .into(),
             )
         }
         Verdict::Holds => match record.missed.first() {

@@ -45,10 +45,15 @@ impl Kernel {
         (fastest + dice.below(slowest.saturating_sub(fastest) + 1)).saturating_add(extra)
     }
 
+    /// Draws whether a fault with this chance, in thousandths, hits a packet.
+    pub(super) fn strikes(&self, per_mille: u16, dice: &mut Dice) -> bool {
+        dice.per_mille(per_mille) && !self.net.is_healed
+    }
+
     /// Draws the time that the `delay` fault adds to a packet's latency.
     pub(super) fn delay(&self, from: Id, to: Id, dice: &mut Dice) -> u64 {
         let network = &self.config.network;
-        let delayed = from != to && dice.per_mille(network.delay);
+        let delayed = from != to && self.strikes(network.delay, dice);
         if delayed { dice.below(nanos(network.tail).max(1)) } else { 0 }
     }
 

@@ -15,7 +15,7 @@ pub(crate) use socket::{Address, Ancillary, Read, Socket};
 pub(crate) use unix::{UnixKey, UnixName};
 
 use crate::machine::Id;
-use crate::state::Kernel;
+use crate::state::{self, Kernel, TimerId};
 use inet::Ports;
 use link::Packet;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -26,6 +26,10 @@ pub(crate) struct Net {
     pub(crate) cut: BTreeSet<(Id, Id)>,
     /// The extra latency of links, in nanoseconds.
     pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
+    /// Whether the random delay, loss and duplication of packets have ended.
+    is_healed: bool,
+    /// The arrivals and retransmissions that were pending when those faults ended.
+    backlog: Vec<TimerId>,
     /// The loopback packets that are delivered before the current operation returns.
     loopback: VecDeque<Packet>,
     /// The sockets of each protocol. An index is never reused, and a closed socket keeps no data.
@@ -54,6 +58,23 @@ impl Kernel {
             Event::Keepalive(socket) => self.on_keepalive(socket),
         }
         self.flush_loopback();
+    }
+
+    /// Ends the random faults of packets.
+    pub(crate) fn heal_network(&mut self) {
+        self.net.is_healed = true;
+        let is_backlog = |event: &state::Event| match event {
+            state::Event::Net(Event::Arrival(_)) => true,
+            state::Event::Net(Event::Timeout(socket)) => self.net.tcp[*socket].may_retransmit(),
+            _ => false,
+        };
+        let backlog = self.pending_timers().filter(|(_, event)| is_backlog(event));
+        self.net.backlog = backlog.map(|(id, _)| id).collect();
+    }
+
+    /// Returns the time of the next arrival or retransmission that was pending at the heal.
+    pub(crate) fn network_backlog(&self) -> Option<u64> {
+        self.net.backlog.iter().find_map(|timer| self.pending_until(*timer))
     }
 
     /// Discards a machine's connection state, after a power loss.

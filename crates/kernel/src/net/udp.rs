@@ -239,8 +239,8 @@ impl Kernel {
         let network = &self.config.network;
         let copies = match from == to {
             true => 1,
-            false if dice.per_mille(network.loss) => 0,
-            false => 1 + usize::from(dice.per_mille(network.duplicate)),
+            false if self.strikes(network.loss, &mut dice) => 0,
+            false => 1 + usize::from(self.strikes(network.duplicate, &mut dice)),
         };
         for _ in 0..copies {
             // Loopback has a fixed latency here, so that it keeps datagrams in order.

@@ -103,7 +103,7 @@ impl State {
         let limit = options::current().finish_timeout;
         let waiting = if self.open > 0 { nanos(case.clients.give_up) } else { 0 };
         let planned = case.calls.iter().map(|call| call.at).fold(case.heal_at, Duration::max);
-        let idle_from = nanos(planned).max(self.last_call + waiting);
+        let idle_from = nanos(planned).max(self.last_call + waiting).max(self.recovered_at);
         let due = idle_from + nanos(limit.unwrap_or(case.end_at - case.heal_at));
         if self.overtime.is_none() && due > kernel::now() {
             self.schedule(due, Due::End);
@@ -136,7 +136,7 @@ impl State {
                 met.add(FaultKind::Pause);
             }
         }
-        let links = self.case.as_ref().map(|case| &case.network);
+        let links = self.case.as_ref().filter(|_| !self.healed).map(|case| &case.network);
         for (chance, kind) in [
             (links.map_or(0, |links| links.delay), FaultKind::Delay),
             (links.map_or(0, |links| links.loss), FaultKind::Loss),
@@ -166,6 +166,9 @@ impl State {
     fn set_disk(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
         machine.allow_startup();
+        // A sync that is in progress keeps the delay with which it began.
+        let delay = std::mem::replace(&mut machine.sync_delay, machine.host.slow);
+        machine.ready_at = machine.ready_at.max(kernel::now().saturating_add(delay));
         control::fill(machine.id, machine.host.full.is_some());
         control::slow_sync(machine.id, machine.host.slow);
         if let Some(failing) = machine.host.failing.take() {
@@ -294,6 +297,7 @@ impl Cluster for State {
     fn end_faults(&mut self) -> OriginId {
         self.healed = true;
         control::disarm();
+        control::heal_network();
         self.machines.iter().for_each(|machine| control::repair_disk(machine.id));
         let text = || "all faults end".to_owned();
         self.note(Happening::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);

@@ -54,7 +54,9 @@ pub(super) struct Machine {
     pub(super) up: bool,
     pub(super) incarnation: u32,
     /// When its process should have recovered from its last restart, pause or disk fault.
-    ready_at: u64,
+    pub(super) ready_at: u64,
+    /// The extra time that its syncs take.
+    pub(super) sync_delay: u64,
     pub(super) host: Host,
     /// The data that its disk will lose, if the process is about to end in a power loss.
     pub(super) power: Option<Loss>,
@@ -98,6 +100,8 @@ pub(super) struct State {
     pub(super) heal_origin: OriginId,
     pub(super) links: Links,
     pub(super) healed: bool,
+    /// The time until which `Trial::heal` waits. The body's time limit does not run before.
+    pub(super) recovered_at: u64,
     /// A violation that the engine itself has found.
     pub(super) wrong: Option<Verdict>,
     pub(super) trace: Trace,
@@ -165,6 +169,7 @@ impl SharedRun {
             heal_origin,
             links: Links::new(&network, 0, machines),
             healed: false,
+            recovered_at: 0,
             wrong: None,
             trace: Trace { events: Some(Vec::new()), ..Trace::default() },
             steps: 0,
@@ -339,8 +344,16 @@ impl SharedRun {
         self.until(|state| state.healed && state.machines.iter().all(Machine::is_started)).await;
         let recovered = self.state().case.as_ref().map(|case| case.heal_at + recovery_time(case));
         let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();
-        let left = recovered.map(nanos).max(ready).unwrap_or(0).saturating_sub(kernel::now());
+        self.recover_until(recovered.map(nanos).max(ready).unwrap_or(0)).await;
+        while let Some(at) = control::network_backlog() {
+            self.recover_until(at.max(kernel::now() + 1)).await;
+        }
+    }
+
+    async fn recover_until(&self, at: u64) {
+        let left = at.saturating_sub(kernel::now());
         if left > 0 {
+            self.state().recovered_at = at;
             tokio::time::sleep(Duration::from_nanos(left)).await;
         }
     }
@@ -367,8 +380,8 @@ impl SharedRun {
 impl Machine {
     /// Gives the process time to start or recover before the trial counts as healed.
     pub(super) fn allow_startup(&mut self) {
-        self.ready_at =
-            kernel::now() + nanos(options::current().startup_time.unwrap_or(STARTUP_TIME));
+        let startup = nanos(options::current().startup_time.unwrap_or(STARTUP_TIME));
+        self.ready_at = self.ready_at.max(kernel::now() + startup);
     }
 
     /// Returns whether the process is running, or the machine has no code to run.
@@ -416,6 +429,7 @@ impl State {
             up: false,
             incarnation: 0,
             ready_at: 0,
+            sync_delay: 0,
             host: Host::new(OriginId(node as u32)),
             power: None,
             sites: BTreeMap::new(),

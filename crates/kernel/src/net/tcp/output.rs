@@ -111,7 +111,7 @@ impl Kernel {
         let mut at = self.now.saturating_add(self.latency(from, to, &mut dice));
         // Nothing queues behind a bare acknowledgement, since the next segment repeats it.
         if !is_ack {
-            let lost = from != to && dice.per_mille(self.config.network.loss);
+            let lost = from != to && self.strikes(self.config.network.loss, &mut dice);
             let late = self.delay(from, to, &mut dice) + if lost { MIN_TIMEOUT } else { 0 };
             at = at.saturating_add(late);
         }

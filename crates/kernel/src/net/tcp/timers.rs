@@ -50,6 +50,12 @@ impl Tcp {
         !self.sender.buffer.is_empty() || self.sender.next > self.sender.acknowledged
     }
 
+    /// Returns whether the main timer waits for the acknowledgement of a segment.
+    pub(in crate::net) fn may_retransmit(&self) -> bool {
+        matches!(self.state, State::SynSent | State::SynReceived)
+            || self.sender.next > self.sender.acknowledged
+    }
+
     /// Returns the length of the main timer, or `None` if there is nothing to wait for.
     fn timeout(&self) -> Option<u64> {
         let first = match self.state {
