@@ -262,9 +262,19 @@ fn expect(verdict: &Verdict, signature: &str) -> Result<(), Failed> {
 }
 
 fn a_worker_that_dies() -> Result<(), Failed> {
-    expect(&verdict_of(impostor("dies", &hello(), "read line; kill -9 $$")?)?, "worker / died")?;
-    let mumbles = impostor("mumbles", &hello(), "read line; echo nonsense; cat >/dev/null")?;
-    expect(&verdict_of(mumbles)?, "worker / no answer")
+    expect(&verdict_of(impostor("dies", &hello(), "read line; kill -SEGV $$")?)?, "worker / died")?;
+    // The out-of-memory killer, or a broken worker, says nothing about the protocol.
+    for (name, script) in [
+        ("killed", "read line; kill -KILL $$"),
+        ("exits", "read line; exit 70"),
+        ("mumbles", "read line; echo nonsense; cat >/dev/null"),
+    ] {
+        let verdict = verdict_of(impostor(name, &hello(), script)?)?;
+        if !matches!(verdict, Verdict::Unknown(_)) {
+            return Err(format!("{name}: expected unknown, got {verdict}").into());
+        }
+    }
+    Ok(())
 }
 
 /// A worker that hangs is killed, and the next case gets a new one. It may only have been slow.

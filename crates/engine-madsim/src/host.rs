@@ -2,7 +2,6 @@
 
 use crate::profile::Profile;
 use crate::request::{Request, WORKER};
-use checkers::Verdict;
 use explorer::{Engine, Outcome, Record};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -102,8 +101,8 @@ impl Engine for Madsim {
         let mut worker = match idle.map_or_else(|| start(&self.program, self.is_own), Ok) {
             Ok(worker) => worker,
             Err(reason) => {
-                let verdict = Verdict::Unknown(format!("no worker can be started: {reason}"));
-                return (Outcome { verdict, ..Outcome::violated("", "", "") }, Record::default());
+                let why = format!("no worker can be started: {reason}");
+                return (Outcome::unknown(why), Record::default());
             }
         };
         let request = Request {
@@ -118,7 +117,7 @@ impl Engine for Madsim {
                 (outcome, record)
             }
             // This worker ends here, and the next case gets another one.
-            Err(silence) => (silence.outcome(), Record::default()),
+            Err(exit) => (exit.outcome(), Record::default()),
         }
     }
 }

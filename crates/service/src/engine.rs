@@ -14,12 +14,12 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::io::{self, BufRead as _, Read as _};
 use std::path::{Path, PathBuf};
-use std::process::{ExitStatus, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use worker::protocol::MAX_LINE;
-use worker::{Answer, Silence, Worker};
+use worker::{Answer, Exit, Worker};
 use world::{Faults, Place, TraceEvent};
 
 pub use crate::scenario::Service;
@@ -149,7 +149,8 @@ where
         if status.success() {
             return Ok(());
         }
-        host.borrow_mut().send(&Answer { outcome: died(status), record: Record::default() })?;
+        let outcome = Exit::from(status).outcome();
+        host.borrow_mut().send(&Answer { outcome, record: Record::default() })?;
     }
 }
 
@@ -158,16 +159,6 @@ where
 fn prolong(deadline: Duration, case: &ServiceCase) -> Duration {
     let spans = case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs();
     deadline.saturating_mul(spans.clamp(1, MAX_DEADLINES.into()) as u32)
-}
-
-/// Returns the outcome of a case whose process has died. Only a crash signal, such as `SIGSEGV`,
-/// counts as a violation.
-fn died(status: ExitStatus) -> Outcome {
-    let text = format!("the case's process died ({status})");
-    match ["SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGABRT"].iter().any(|s| text.contains(s)) {
-        true => Outcome::violated("worker", "died", text + ", as in a stack overflow"),
-        false => Outcome::unknown(text),
-    }
 }
 
 fn unknown(why: String) -> (Outcome, Record) {
@@ -235,11 +226,8 @@ impl Processes {
         let mut worker = worker.map_err(|why| format!("cannot start a case's process: {why}"))?;
         let longest = request.deadline.saturating_mul(MAX_DEADLINES);
         let answer = worker.ask(request, longest.saturating_add(REPORT_TIME));
-        let Answer { outcome, record } = answer.map_err(|silence| match silence {
-            Silence::Deadline(time) => format!("the case's process did not answer within {time:?}"),
-            Silence::Ended(how) => format!("the process that forks cases died ({how})"),
-            Silence::Nonsense(what) => format!("the case's process sent {what}"),
-        })?;
+        let Answer { outcome, record } =
+            answer.map_err(|exit| format!("the fork server {exit}"))?;
         if !muted {
             lock(&self.idle).push(worker);
         }

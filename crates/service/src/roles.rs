@@ -6,8 +6,8 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::{self, Stdio};
 use std::time::Duration;
+use worker::Worker;
 use worker::child::{Host, exit_with_host};
-use worker::{Silence, Worker};
 
 /// The environment variable that holds the role. It is unset in the process that cargo starts.
 pub const ROLE: &str = "TRIBUNAL_ROLE";
@@ -115,11 +115,5 @@ pub fn trial(name: &str, manifest: &str) -> Result<TestResult, String> {
     command.current_dir(manifest).stderr(Stdio::inherit());
     let mut trial = Worker::start(&mut command).map_err(|error| wrong(error.to_string()))?;
     trial.greet(TRIAL, false, BEFORE).map_err(wrong)?;
-    trial.receive(CAMPAIGN_TIMEOUT).map_err(|silence| match silence {
-        Silence::Ended(how) => {
-            wrong(format!("the process ended before it reported an outcome ({how})"))
-        }
-        Silence::Nonsense(what) => wrong(format!("it says {what}")),
-        Silence::Deadline(time) => wrong(format!("it did not respond within {time:?}")),
-    })
+    trial.receive(CAMPAIGN_TIMEOUT).map_err(|exit| format!("the test process {exit}"))
 }

@@ -9,5 +9,5 @@ pub mod child;
 mod process;
 pub mod protocol;
 
-pub use process::{Silence, Worker};
+pub use process::{Exit, Worker};
 pub use protocol::{Answer, Hello};

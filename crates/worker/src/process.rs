@@ -5,7 +5,7 @@ use explorer::Outcome;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
@@ -21,14 +21,45 @@ pub struct Worker {
 }
 
 /// The reason why a worker did not answer. The worker cannot be used again.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Silence {
-    /// This much time passed.
-    Deadline(Duration),
-    /// The process ended with this status.
-    Ended(String),
-    /// The worker sent something that is not the expected message.
-    Nonsense(String),
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Exit {
+    /// The process got a signal that a program causes itself, such as `SIGSEGV`.
+    #[error("crashed with {0}")]
+    Crashed(&'static str),
+    /// The process exited, or was killed from outside, for example for lack of memory.
+    #[error("ended ({0})")]
+    Killed(String),
+    /// The process did not answer in this time.
+    #[error("did not answer within {0:?}")]
+    Timeout(Duration),
+    /// The process sent something other than the expected message.
+    #[error("sent an invalid message: {0}")]
+    Protocol(String),
+}
+
+impl From<ExitStatus> for Exit {
+    fn from(status: ExitStatus) -> Self {
+        crash_signal(status).map_or_else(|| Self::Killed(status.to_string()), Self::Crashed)
+    }
+}
+
+/// Returns the name of the signal that ended a process, if the process caused it.
+#[cfg(unix)]
+fn crash_signal(status: ExitStatus) -> Option<&'static str> {
+    use rustix::process::Signal;
+    match Signal::from_named_raw(std::os::unix::process::ExitStatusExt::signal(&status)?)? {
+        Signal::SEGV => Some("SIGSEGV"),
+        Signal::BUS => Some("SIGBUS"),
+        Signal::ILL => Some("SIGILL"),
+        Signal::FPE => Some("SIGFPE"),
+        Signal::ABORT => Some("SIGABRT"),
+        _ => None,
+    }
+}
+
+#[cfg(not(unix))]
+fn crash_signal(_: ExitStatus) -> Option<&'static str> {
+    None
 }
 
 impl Worker {
@@ -56,16 +87,12 @@ impl Worker {
     pub fn greet(&mut self, worker: &str, madsim: bool, skip: usize) -> Result<(), String> {
         let mut greeting = self.receive::<Hello>(STARTUP_TIMEOUT);
         for _ in 0..skip {
-            if !matches!(greeting, Err(Silence::Nonsense(_))) {
+            if !matches!(greeting, Err(Exit::Protocol(_))) {
                 break;
             }
             greeting = self.receive(STARTUP_TIMEOUT);
         }
-        let hello = greeting.map_err(|silence| match silence {
-            Silence::Deadline(time) => format!("it did not start within {time:?}"),
-            Silence::Ended(how) => format!("it ended before it identified itself ({how})"),
-            Silence::Nonsense(what) => format!("it did not identify itself: {what}"),
-        })?;
+        let hello = greeting.map_err(|exit| format!("it did not identify itself, but {exit}"))?;
         hello.check(worker, madsim)
     }
 
@@ -73,8 +100,8 @@ impl Worker {
     ///
     /// # Errors
     /// If no valid answer arrives in time.
-    pub fn ask(&mut self, request: &impl Serialize, timeout: Duration) -> Result<Answer, Silence> {
-        let mut line = serde_json::to_vec(request).map_err(|e| Silence::Nonsense(e.to_string()))?;
+    pub fn ask(&mut self, request: &impl Serialize, timeout: Duration) -> Result<Answer, Exit> {
+        let mut line = serde_json::to_vec(request).map_err(|e| Exit::Protocol(e.to_string()))?;
         line.push(b'\n');
         if self.input.write_all(&line).is_err() {
             return Err(self.reap());
@@ -86,20 +113,20 @@ impl Worker {
     ///
     /// # Errors
     /// If no valid message arrives in time.
-    pub fn receive<T: DeserializeOwned>(&mut self, timeout: Duration) -> Result<T, Silence> {
+    pub fn receive<T: DeserializeOwned>(&mut self, timeout: Duration) -> Result<T, Exit> {
         match self.lines.recv_timeout(timeout) {
             Ok(line) => serde_json::from_slice(&line).map_err(|error| {
                 let start = String::from_utf8_lossy(&line[..line.len().min(80)]);
-                Silence::Nonsense(format!("{:?}: {error}", start.trim_end()))
+                Exit::Protocol(format!("{:?}: {error}", start.trim_end()))
             }),
-            Err(RecvTimeoutError::Timeout) => Err(Silence::Deadline(timeout)),
+            Err(RecvTimeoutError::Timeout) => Err(Exit::Timeout(timeout)),
             Err(RecvTimeoutError::Disconnected) => Err(self.reap()),
         }
     }
 
-    fn reap(&mut self) -> Silence {
+    fn reap(&mut self) -> Exit {
         let _already_dead = self.child.kill();
-        Silence::Ended(self.child.wait().map_or_else(|e| e.to_string(), |how| how.to_string()))
+        self.child.wait().map_or_else(|error| Exit::Killed(error.to_string()), Exit::from)
     }
 }
 
@@ -121,20 +148,19 @@ impl Drop for Worker {
     }
 }
 
-impl Silence {
-    /// Converts this to the outcome of the case that the worker was running.
-    pub fn outcome(self) -> Outcome {
+impl Exit {
+    /// Converts this to the outcome of the case that the process was running. Only a crash is the
+    /// fault of the code under test.
+    pub fn outcome(&self) -> Outcome {
+        let text = format!("the case's process {self}");
         match self {
-            Self::Deadline(time) => Outcome::unknown(format!(
-                "the run did not end within {time:?} of real time: a handler never returns, or the \
-                 machine is overloaded"
-            )),
-            Self::Ended(how) => {
-                Outcome::violated("worker", "died", format!("the worker process died ({how})"))
+            Self::Crashed(_) => {
+                Outcome::violated("worker", "died", text + ", as after a stack overflow")
             }
-            Self::Nonsense(what) => {
-                Outcome::violated("worker", "no answer", format!("the worker sent {what}"))
-            }
+            Self::Timeout(_) => Outcome::unknown(
+                text + " of real time: a handler never returns, or the machine is overloaded",
+            ),
+            Self::Killed(_) | Self::Protocol(_) => Outcome::unknown(text),
         }
     }
 }

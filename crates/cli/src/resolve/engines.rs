@@ -129,7 +129,7 @@ impl Engine for Unstarted {
     }
 
     fn judge(&self, scenario: &str, _: &str, _: bool) -> (Outcome, Record) {
-        (Outcome::violated("engine", "not started", scenario), Record::default())
+        (Outcome::unknown(format!("{} cannot run {scenario}", self.name)), Record::default())
     }
 }
 

@@ -29,10 +29,7 @@ pub fn main(scenarios: &[Box<dyn AnyScenario>]) -> io::Result<()> {
         let Request { scenario: name, case, streams, recording } = serde_json::from_str(&line)?;
         let (outcome, record) = match scenarios.iter().find(|scenario| scenario.name() == name) {
             Some(scenario) => simulated::judge(&**scenario, &case, streams, recording),
-            None => {
-                let reason = format!("no scenario {name:?}");
-                (Outcome::violated("engine", "no such case", reason), Record::default())
-            }
+            None => (Outcome::unknown(format!("no scenario {name:?}")), Record::default()),
         };
         host.send(&Answer { outcome, record })?;
     }

@@ -8,10 +8,12 @@ use super::links::Links;
 use super::process::{Process, StartError};
 use super::replay::Moment;
 use node::{Node, NodeId};
+use rustix::process::Signal;
 use shell::Clock as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::net::SocketAddr;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
@@ -322,9 +324,14 @@ impl<'a, N: Node> Cluster<'a, N> {
             let Some(process) = &mut machine.process else { continue };
             if let Some(status) = process.ended() {
                 let said = process.last_words();
-                return Err(RunError::Violation(format!(
-                    "{node} exited unexpectedly ({status}): {said}"
-                )));
+                let what = format!("{node} exited unexpectedly ({status}): {said}");
+                // The out-of-memory killer, or an operator, says nothing about the protocol.
+                let is_killed = status.signal() == Some(Signal::KILL.as_raw());
+                return Err(if is_killed {
+                    RunError::Broken(what)
+                } else {
+                    RunError::Violation(what)
+                });
             }
         }
         Ok(())

@@ -121,7 +121,7 @@ impl Engine for Real {
         let read = text::parse_case(scenario, case).map_err(|error| error.with_line(case));
         match read.and_then(|case| case.check().map(|()| case)) {
             Ok(case) => self.run(scenario, &case, recording),
-            Err(reason) => (Outcome::violated("engine", "no such case", reason), Record::default()),
+            Err(reason) => (Outcome::unknown(reason), Record::default()),
         }
     }
 }

@@ -44,7 +44,7 @@ pub fn judge(
     let case = parse_case(scenario.erased(), case).map_err(|error| error.with_line(case));
     match case.and_then(|case| case.check().map(|()| case)) {
         Ok(case) => scenario.erased().run_on_madsim(&case, streams, recording),
-        Err(reason) => (Outcome::violated("engine", "no such case", reason), Record::default()),
+        Err(reason) => (Outcome::unknown(reason), Record::default()),
     }
 }
 
