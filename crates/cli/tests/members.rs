@@ -57,6 +57,12 @@ impl Process {
         fs::read_to_string(&self.errors).expect("a file")
     }
 
+    /// Stops the node cleanly, so that its roster is up to date.
+    fn stop(self) -> Ran {
+        run(Command::new("kill").arg(self.child.id().to_string())).exits(0);
+        self.ended().exits(0)
+    }
+
     fn ended(mut self) -> Ran {
         wait_until("an exit", || self.child.try_wait().expect("a status").is_some());
         let code = self.child.wait().expect("a status").code().unwrap_or(-1);
@@ -119,6 +125,15 @@ impl Cluster {
 
     fn start(&mut self, node: usize) {
         self.nodes[node] = Some(Process::start("register", &self.machine(node), node));
+    }
+
+    fn stop(&mut self, node: usize) -> Ran {
+        self.nodes[node].take().expect("it runs").stop()
+    }
+
+    fn restore(&self, node: usize, backup: &Path) {
+        remove_all(&self.data(node));
+        copy(backup, &self.data(node));
     }
 
     /// Kills a node, and starts it again after `damage` has changed its data directory.
@@ -199,9 +214,7 @@ fn an_older_copy_is_refused_even_if_it_is_from_the_same_start() {
 #[test]
 fn a_node_that_started_alone_stops_when_a_peer_returns() {
     let mut cluster = Cluster::running("members-alone", false);
-    let pid = cluster.nodes[0].as_ref().expect("it runs").child.id().to_string();
-    run(Command::new("kill").arg(pid)).exits(0);
-    cluster.nodes[0].take().expect("it ran").ended().exits(0);
+    cluster.stop(0);
     cluster.nodes.fill_with(|| None);
     // After three starts, the node's new log is ahead of the one that it lost.
     drop(cluster.restart(1, remove_all));
@@ -211,6 +224,48 @@ fn a_node_that_started_alone_stops_when_a_peer_returns() {
     node.ended().exits(65).mentions(&["n0 remembers", "n1 cannot rejoin"]);
     (2..cluster.nodes.len()).for_each(|node| cluster.start(node));
     cluster.assert_unharmed(1);
+}
+
+const UNCONFIRMED: &str = "before it has heard from every peer";
+
+#[test]
+fn a_stale_start_does_not_lock_out_the_latest_directory() {
+    let mut cluster = Cluster::running("members-lock-out", false);
+    let (stale, latest) = (cluster.home.join("stale"), cluster.home.join("latest"));
+    // The last node misses the second write, so it cannot recognize the stale copy of node 0.
+    let last = cluster.nodes.len() - 1;
+    cluster.stop(last);
+    cluster.stop(0);
+    copy(&cluster.data(0), &stale);
+    cluster.start(0);
+    cluster.write(2);
+    (0..last).for_each(|node| drop(cluster.stop(node)));
+    copy(&cluster.data(0), &latest);
+    cluster.restore(0, &stale);
+    cluster.start(last);
+    for _ in 0..3 {
+        cluster.nodes[0] = None;
+        cluster.start(0);
+        std::thread::sleep(Duration::from_millis(300));
+    }
+    (1..last).for_each(|node| cluster.start(node));
+    cluster.nodes[0].take().expect("it ran").ended().exits(65).mentions(&[ADVICE]);
+    cluster.restore(0, &latest);
+    cluster.start(0);
+    cluster.assert_unharmed(2);
+}
+
+#[test]
+fn only_a_node_that_serves_before_it_has_heard_from_every_peer_warns() {
+    let mut cluster = Cluster::running("members-unconfirmed", false);
+    cluster.assert_unharmed(1);
+    cluster.nodes.iter().flatten().for_each(|node| assert_eq!(node.errors(), ""));
+    cluster.stop(cluster.nodes.len() - 1);
+    cluster.stop(0);
+    cluster.start(0);
+    (0..3).for_each(|_| cluster.assert_unharmed(1));
+    assert_eq!(cluster.stop(0).err.matches(UNCONFIRMED).count(), 1);
+    assert!(!cluster.stop(1).err.contains(UNCONFIRMED));
 }
 
 #[test]

@@ -11,15 +11,19 @@
 //! 3. A handshake returns the sighting to the node. It must lie within the start that it names.
 //!
 //! The IDs tell a log from an older copy that has since grown past the same position.
+//!
+//! An older copy goes unnoticed until it meets a peer that remembers more. A sighting of its start
+//! would make the other peers refuse the latest directory, which lacks that start. So a node
+//! announces a start only when every peer has confirmed its log, or when it has synced a new record.
 
 use crate::identity::Identity;
 use crate::log::Position;
 use bytes::Bytes;
 use node::NodeId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 /// The number of starts that a node remembers. Older sightings are checked by position alone.
@@ -83,6 +87,9 @@ pub struct Roster {
     changed: Notify,
     loss: OnceLock<Loss>,
     has_loss: CancellationToken,
+    /// The peers that have not yet confirmed this node's log in a handshake.
+    unheard: watch::Sender<BTreeSet<NodeId>>,
+    has_client: CancellationToken,
 }
 
 impl Roster {
@@ -92,7 +99,10 @@ impl Roster {
         let start = Start { id, found: found.unwrap_or_default() };
         memory.starts.push(start);
         memory.starts.drain(..memory.starts.len().saturating_sub(MAX_STARTS));
+        let peers = (0..servers).map(NodeId).filter(|peer| *peer != memory.identity.node);
         Self {
+            unheard: watch::Sender::new(peers.collect()),
+            has_client: CancellationToken::new(),
             servers,
             start,
             memory: Mutex::new(memory),
@@ -147,6 +157,33 @@ impl Roster {
         *self.loss.wait()
     }
 
+    /// Records that a peer's sighting of this node, if it has one, is covered by the log.
+    pub(crate) fn confirm(&self, peer: NodeId) {
+        self.unheard.send_if_modified(|unheard| unheard.remove(&peer));
+    }
+
+    /// Returns the peers that have not confirmed this node's log since it started.
+    pub fn unheard(&self) -> BTreeSet<NodeId> {
+        self.unheard.borrow().clone()
+    }
+
+    /// Waits until every peer has confirmed this node's log.
+    pub(crate) async fn confirmed(&self) {
+        // This fails only if the sender is dropped, and `self` holds it.
+        let _confirmed = self.unheard.subscribe().wait_for(BTreeSet::is_empty).await;
+    }
+
+    /// Waits for the first request of a client.
+    pub async fn requested(&self) {
+        self.has_client.cancelled().await;
+    }
+
+    /// Returns whether the log at this position has only the records that this start found.
+    pub(crate) fn is_only_started(&self, position: Position) -> bool {
+        let found = self.start.found;
+        position == Position { file: found.file.wrapping_add(1), ..found }
+    }
+
     /// Records a sync of this node's log, and returns the frame that announces it.
     pub(crate) fn announce(&self, me: NodeId, position: Position) -> Bytes {
         let sighting = Sighting { start: self.start.id, position };
@@ -156,8 +193,12 @@ impl Roster {
 
     /// Records the frame if it is a peer's announcement. Returns `false` for any other frame.
     pub(crate) fn receive(&self, from: NodeId, frame: &[u8]) -> bool {
+        if from.0 >= self.servers {
+            self.has_client.cancel();
+            return false;
+        }
         let [MARKER, content @ ..] = frame else { return false };
-        from.0 < self.servers && codec::decode(content).map(|new| self.record(from, new)).is_ok()
+        codec::decode(content).map(|new| self.record(from, new)).is_ok()
     }
 
     fn record(&self, node: NodeId, sighting: Sighting) {

@@ -3,14 +3,19 @@
 use super::deployment::Deployment;
 use super::error::{Error, FileError};
 use node::NodeId;
+use shell::roster::Roster;
 use shell::tcp::{Admission, Limits, Tcp};
 use shell::{Files, RosterFile};
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a starting node waits for its peers' replies. Late replies are checked when they
 /// arrive.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long after one another the nodes of a healthy cluster may start.
+const STARTUP_TIME: Duration = Duration::from_secs(10);
 
 /// A cluster without its nodes' configurations, so that this code is compiled only once.
 type Layout = Deployment<()>;
@@ -77,5 +82,21 @@ pub(super) async fn watch(file: Option<&RosterFile>) -> FileError {
         biased;
         loss = file.roster.lost() => file.refusal(loss).into(),
         error = file.keep_saved() => error.into(),
+        never = warn_if_unconfirmed(&file.roster) => match never {},
     }
+}
+
+/// Warns once if the node serves before every peer has confirmed its log.
+async fn warn_if_unconfirmed(roster: &Roster) -> Infallible {
+    // Without clients of its own, the node still serves those of its peers.
+    let _elapsed = tokio::time::timeout(STARTUP_TIME, roster.requested()).await;
+    let unheard: Vec<String> = roster.unheard().iter().map(NodeId::to_string).collect();
+    if !unheard.is_empty() {
+        tracing::warn!(
+            "serving before it has heard from every peer: if this node's directory is an older \
+             copy, and only {} can tell, it may return stale data",
+            unheard.join(" or ")
+        );
+    }
+    std::future::pending().await
 }

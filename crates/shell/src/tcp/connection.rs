@@ -27,8 +27,8 @@ const READ: usize = 16 << 10;
 const REST: Duration = Duration::from_millis(100);
 
 /// The number of failed attempts after which an unreachable peer is worth a warning. Nodes do not
-/// all start at the same moment.
-const STARTUP_ATTEMPTS: u32 = 8;
+/// all start at the same moment. With the default backoff, these take 10 to 20 seconds.
+const STARTUP_ATTEMPTS: u32 = 26;
 
 /// The state shared by all connections of a machine.
 pub(crate) struct Shared {

@@ -55,6 +55,9 @@ async fn reply(
     let first = read_first(&mut stream, &mut rest).await?;
     let admitted = hello::decode(&first).and_then(|hello| admit(&hello).map(|()| hello));
     let roster = shared.admission.roster.as_ref();
+    if let (Some(roster), Ok(hello)) = (roster, &admitted) {
+        roster.confirm(hello.from.node);
+    }
     let sighting = |hello: &Hello| roster?.sighting(hello.from.node);
     write_first(&mut stream, &admitted.as_ref().map(sighting)).await?;
     let lost = match admitted {
@@ -107,6 +110,7 @@ pub(super) async fn introduce(
     let sighting = reply.map_err(Lost::Refused)?;
     if let Some(roster) = roster {
         roster.verify(to, sighting).map_err(|_| Lost::GivenUp)?;
+        roster.confirm(to);
     }
     Ok(Established { stream, rest })
 }

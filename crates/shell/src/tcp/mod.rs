@@ -258,9 +258,16 @@ impl Transport for Tcp {
     fn synced(&mut self, position: Position) {
         let Some(roster) = &self.shared.admission.roster else { return };
         let frame = roster.announce(self.shared.identity.node, position);
-        for (peer, _) in self.called.values() {
-            self.shared.stats.lost.add(peer.outbox.push(frame.clone()));
+        let peers = self.called.values().map(|(peer, _)| &peer.outbox);
+        if !roster.is_only_started(position) || roster.unheard().is_empty() {
+            return peers.for_each(|peer| self.shared.stats.lost.add(peer.push(frame.clone())));
         }
+        let (roster, peers): (_, Vec<_>) = (Arc::clone(roster), peers.cloned().collect());
+        let shared = Arc::clone(&self.shared);
+        self.shared.spawn(async move {
+            roster.confirmed().await;
+            peers.iter().for_each(|peer| shared.stats.lost.add(peer.push(frame.clone())));
+        });
     }
 
     async fn close(&mut self) {
