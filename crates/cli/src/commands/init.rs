@@ -2,7 +2,7 @@
 
 use crate::exit::{self, Failure};
 use crate::terminal::paste::quote;
-use crate::terminal::print::print_line;
+use crate::terminal::print::{note, print_line};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use worker::build::Source;
@@ -24,7 +24,7 @@ pub(crate) struct Arguments {
     #[arg(long, conflicts_with = "service")]
     store: bool,
     /// Where the package gets Tribunal: a clone's path, a git URL or a version [default: the source
-    /// of this program]
+    /// of this program, which for an unchanged clone is its origin]
     #[arg(long, value_name = "SOURCE")]
     tribunal: Option<Source>,
 }
@@ -102,7 +102,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
             "{shown} already exists: expected a new or empty directory"
         )));
     }
-    let tribunal = arguments.tribunal.clone().map_or_else(Source::own, Ok).map_err(|missing| {
+    let own = || Source::own().map(|own| own.upstream().unwrap_or(own));
+    let tribunal = arguments.tribunal.clone().map_or_else(own, Ok).map_err(|missing| {
         let missing = missing.display();
         Failure::file(format!(
             "{missing}: Tribunal's sources are no longer here: pass --tribunal SOURCE"
@@ -125,6 +126,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     print_line(format!("{shown}: {}", template.about))?;
     print_line("  ci       .github/workflows: tests on every pull request, and a nightly search")?;
     print_line(format!("  next     cd {} && cargo test", quote(&shown.to_string())))?;
+    if tribunal.is_local() {
+        let portable = tribunal.upstream().map(|upstream| upstream.to_string());
+        note!(
+            "warning: Cargo.toml gets Tribunal from a local path, so the workflows and other \
+             machines cannot build this package. Before you push it, replace `{tribunal}` with \
+             `{}`, or run `init` with --tribunal URL#COMMIT",
+            portable.as_deref().unwrap_or("git = \"URL\", rev = \"COMMIT\"")
+        );
+    }
     Ok(exit::HOLDS)
 }
 

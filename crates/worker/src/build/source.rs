@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::str::FromStr;
 
 /// A source of the `tribunal` crate. It displays as the keys of a dependency in a manifest.
@@ -42,6 +43,33 @@ impl Source {
         installed().or_else(|| (!prefix().is_empty()).then(version))
     }
 
+    /// Returns whether only this machine can fetch the source.
+    pub fn is_local(&self) -> bool {
+        match self {
+            Self::Path(_) => true,
+            Self::Git(url, _) | Self::Version(_, Some(url)) => url.contains("file://"),
+            Self::Version(_, None) => false,
+        }
+    }
+
+    /// For an unchanged clone whose commit is in its `origin` repository, returns that repository
+    /// and commit.
+    pub fn upstream(&self) -> Option<Self> {
+        let Self::Path(path) = self else { return None };
+        let git = |arguments: &str| {
+            let output = Command::new("git").args(arguments.split(' ')).current_dir(path).output();
+            let output = output.ok().filter(|output| output.status.success())?;
+            Some(String::from_utf8(output.stdout).ok()?.trim().to_owned())
+        };
+        // A copy of the sources may lie, untracked, inside some other repository.
+        git("ls-files --error-unmatch Cargo.toml")?;
+        git("status --porcelain --untracked-files=no").filter(String::is_empty)?;
+        git("branch --remotes --contains HEAD --list origin/*").filter(|it| !it.is_empty())?;
+        let url = cargo_url(&git("remote get-url origin")?)?;
+        Some(Self::Git(without_password(&url), Some(git("rev-parse HEAD")?)))
+            .filter(|source| !source.is_local())
+    }
+
     /// Finds the crate in a clone, or in its own directory.
     fn in_directory(directory: &Path) -> Option<Self> {
         let is_crate = |path: &PathBuf| {
@@ -73,14 +101,34 @@ impl Source {
     }
 }
 
+/// Returns a repository's URL in a form that cargo accepts, which excludes `user@host:path`. Returns
+/// `None` if the text is not a URL.
+fn cargo_url(text: &str) -> Option<String> {
+    if text.contains("://") {
+        return Some(text.to_owned());
+    }
+    let (host, path) = text.split_once(':')?;
+    (host.contains('@') && !host.contains('/')).then(|| format!("ssh://{host}/{path}"))
+}
+
+/// Removes the credentials from an HTTP URL, because they must not end up in a manifest.
+fn without_password(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://").filter(|it| it.0.starts_with("http")) else {
+        return url.to_owned();
+    };
+    let host_starts =
+        rest[..rest.find('/').unwrap_or(rest.len())].rfind('@').map_or(0, |at| at + 1);
+    format!("{scheme}://{}", &rest[host_starts..])
+}
+
 /// Parses a directory, a repository's URL with an optional `#COMMIT`, or a version.
 impl FromStr for Source {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        if text.contains("://") || text.starts_with("git@") {
-            let (url, rev) = text.split_once('#').unzip();
-            return Ok(Self::Git(url.unwrap_or(text).to_owned(), rev.map(str::to_owned)));
+        let (url, rev) = text.split_once('#').unzip();
+        if let Some(url) = cargo_url(url.unwrap_or(text)) {
+            return Ok(Self::Git(url, rev.map(str::to_owned)));
         }
         if text.starts_with(|c: char| c.is_ascii_digit()) && !Path::new(text).exists() {
             return Ok(Self::Version(text.to_owned(), None));
@@ -147,7 +195,37 @@ fn source_of(package: &str) -> Option<Source> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Source, source_of};
+    use super::*;
+
+    #[test]
+    fn a_clone_is_replaced_by_its_origin_only_if_that_has_the_same_sources() {
+        let clone = tempfile::tempdir().expect("a directory");
+        let git = |arguments: &str| {
+            let mut command = Command::new("git");
+            command.args(["-c", "user.name=test", "-c", "user.email=test@example.com"]);
+            let output = command.args(arguments.split(' ')).current_dir(&clone).output();
+            assert!(output.expect("git runs").status.success(), "{arguments}");
+        };
+        let url = || match Source::Path(clone.path().to_owned()).upstream() {
+            Some(Source::Git(url, Some(rev))) if rev.len() >= 40 => Some(url),
+            _ => None,
+        };
+        std::fs::write(clone.path().join("Cargo.toml"), "").expect("a file");
+        ["init", "add .", "commit -m first"].into_iter().for_each(git);
+        git("remote add origin https://user:token@example.com/a/b");
+        assert_eq!(url(), None, "the commit was never pushed");
+        git("update-ref refs/remotes/origin/main HEAD");
+        assert_eq!(url().as_deref(), Some("https://example.com/a/b"));
+        git("remote set-url origin git@example.com:a/b.git");
+        assert_eq!(url().as_deref(), Some("ssh://git@example.com/a/b.git"));
+        for local in ["/srv/tribunal", "file:///srv/tribunal"] {
+            git(&format!("remote set-url origin {local}"));
+            assert_eq!(url(), None);
+        }
+        git("remote set-url origin https://example.com/a/b");
+        std::fs::write(clone.path().join("Cargo.toml"), "# changed").expect("a file");
+        assert_eq!(url(), None);
+    }
 
     #[test]
     fn package_ids_are_parsed() {
