@@ -61,7 +61,7 @@ fn controls_stay_green() {
     for bug in ALL.iter().filter(|bug| bug.class == Class::Control) {
         let budget = Budget { narrow: narrow(bug), ..Budget::seeds(300) };
         let report = home(&registry, bug).explore(&budget, &Progress::default());
-        assert!(report.findings.is_empty(), "{}: {}", bug.id, report.verdict());
+        assert!(report.verdict().holds(), "{}: {}", bug.id, report.verdict());
     }
 }
 
@@ -90,18 +90,26 @@ fn the_rarest_bugs_have_a_saved_case() {
 #[test]
 fn the_default_search_finds_what_random_cases_do_not() {
     let registry = registry::all();
-    for (id, seeds) in [("any_life", 30_000), ("Z10", 60_000), ("B2", 30_000)] {
+    for (id, seeds) in [
+        ("any_life", 30_000),
+        ("Z10", 60_000),
+        ("B2", 30_000),
+        ("R2c", 20_000),
+        ("failed_unseen", 200_000),
+    ] {
         let cases = found_after(&registry, Strategy::Portfolio, id, seeds);
         let cases = cases.unwrap_or_else(|| panic!("{id} is not found"));
         assert_eq!(found_after(&registry, Strategy::Random, id, cases), None, "{id}");
     }
 }
 
-/// Random cases also find this bug, and sooner in some campaigns.
+/// Random cases also find these bugs, and sooner in some campaigns.
 #[test]
-fn the_default_search_finds_lease_without_life() {
-    let found = found_after(&registry::all(), Strategy::Portfolio, "lease_without_life", 10_000);
-    assert!(found.is_some());
+fn the_default_search_finds_what_random_cases_find() {
+    let registry = registry::all();
+    for (id, seeds) in [("lease_without_life", 10_000), ("refused_is_failed", 25_000)] {
+        assert!(found_after(&registry, Strategy::Portfolio, id, seeds).is_some(), "{id}");
+    }
 }
 
 #[test]

@@ -12,7 +12,7 @@ fn stays_green(scenario: &dyn AnyScenario) {
     let narrow = Narrow { mutant, ..Narrow::default() };
     let budget = Budget { narrow, ..Budget::seeds(1_000) };
     let report = scenario.explore(&budget, &Progress::default());
-    assert!(report.findings.is_empty(), "{}: {}", report.scenario, report.verdict());
+    report.assert_holds();
 }
 
 #[test]

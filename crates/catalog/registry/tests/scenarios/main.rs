@@ -161,8 +161,7 @@ fn finds(scenario: &dyn AnyScenario, mutant: &str, signature: &str) {
 /// messages.
 #[track_caller]
 fn copies_do_no_harm(scenario: &dyn AnyScenario) {
-    let report = campaign(scenario, 1_000, planted("handle_twice"));
-    assert!(report.findings.is_empty(), "{}", report.verdict());
+    campaign(scenario, 1_000, planted("handle_twice")).assert_holds();
 }
 
 /// Correct protocols also hold when a reboot resets a machine's clock.
@@ -172,8 +171,7 @@ fn reboots_do_no_harm() {
     let narrow = Narrow { faults: Some(Faults::of(&kinds)), ..Narrow::default() };
     let all = registry::all().into_iter();
     for scenario in all.filter(|scenario| !scenario.name().starts_with("naive::")) {
-        let report = campaign(&*scenario, 100, narrow.clone());
-        assert!(report.findings.is_empty(), "{}: {}", scenario.name(), report.verdict());
+        campaign(&*scenario, 100, narrow.clone()).assert_holds();
     }
 }
 
