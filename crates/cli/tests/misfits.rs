@@ -12,6 +12,7 @@ use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::*;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
+use world::{FaultKind, Faults};
 
 /// The defect of a scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -27,6 +28,10 @@ enum Misfit {
     Refuses,
     /// The scenario fails with ten different signatures.
     Varies,
+    /// The scenario has no verdict for any case.
+    Undecided,
+    /// The scenario's only fault is a wrong wall clock, which no node reads.
+    Unharmed,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -73,6 +78,12 @@ impl Scenario for Odd {
         format!("{:?}", self.0).to_lowercase()
     }
 
+    fn shape(&self) -> Shape {
+        let only_clock = Faults::of(&[FaultKind::WallJump]);
+        let faults = if self.0 == Misfit::Unharmed { only_clock } else { Faults::ALL };
+        Shape { faults, ..Shape::default() }
+    }
+
     fn op(&self) -> impl Strategy<Value = Ask> {
         let misfit = self.0;
         (0..10u8, 1..10u8).prop_map(move |(key, note)| {
@@ -88,13 +99,15 @@ impl Scenario for Odd {
     fn check(&self, run: &Run<Self>) -> Verdict {
         match run.case.calls.first().filter(|_| self.0 == Misfit::Varies) {
             Some(call) => Verdict::violated("odd", format!("key {}", call.op.key), "is first"),
+            None if self.0 == Misfit::Undecided => Verdict::Unknown("it cannot tell".into()),
             None => Verdict::Holds,
         }
     }
 }
 
 fn registry() -> Vec<Box<dyn AnyScenario>> {
-    let all = [Misfit::Shares, Misfit::Forgets, Misfit::Panics, Misfit::Refuses, Misfit::Varies];
+    use Misfit::{Forgets, Panics, Refuses, Shares, Undecided, Unharmed, Varies};
+    let all = [Shares, Forgets, Panics, Refuses, Varies, Undecided, Unharmed];
     all.map(|misfit| Box::new(Odd(misfit)) as _).into()
 }
 
@@ -104,7 +117,9 @@ fn main() -> ExitCode {
         let arguments = std::iter::once("tribunal".into()).chain(arguments);
         return ExitCode::from(cli::run_from(&registry(), arguments));
     }
-    let trials: [(&str, fn()); 5] = [
+    let trials: [(&str, fn()); 7] = [
+        ("no_search_exits_0_without_evidence", no_search_exits_0_without_evidence),
+        ("no_case_passes_without_a_verdict", no_case_passes_without_a_verdict),
         ("every_signature_gets_a_case_that_replays", every_signature_gets_a_case_that_replays),
         ("nondeterminism_exits_75", nondeterminism_exits_75),
         ("an_op_that_does_not_round_trip_exits_64", an_op_that_does_not_round_trip_exits_64),
@@ -137,6 +152,36 @@ fn every_signature_gets_a_case_that_replays() {
     assert_eq!(cases.len(), 10);
     for case in cases {
         tribunal("varies", &["replay", case.to_str().expect("a path in UTF-8")]).exits(1);
+    }
+}
+
+fn no_search_exits_0_without_evidence() {
+    for (words, reason) in [
+        ("explore undecided --seeds 50", "it cannot tell"),
+        ("explore undecided --seeds 100 --shard 1/2 --json", "it cannot tell"),
+        ("explore unharmed --seeds 50", "no fault took effect"),
+        ("explore varies --seeds 50 --except odd", "only ignored failures"),
+    ] {
+        let ran = tribunal("evidence", &words.split(' ').collect::<Vec<_>>()).exits(2);
+        assert!(ran.out.contains(reason), "{words}: {}", ran.out);
+    }
+    tribunal("evidence", &["explore", "unharmed", "--seeds", "50", "--faults", "none"]).exits(0);
+    for verb in ["explore", "power"] {
+        assert_eq!(cli::run_from(&Vec::new(), ["tribunal", verb].map(Into::into)), 64, "{verb}");
+    }
+}
+
+fn no_case_passes_without_a_verdict() {
+    let saved = scratch_dir("undecided_saved");
+    let root = saved.to_str().expect("a path in UTF-8");
+    tribunal("undecided", &["explore", "varies", "--first", "--repros", root]).exits(1);
+    let case = &explorer::repro::below(&saved)[0];
+    let text = std::fs::read_to_string(case).expect("a case");
+    let text = text.replace("varies", "undecided").replace("Varies", "Undecided");
+    std::fs::write(case, text).expect("a case");
+    for verb in ["replay", "shrink", "why"] {
+        let ran = tribunal("undecided", &[verb, case.to_str().expect("a path in UTF-8")]).exits(2);
+        assert!(ran.out.contains("it cannot tell"), "{verb}: {}", ran.out);
     }
 }
 

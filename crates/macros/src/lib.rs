@@ -14,7 +14,7 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 ///
 /// - `seeds = 200`: how many cases to run (default: 200)
 /// - `faults = "crash,cut,pause"`: the kinds of faults (default: all supported ones but `retry`,
-///   `duplicate_request` and `reboot`)
+///   `duplicate_request` and `reboot`), or `"none"`. The verdict is unknown if none takes effect
 /// - `calls = 20`: the most calls per case (default: 20)
 /// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)
 /// - `expected = "violated"`: passes if a violation is found, and fails if not

@@ -102,12 +102,15 @@ pub fn supported() -> Result<(), String> {
 }
 
 /// Parses a list such as `crash,cut,pause`. An empty list means every kind but `retry`,
-/// `duplicate_request` and `reboot`.
+/// `duplicate_request` and `reboot`, and `none` means no faults.
 ///
 /// # Errors
 /// If a kind is unknown or not available for services. The message lists the available ones.
 pub fn kinds(list: &str) -> Result<Faults, String> {
     let mut kinds = Faults::NONE;
+    if list.trim() == "none" {
+        return Ok(kinds);
+    }
     let names: Vec<&str> = KINDS.iter().map(FaultKind::name).collect();
     let there = names.join(", ");
     for name in list.split(',').map(str::trim).filter(|name| !name.is_empty()) {
@@ -132,6 +135,7 @@ mod tests {
     fn kinds_are_named_or_refused() {
         let two = Faults::of(&[FaultKind::Crash, FaultKind::Pause]);
         assert_eq!(kinds("crash, pause"), Ok(two));
+        assert_eq!(kinds("none"), Ok(Faults::NONE));
         assert_eq!(kinds("").map(|all| all.only(OPT_IN)), Ok(Faults::NONE));
         assert_eq!(kinds("retry,duplicate_request,reboot"), Ok(OPT_IN));
         let refused = kinds("crash,bit_rot").expect_err("no disk rots");

@@ -171,8 +171,10 @@ pub fn limits(report: &Report) -> Vec<String> {
         always.chain(is_narrowed.then(|| {
             format!("  not exercised   disk states that were observed, but not on {disk}")
         }));
+    let idle = report.faults.iter().filter(|(_, tally)| tally.effective == 0);
+    let idle = idle.map(|(kind, _)| format!("  not exercised   {kind}: it took effect in no case"));
     let here = stage::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
-    stray.into_iter().chain(always).chain(here).collect()
+    stray.into_iter().chain(idle).chain(always).chain(here).collect()
 }
 
 /// Returns a warning to print with a violation that may be an artifact of running nodes as

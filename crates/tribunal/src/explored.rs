@@ -1,6 +1,8 @@
 //! The entry points for tests: search a scenario, then shrink, save and report a failure.
 
-use crate::saved::{check_saved, check_unclaimed, package, repro_dir, saved, shown};
+use crate::saved::{
+    Owner, check_saved, check_unclaimed, package, regression, repro_dir, saved, shown, warn,
+};
 use crate::watch::Watch;
 use explorer::printable;
 use explorer::{
@@ -14,6 +16,9 @@ use std::time::Duration;
 /// The time limit for shrinking an expected failure.
 const EXPECTED_SHRINK_TIME: Duration = Duration::from_secs(10);
 
+/// A service's test with fewer cases runs more, until a fault takes effect or it has run this many.
+const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
+
 /// A finished campaign, with its first failure shrunk.
 pub struct Explored {
     /// The campaign's results.
@@ -22,6 +27,8 @@ pub struct Explored {
     pub exhibit: Option<Exhibit>,
     /// Saved cases that contradict their status, each with its story.
     pub contradicted: Vec<String>,
+    /// A line for each open case that still fails.
+    pub(crate) open: Vec<String>,
     repros: PathBuf,
     /// How the user can replay the failure.
     again: Again,
@@ -98,22 +105,37 @@ pub(crate) fn trial<S: Scenario>(
             println!("{}", printable(&rerun.story.join("\n")));
         }
         let (report, exhibit) = (rerun.report, rerun.exhibit);
-        let (contradicted, inside, origins) = Default::default();
+        let (contradicted, open, inside, origins) = Default::default();
         // The case is not shrunk. In the source tree, it would keep a smaller one from being saved.
         let is_default = repros == crate::saved::repro_dir();
         let repros = if is_default { target().join("tribunal/repros") } else { repros };
-        return Explored { report, exhibit, contradicted, repros, again, call, inside, origins };
+        return Explored {
+            report,
+            exhibit,
+            contradicted,
+            open,
+            repros,
+            again,
+            call,
+            inside,
+            origins,
+        };
     }
     let engine = budget.narrow.engine.as_ref();
+    let (name, is_test) = (Scenario::name(scenario), !matches!(again, Again::Call));
+    let (mut contradicted, mut open) = (Vec::new(), Vec::new());
     // A planted bug would change the verdicts of the saved cases.
-    let contradicted = match budget.narrow.mutant {
-        None => {
-            let paths = saved(scenario, repro_dir);
-            let own = paths.iter().filter_map(|path| check_saved(scenario, engine, path).err());
-            own.chain(check_unclaimed(scenario, engine, repro_dir)).collect()
+    if budget.narrow.mutant.is_none() {
+        for path in saved(scenario, repro_dir) {
+            match check_saved(scenario, engine, &path) {
+                Ok(failure) => open.extend(failure),
+                Err(why) => contradicted.push(why),
+            }
         }
-        Some(_) => Vec::new(),
-    };
+        let owner = if is_test { Owner::Test(&name) } else { Owner::Scenario(&name) };
+        let regression = |path: &Path| regression(scenario, engine, path);
+        contradicted.extend(check_unclaimed(owner, repro_dir, &regression));
+    }
     let drafts = Drafts::for_campaign(&repros, &Scenario::name(scenario), budget);
     // An expected failure gets less time for shrinking.
     let usual = Effort::default();
@@ -123,6 +145,10 @@ pub(crate) fn trial<S: Scenario>(
     let progress = Progress::default();
     let (report, exhibit) = watch.during(expects_pass.then_some(&progress), || {
         let mut report = explorer::explore(scenario, budget, &progress);
+        while is_test && budget.time.is_none() && needs_more_cases(&report) {
+            let more = Budget { seeds: 2 * report.cases, ..budget.clone() };
+            report = explorer::explore(scenario, &more, &progress);
+        }
         let first = report.findings.first().filter(|_| report.broken.is_none());
         let exhibit = first.map(|finding| {
             // On other engines each livelocked run lasts until its deadline, too slow to shrink.
@@ -144,7 +170,18 @@ pub(crate) fn trial<S: Scenario>(
         .map(|exhibit| page::Inside::of(scenario, Path::new("case"), &exhibit.repro));
     let inside = inside.unwrap_or_default();
     let origins = report.findings.iter().map(|it| report.token(it).flags(&budget.narrow)).collect();
-    Explored { report, exhibit, contradicted, repros, again, call, inside, origins }
+    Explored { report, exhibit, contradicted, open, repros, again, call, inside, origins }
+}
+
+/// Returns whether a short campaign is inconclusive only because no fault has taken effect yet.
+fn needs_more_cases(report: &Report) -> bool {
+    (1..MIN_CASES_WITHOUT_EFFECT).contains(&report.cases)
+        && report.findings.is_empty()
+        && !report.vacuous.is_empty()
+        && report.operations.1 > 0
+        && report.unknown == 0
+        && report.broken.is_none()
+        && !report.interrupted
 }
 
 /// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,
@@ -211,9 +248,15 @@ impl Explored {
             problems.extend(self.save_later_findings());
         }
         assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
+        self.warn_of_open_cases();
         if let Some(bound) = self.report.shown_by_sweep() {
             println!("{}: {bound}\n  {}", printable(&self.report.scenario), Swept::limits());
         }
+    }
+
+    /// Names the failures of the open cases, which a test that passes would hide.
+    pub(crate) fn warn_of_open_cases(&self) {
+        self.open.iter().for_each(|line| warn(&format!("{}: {line}", self.report.scenario)));
     }
 
     /// Saves a case of each signature after the first, without shrinking it. Returns their reports.

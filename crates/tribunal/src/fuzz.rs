@@ -1,11 +1,14 @@
 //! The entry points for `cargo fuzz`: run a fuzzer's input as a case, and save a failure as a
 //! repro.
 
-use explorer::{AnyScenario, Narrow, Replayed, Repro, Scenario, repro, story};
+use explorer::{AnyScenario, Narrow, Replayed, Repro, Scenario, Verdict, repro, story};
 use std::borrow::Cow;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, PoisonError};
+
+/// A target fails if this many of its first inputs all have an unknown verdict.
+const MAX_UNDECIDED: u32 = 1000;
 
 /// The settings of [`fuzz_with`].
 #[derive(Clone, Debug, Default)]
@@ -39,7 +42,8 @@ pub struct FuzzOptions {
 ///
 /// # Panics
 /// If the case fails, which is how a target reports a find. The message has the story of the shrunk
-/// case, its file, and the command that replays it. An unknown verdict is not a find.
+/// case, its file, and the command that replays it. An unknown verdict is not a find, unless the
+/// first thousand inputs all have one.
 #[doc(alias("libfuzzer", "cargo-fuzz"))]
 #[track_caller]
 pub fn fuzz<S: Scenario>(scenario: &S, bytes: &[u8]) {
@@ -97,6 +101,7 @@ fn replay_argument(scenarios: &[&dyn AnyScenario], path: &Path, text: &str) -> R
 fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Result<(), String> {
     let narrow = &options.narrow;
     let outcome = scenario.fuzz(bytes, narrow);
+    check_decided(scenario, &outcome.verdict)?;
     let Some(anomaly) = outcome.verdict.anomaly() else { return Ok(()) };
     if options.except.iter().any(|known| explorer::signature::matches(anomaly, known)) {
         return Ok(());
@@ -175,6 +180,26 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
         lines.push(exhibit.repro);
     }
     Err(lines.join("\n"))
+}
+
+/// Fails if none of the target's first inputs had a verdict. The fuzzer would run for hours, and
+/// exit with 0 without having checked anything.
+fn check_decided(scenario: &dyn AnyScenario, verdict: &Verdict) -> Result<(), String> {
+    /// The number of inputs so far, or `None` once one had a verdict.
+    static UNDECIDED: Mutex<Option<u32>> = Mutex::new(Some(0));
+    let mut undecided = UNDECIDED.lock().unwrap_or_else(PoisonError::into_inner);
+    let Verdict::Unknown(why) = verdict else {
+        *undecided = None;
+        return Ok(());
+    };
+    *undecided = undecided.map(|count| count + 1);
+    match *undecided {
+        Some(MAX_UNDECIDED) => Err(format!(
+            "{}   UNKNOWN   none of the first {MAX_UNDECIDED} inputs had a verdict: {why}",
+            scenario.name()
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Returns whether `text` is a repro for the heap engine that fails with `signature`.

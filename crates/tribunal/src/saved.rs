@@ -3,10 +3,11 @@
 use explorer::any::On;
 use explorer::printable;
 use explorer::unclaimed::{self, Sources};
-use explorer::{AnyScenario, Scenario, Status, repro};
+use explorer::{Anomaly, AnyScenario, Scenario, Status, repro};
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 /// Returns the directory of the package under test.
@@ -33,51 +34,112 @@ pub(crate) fn saved(scenario: &dyn AnyScenario, root: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Replays a saved case, and checks the result against its status.
+/// Replays a saved case, and checks the result against its status. If it is open, returns a line
+/// that names its failure.
 pub(crate) fn check_saved(
     scenario: &dyn AnyScenario,
     engine: On<'_>,
     path: &Path,
-) -> Result<(), String> {
+) -> Result<Option<String>, String> {
     let replay = repro::read(path)
         .and_then(|text| scenario.replay_on(engine, path, &text))
         .map_err(|error| error.to_string())?;
-    let path = shown(path);
-    replay.stands(path.as_ref()).map_err(|why| format!("{why}\n{}", replay.story.join("\n")))
+    let stands = replay.stands(shown(path).as_ref());
+    stands.map_err(|why| format!("{why}\n{}", replay.story.join("\n")))?;
+    Ok(replay.outcome.verdict.anomaly().map(|anomaly| describe_open(path, anomaly)))
 }
 
-/// Warns, once per process, about each saved case whose scenario the package no longer names.
-/// Returns those that were fixed, and fail with `scenario`: it was probably renamed.
+/// Describes an open case that still fails.
+pub(crate) fn describe_open(path: &Path, anomaly: &Anomaly) -> String {
+    format!("the open case {} still fails: {anomaly}", shown(path))
+}
+
+/// Prints a warning. The test harness would hide `eprintln!` in a test that passes.
+pub(crate) fn warn(warning: &str) {
+    let _shown = writeln!(std::io::stderr(), "warning: {}", printable(warning));
+}
+
+/// The owner of a folder of saved cases.
+#[derive(Clone, Copy)]
+pub(crate) enum Owner<'a> {
+    /// A scenario, by its name.
+    Scenario(&'a str),
+    /// A test of this program, by its path.
+    Test(&'a str),
+}
+
+impl Owner<'_> {
+    /// Returns whether something runs the saved cases with this scenario name. For the tests of
+    /// this program the answer is exact. Otherwise it comes from the package's source.
+    fn knows(self, name: &str) -> bool {
+        let (Self::Test(own), Some((program, test))) = (self, name.split_once("::")) else {
+            return SOURCES.name(name);
+        };
+        match own.split("::").next() == Some(program) {
+            true => TESTS.as_ref().map_or(SOURCES.name(name), |tests| tests.contains(test)),
+            false => SOURCES.name(name),
+        }
+    }
+}
+
+static SOURCES: LazyLock<Sources> = LazyLock::new(|| Sources::of(&package()));
+
+/// The tests of this program, as libtest lists them.
+static TESTS: LazyLock<Option<BTreeSet<String>>> = LazyLock::new(|| {
+    let mut list = Command::new(std::env::current_exe().ok()?);
+    let output = list.args(["--list", "--format", "terse"]).output().ok()?;
+    let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
+    Some(text.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
+});
+
+/// Warns, once per process, about each saved case that nothing in the package runs. Returns those
+/// that were fixed and for which `regression` returns a failure: `owner` was probably renamed.
 pub(crate) fn check_unclaimed(
-    scenario: &dyn AnyScenario,
-    engine: On<'_>,
+    owner: Owner<'_>,
     root: &Path,
+    regression: &dyn Fn(&Path) -> Option<Anomaly>,
 ) -> Vec<String> {
-    static SOURCES: LazyLock<Sources> = LazyLock::new(|| Sources::of(&package()));
     static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
-    let own = scenario.name();
+    let (Owner::Scenario(own) | Owner::Test(own)) = owner;
     let mut regressions = Vec::new();
-    for (path, name) in unclaimed::saved_cases(root, |name| name == own || SOURCES.name(name)) {
-        if path.parent() == Some(&repro::folder(root, &own, None)) {
+    for (path, header) in unclaimed::headers(root) {
+        let name = &*header.case.scenario;
+        let is_of_test = matches!(header.engine.as_deref(), Some("service" | "store"));
+        let program = name.split("::").next().filter(|_| is_of_test);
+        let has_program = program.is_none_or(|it| unclaimed::has_test_program(&package(), it));
+        let is_filed = path.parent() == Some(&repro::folder(root, name, None));
+        if path.parent() == Some(&repro::folder(root, own, None))
+            || has_program && (name == own || owner.knows(name)) && (is_filed || !is_of_test)
+        {
             continue;
         }
-        let warning = unclaimed::describe(shown(&path).as_ref(), &name);
-        let replay = repro::read(&path).and_then(|text| scenario.replay_once(engine, &path, &text));
-        match replay {
-            Ok(replay)
-                if replay.status == Status::Fixed && replay.outcome.verdict.is_violated() =>
-            {
-                let verdict = &replay.outcome.verdict;
-                regressions.push(format!("{warning}\nas {own:?}, it fails again: {verdict}"));
-            }
-            _ if WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(path) => {
-                // The test harness would hide `eprintln!` in a test that passes.
-                let _shown = writeln!(std::io::stderr(), "warning: {}", printable(&warning));
-            }
-            _ => {}
+        let warning = match is_of_test && !is_filed {
+            true => format!(
+                "{}: no test runs this saved case: move it to {}",
+                shown(&path),
+                shown(&repro::folder(root, name, None))
+            ),
+            false => unclaimed::describe(shown(&path).as_ref(), name),
+        };
+        // A test that is still in the source may only be left out of this build, by a feature.
+        let was_own = !SOURCES.name(name) || name.rsplit("::").next() == own.rsplit("::").next();
+        if let Some(anomaly) = was_own.then(|| regression(&path)).flatten() {
+            regressions.push(format!("{warning}\nas {own:?}, it fails again: {anomaly}"));
+        } else if WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(path) {
+            warn(&warning);
         }
     }
     regressions
+}
+
+/// Returns the failure of a saved case on `scenario`, if its status is `fixed`.
+pub(crate) fn regression(
+    scenario: &dyn AnyScenario,
+    engine: On<'_>,
+    path: &Path,
+) -> Option<Anomaly> {
+    let replay = scenario.replay_once(engine, path, &repro::read(path).ok()?).ok()?;
+    replay.outcome.verdict.anomaly().filter(|_| replay.status == Status::Fixed).cloned()
 }
 
 /// Replays a saved case, and asserts that the result matches its status.
@@ -104,7 +166,9 @@ pub fn replay_all<S: Scenario>(scenario: &S) -> usize {
     for path in &paths {
         replay(scenario, path);
     }
-    let regressions = check_unclaimed(scenario, None, &repro_dir());
+    let (name, regression) =
+        (Scenario::name(scenario), |path: &Path| regression(scenario, None, path));
+    let regressions = check_unclaimed(Owner::Scenario(&name), &repro_dir(), &regression);
     assert!(regressions.is_empty(), "{}", printable(&regressions.join("\n\n")));
     paths.len()
 }
@@ -126,7 +190,7 @@ pub fn replay_saved(scenarios: &[Box<dyn AnyScenario>]) -> usize {
         let header = header.map_err(|error| error.to_string())?;
         let name = &header.case.scenario;
         match scenarios.iter().find(|scenario| scenario.name() == *name) {
-            Some(scenario) => check_saved(&**scenario, None, path).map(|()| 1),
+            Some(scenario) => check_saved(&**scenario, None, path).map(|_| 1),
             None if matches!(header.engine.as_deref(), Some("service" | "store")) => Ok(0),
             None => Err(unclaimed::describe(shown(path).as_ref(), name)),
         }

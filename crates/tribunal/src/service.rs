@@ -61,7 +61,7 @@ use service::roles::{
 };
 use service::{Limits, report};
 use std::future::Future;
-use std::io::{Error, Write as _};
+use std::io::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
@@ -315,7 +315,14 @@ fn conclude(test: &Test, explored: &Explored) -> TestResult {
     } else {
         match &explored.exhibit {
             Some(exhibit) => lines.extend(Explored::show(exhibit)),
-            None => lines.push(format!("{}   {}", test.name, explored.verdict())),
+            None if explored.open.is_empty() => {
+                lines.push(format!("{}   {}", test.name, explored.verdict()));
+            }
+            None => {
+                lines.push(format!("{}   {} in new cases", test.name, explored.verdict()));
+                lines.extend(explored.open.iter().map(|line| format!("  open     {line}")));
+                explored.warn_of_open_cases();
+            }
         }
         report.is_expected()
     };
@@ -324,8 +331,7 @@ fn conclude(test: &Test, explored: &Explored) -> TestResult {
     lines.extend(report::coverage(report));
     lines.extend(report::limits(report));
     if let Some(warning) = report::stray_writes(report).filter(|_| passes && !test.violated) {
-        // The test harness hides the report of a test that passes, and `eprintln!` too.
-        let _shown = writeln!(std::io::stderr(), "warning: {}: nodes wrote {warning}", test.name);
+        crate::saved::warn(&format!("{}: nodes wrote {warning}", test.name));
     }
     let text = lines.join("\n");
     TestResult { passes, text }

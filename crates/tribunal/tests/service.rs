@@ -20,6 +20,8 @@ mod contention;
 mod drift;
 #[path = "service/duplicates.rs"]
 mod duplicates;
+#[path = "service/evidence.rs"]
+mod evidence;
 #[path = "service/green.rs"]
 mod green;
 #[path = "service/limits.rs"]

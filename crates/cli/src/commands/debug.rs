@@ -63,9 +63,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         }
         Some(services::ENGINE) => {
             let package = services::package_of(&path, name)?;
-            let (target, test) = name.split_once("::").unwrap_or((name, ""));
+            let test = name.split_once("::").map_or("", |(_, test)| test);
             let flags = debug_flags(&package, &arguments.with)?;
-            command.arg(services::build_test(&package, target, &flags)?);
+            command.arg(services::build_service_test(&path, name, &flags)?);
             command
                 .args([test, "--exact", "--include-ignored", "--nocapture"])
                 .current_dir(package);

@@ -66,6 +66,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     if let Some(other) = engine.filter(|engine| engines::is_non_heap(engine)) {
         drop_synchronous(&mut chosen, other, !arguments.scenarios.is_empty())?;
     }
+    if chosen.is_empty() {
+        return Err(Failure::usage("there is no scenario to explore"));
+    }
     for scenario in &chosen {
         check_mutant(*scenario, arguments.mutant.as_ref(), engine)?;
     }
@@ -233,6 +236,9 @@ fn run_campaigns(
         let exhibit = rerun.and_then(|(exhibit, _)| exhibit).filter(|_| !arguments.shrink);
         let found = Found { report: &report, narrow: &budget.narrow, drafts: &drafts, exhibit };
         let saved = report_failures(*scenario, found, arguments, stop, outputs)?;
+        if report.verdict().holds() && arguments.mutant.is_none() {
+            repros::warn_about_open(*scenario, engine);
+        }
         summary.add(scenario.shape().expected, &report, saved.as_deref());
         if let Some(pages) = &mut outputs.pages {
             pages.add_scenario(&report);
@@ -272,11 +278,13 @@ fn exit_code(report: &Report, named: bool) -> u8 {
 }
 
 /// Returns a shard's exit code. Missing a coverage mark or an expected bug is no error, because
-/// another shard may reach it.
+/// another shard may reach it. A case without a verdict makes the whole campaign unknown.
 fn shard_exit_code(report: &Report, named: bool) -> u8 {
     match report.verdict() {
         Verdict::Violated(_) if named || !is_expected(report) => exit::VIOLATED,
-        _ if report.interrupted => exit::UNKNOWN,
+        _ if report.interrupted || report.unknown > 0 && report.findings.is_empty() => {
+            exit::UNKNOWN
+        }
         _ => exit::HOLDS,
     }
 }

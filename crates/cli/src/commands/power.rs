@@ -67,6 +67,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         [] => holding().map(|scenario| &**scenario).collect(),
         names => names.iter().map(|name| find(registry, name)).collect::<Result<_, _>>()?,
     };
+    if chosen.is_empty() {
+        return Err(Failure::usage("there is no correct scenario to plant bugs in"));
+    }
     let bugs = chosen.iter().map(|scenario| select_bugs(*scenario, &arguments.mutants));
     let bugs: Vec<Vec<Mutant>> = bugs.collect();
     for id in &arguments.mutants {

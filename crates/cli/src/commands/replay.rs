@@ -107,6 +107,18 @@ pub(crate) fn deterministic(replay: Replay, path: &Path) -> Result<Replay, Failu
     }
 }
 
+/// Reports that a command has no failure to work on, and returns the exit code. A case that has
+/// drifted is not known to pass.
+pub(crate) fn report_no_failure(replay: &Replay, path: &Path, verb: &str) -> Result<u8, Failure> {
+    let Replayed::Drifted(why) = &replay.replayed else {
+        print_line(format!("  {verb:<8} nothing to do: the case does not fail"))?;
+        return Ok(exit::HOLDS);
+    };
+    print_line(format!("  {verb:<8} the case has drifted: {why}"))?;
+    print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], path)))?;
+    Ok(exit::UNKNOWN)
+}
+
 /// Formats an event as one line of a trace.
 pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
     let name = |node: node::NodeId| names.get(node.index()).map_or("", String::as_str);

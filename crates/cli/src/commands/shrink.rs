@@ -1,6 +1,6 @@
 //! `tribunal shrink`: makes a saved case smaller.
 
-use super::replay::deterministic;
+use super::replay::{deterministic, report_no_failure};
 use super::values;
 use crate::exit::{self, Failure};
 use crate::report::text;
@@ -40,7 +40,10 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let scenario = repros::scenario(registry, &header.case.scenario, &path)?;
     let engine = engines::for_case(scenario, &header, &text)?;
     let parent = path.parent().unwrap_or(Path::new(""));
-    deterministic(scenario.replay_on(engine.as_ref(), &path, &text)?, &path)?;
+    let replay = deterministic(scenario.replay_on(engine.as_ref(), &path, &text)?, &path)?;
+    if !arguments.refit && !replay.outcome.verdict.is_violated() {
+        return report_no_failure(&replay, &path, "shrink");
+    }
     if arguments.refit {
         let refitted = scenario.refit(engine.as_ref(), &path, &text)?;
         let replay = scenario.replay_on(engine.as_ref(), &path, &refitted)?;
@@ -61,8 +64,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         scenario.shrink_with(engine.as_ref(), &path, &text, &effort)
     })?;
     let Some(exhibit) = exhibit else {
-        print_line("  shrink   nothing to do: the case does not fail")?;
-        return Ok(exit::HOLDS);
+        print_line("  shrink   the case failed once, but not when it ran again")?;
+        return Ok(exit::UNKNOWN);
     };
     let directory = match &arguments.repros {
         Some(root) => repro::folder(root, &exhibit.scenario, exhibit.mutant.as_deref()),

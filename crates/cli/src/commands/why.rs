@@ -1,7 +1,7 @@
 //! `tribunal why`: shows which operations and faults a saved failure needs, and the step after
 //! which the failure becomes likely.
 
-use super::replay::describe;
+use super::replay::{describe, report_no_failure};
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{engines, repros};
@@ -34,8 +34,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     // If the case has a planted bug that this build lacks, this switches to a build that has it.
     engines::for_case(scenario, &header, &text)?;
     let Some(why) = scenario.why(&path, &text)? else {
-        print_line("  verdict  holds: there is nothing to explain")?;
-        return Ok(exit::HOLDS);
+        return report_no_failure(&scenario.replay(&path, &text)?, &path, "why");
     };
     print_line(wrap(&explain(&why).join("\n")))?;
     Ok(exit::VIOLATED)

@@ -5,6 +5,7 @@ use crate::resolve::scenarios::{Registry, find};
 use crate::terminal::paste;
 use crate::terminal::print::note;
 use explorer::AnyScenario;
+use explorer::any::On;
 use explorer::repro::{self, in_ci};
 use explorer::serde::Deserialize;
 use explorer::unclaimed::{self, Sources};
@@ -83,6 +84,21 @@ pub(crate) fn warn_about_unclaimed(registry: &Registry) {
             "warning: no test runs the saved cases in {COMMITTED}: add a #[test] that passes your \
              scenarios to `tribunal::replay_saved`"
         );
+    }
+}
+
+/// Names each committed case of a scenario that still fails, since a search that holds would
+/// suggest that none does.
+pub(crate) fn warn_about_open(scenario: &dyn AnyScenario, engine: On<'_>) {
+    let folder = repro::folder(Path::new(COMMITTED), &scenario.name(), None);
+    for (path, header) in unclaimed::headers(&folder) {
+        let is_here = path.parent() == Some(&folder)
+            && header.engine.as_deref() == engine.map(|engine| engine.name());
+        let text = repro::read(&path).ok().filter(|_| is_here);
+        let replay = text.and_then(|text| scenario.replay_once(engine, &path, &text).ok());
+        if let Some(anomaly) = replay.as_ref().and_then(|it| it.outcome.verdict.anomaly()) {
+            note!("warning: the saved case {} still fails: {anomaly}", path.display());
+        }
     }
 }
 

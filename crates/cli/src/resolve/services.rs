@@ -5,9 +5,10 @@ use crate::exit::Failure;
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{rebuild, repros};
 use crate::terminal::progress;
-use explorer::repro;
+use explorer::{repro, unclaimed};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use worker::Worker;
 use worker::build::{Error, cargo};
 
 /// The engine's name in a service's repro.
@@ -26,13 +27,13 @@ pub(crate) fn delegate(registry: &Registry, repro: &str) -> Result<(), Failure> 
         return Ok(());
     }
     let package = &package_of(&path, scenario)?;
-    let (target, test) = scenario.split_once("::").unwrap_or((scenario, ""));
+    let test = scenario.split_once("::").map_or("", |(_, test)| test);
     let here =
         std::env::current_dir().map_err(|e| Failure::file(format!("current directory: {e}")))?;
     let words: Vec<_> =
         std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let arguments = serde_json::json!({ "words": words, "here": here.to_string_lossy() });
-    let mut command = Command::new(build_test(package, target, &[])?);
+    let mut command = Command::new(build_service_test(&path, scenario, &[])?);
     command
         .args([test, "--exact", "--include-ignored", "--nocapture"])
         .current_dir(package)
@@ -61,9 +62,32 @@ pub(crate) fn package_of(path: &Path, scenario: &str) -> Result<PathBuf, Failure
     })
 }
 
-/// Builds the package's tests with these cargo flags, and returns the test program of the crate
-/// `name`.
-pub(crate) fn build_test(package: &Path, name: &str, flags: &[String]) -> Result<PathBuf, Failure> {
+/// Builds the test program that has the service test `scenario`, which saved the case at `path`.
+/// libtest exits with 0 if no test matches, so the test must first answer a handshake.
+pub(crate) fn build_service_test(
+    path: &Path,
+    scenario: &str,
+    flags: &[String],
+) -> Result<PathBuf, Failure> {
+    let package = &package_of(path, scenario)?;
+    let (target, test) = scenario.split_once("::").unwrap_or((scenario, ""));
+    let answers = |program: &PathBuf| {
+        let mut command = Command::new(program);
+        command.args([test, "--exact", "--include-ignored", "--nocapture"]).current_dir(package);
+        command.env("TRIBUNAL_ROLE", "case").stderr(Stdio::null());
+        Worker::start(&mut command).is_ok_and(|mut it| it.greet("case", false, 8).is_ok())
+    };
+    let found = build_tests(package, target, flags)?.into_iter().find(answers);
+    found.ok_or_else(|| Failure::bad_input(unclaimed::describe(path, scenario)))
+}
+
+/// Builds the package's tests with these cargo flags, and returns the test programs of the crates
+/// called `name`. A library and a binary can share that name.
+pub(crate) fn build_tests(
+    package: &Path,
+    name: &str,
+    flags: &[String],
+) -> Result<Vec<PathBuf>, Failure> {
     let shown = package.display();
     let mut command = Command::new("cargo");
     command.args(["test", "--no-run"]).args(flags).current_dir(package);
@@ -72,8 +96,7 @@ pub(crate) fn build_test(package: &Path, name: &str, flags: &[String]) -> Result
         Error::Failed(_) => Failure::bad_input(format!("{shown}: {error}")),
         _ => Failure::file(error.to_string()),
     })?;
-    let mut tests = built.into_iter().filter(|built| built.profile.test);
-    let program = tests.find(|built| built.target.name.replace('-', "_") == name);
-    let program = program.and_then(|built| built.executable).map(PathBuf::from);
-    program.ok_or_else(|| Failure::bad_input(format!("{shown}: no test program {name:?}")))
+    let tests = built.into_iter().filter(|built| built.profile.test);
+    let named = tests.filter(|built| built.target.name.replace('-', "_") == name);
+    Ok(named.filter_map(|built| built.executable).map(PathBuf::from).collect())
 }

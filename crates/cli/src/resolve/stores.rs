@@ -4,7 +4,7 @@
 use super::{repros, services};
 use crate::exit::{self, Failure};
 use crate::terminal::print::print_line;
-use explorer::repro;
+use explorer::{repro, unclaimed};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -44,7 +44,8 @@ impl StoreCase {
         let (path, out) = (absolute(&self.path)?, out.map(absolute).transpose()?);
         let out = out.as_deref().map(Path::to_string_lossy);
         let command = serde_json::json!({ verb: { "path": path.to_string_lossy(), "out": out } });
-        let program = services::build_test(package, target, &[])?;
+        let unclaimed = || Failure::bad_input(unclaimed::describe(&self.path, &self.scenario));
+        let program = services::build_tests(package, target, &[])?.pop().ok_or_else(unclaimed)?;
         let output = Command::new(&program)
             .args([test, "--exact", "--include-ignored", "--nocapture"])
             .current_dir(package)
@@ -55,11 +56,10 @@ impl StoreCase {
             .map_err(|error| Failure::unreadable(&program, &error))?;
         let text = String::from_utf8_lossy(&output.stderr).trim_end().to_owned();
         match output.status.code().and_then(|code| u8::try_from(code).ok()) {
-            Some(exit::HOLDS) if text.is_empty() => Err(Failure::bad_input(format!(
-                "{}: the package has no sweep {:?}",
-                self.path.display(),
-                self.scenario
-            ))),
+            // A sweep exits before libtest can print its summary.
+            _ if String::from_utf8_lossy(&output.stdout).contains("test result:") => {
+                Err(unclaimed())
+            }
             Some(code @ ..=exit::UNKNOWN) => print_line(text).map(|()| code),
             Some(code @ (exit::USAGE | exit::BAD_INPUT | exit::FILE)) => {
                 Err(Failure { code, message: text })

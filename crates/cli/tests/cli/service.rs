@@ -29,6 +29,7 @@ fn what_init_writes_is_the_example_and_healthy() {
     let made = scratch_dir("service").join("own-service");
     let next = init(&made).exits(0);
     assert!(next.out.contains("own-service && cargo test"), "{}", next.out);
+    next.complains(&["local path", "other machines cannot build", "--tribunal URL#COMMIT"]);
     let read = |path: &Path| fs::read_to_string(path).expect("a text");
     for name in ["README.md", "src/lib.rs", "tests/trial.rs"] {
         assert_eq!(read(&made.join(name)), read(&example.join(name)), "{name}");
@@ -52,6 +53,40 @@ fn init_writes_the_example_store() {
         assert_eq!(read(&made.join(name)), read(&example.join(name)), "{name}");
     }
     assert!(read(&made.join("Cargo.toml")).contains(&root().display().to_string()));
+}
+
+#[test]
+fn a_package_with_a_remote_source_gets_no_warning() {
+    let made = scratch_dir("remote").join("own-service");
+    let source = "git@example.com:a/b.git#12ab";
+    let init = ["init", made.to_str().expect("a path in UTF-8"), "--tribunal", source];
+    assert_eq!(run(&mut command(env!("CARGO_BIN_EXE_tribunal"), &init)).exits(0).err, "");
+    let manifest = fs::read_to_string(made.join("Cargo.toml")).expect("a manifest");
+    assert!(manifest.contains(r#"git = "ssh://git@example.com/a/b.git", rev = "12ab""#));
+}
+
+/// libtest exits with 0 if it runs no test, or an ordinary one. That must not look like a pass.
+#[test]
+fn a_case_whose_test_is_gone_is_refused() {
+    let package = scratch_dir("renamed");
+    fs::create_dir(package.join("tests")).expect("a directory");
+    let manifest = "[package]\nname = \"renamed\"\nedition = \"2024\"\n[workspace]\n";
+    fs::write(package.join("Cargo.toml"), manifest).expect("a file");
+    let test = "#[test]\nfn plain() {\n    eprintln!(\"passes\");\n}\n";
+    fs::write(package.join("tests/trial.rs"), test).expect("a file");
+    for engine in ["service", "store"] {
+        for name in ["trial::gone", "trial::plain", "gone::plain"] {
+            let case = format!(
+                "version = 1\nengine = {engine:?}\n[case]\nversion = 1\nscenario = {name:?}\n"
+            );
+            fs::write(package.join("case.toml"), case).expect("a file");
+            for verb in ["replay", "view"] {
+                let mut tribunal = command(env!("CARGO_BIN_EXE_tribunal"), &[verb, "case.toml"]);
+                let ran = run(tribunal.current_dir(&package).env_remove("CARGO_TARGET_DIR"));
+                ran.exits(65).mentions(&["no test runs this saved case", name]);
+            }
+        }
+    }
 }
 
 /// Each use of an unsupported API is reported with its location and advice.

@@ -4,6 +4,7 @@ use super::report::Finding;
 use crate::case::erased::Erased;
 use crate::generate::Narrow;
 use crate::generate::seeds::campaign_of;
+use crate::run::shape::Shape;
 use crate::run::signature;
 use crate::search::Strategy;
 use checkers::{Anomaly, Verdict};
@@ -11,6 +12,7 @@ use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use world::Faults;
 use world::Seed;
 
 /// The settings of a campaign: how many cases to run, and which.
@@ -69,6 +71,15 @@ impl Budget {
         let needs_heap = self.strategy == Strategy::Sweep;
         let narrowed = self.narrow.limits_size() || needs_heap && self.narrow.engine.is_some();
         if narrowed || self.only.is_some() { Strategy::Random } else { self.strategy }
+    }
+
+    /// Returns the kinds of faults that the campaign's cases can have.
+    pub(super) fn fault_kinds(&self, shape: &Shape) -> Faults {
+        let engine = self.narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
+        match self.narrow.max_faults {
+            Some(0) => Faults::NONE,
+            _ => shape.kinds().only(self.narrow.faults.unwrap_or(Faults::ALL)).only(engine),
+        }
     }
 
     /// Returns whether a verdict is a known failure, listed in `except`.

@@ -144,6 +144,9 @@ impl Report {
         if let Some(finding) = self.findings.first() {
             return Verdict::Violated(finding.anomaly.clone());
         }
+        if let Some(broken) = &self.broken {
+            return Verdict::Unknown(broken.to_string());
+        }
         if let Some(why) = self.vacuous.first() {
             return Verdict::Unknown(why.clone());
         }
@@ -203,6 +206,6 @@ impl Report {
     /// On any other verdict. The message lists the findings.
     pub fn assert_holds(&self) {
         let verdict = self.verdict();
-        assert!(verdict.holds() && self.broken.is_none(), "{}: {verdict}", self.scenario);
+        assert!(verdict.holds(), "{}: {verdict}", self.scenario);
     }
 }

@@ -60,6 +60,28 @@ fn group(anomaly: &Anomaly, known: bool) -> String {
     }
 }
 
+/// Returns a reason if a campaign that would otherwise hold has tested nothing. It could inject
+/// faults of the kinds in `allowed`, but its nodes cannot notice those in `unused`.
+fn lacks_evidence(report: &Report, allowed: Faults, unused: Faults) -> Option<String> {
+    let cases = if report.cases == 1 { "one case" } else { &format!("{} cases", report.cases) };
+    if report.known.iter().map(|finding| finding.count).sum::<u64>() == report.cases {
+        return Some(format!("vacuous: only ignored failures, and no pass, in {cases}"));
+    }
+    // A client's crash only hides an answer, and does nothing to the system under test.
+    let needed = allowed.without(Faults::of(&[world::FaultKind::ClientCrash]));
+    let took_effect = |kind: world::FaultKind| {
+        report.faults.get(kind.name()).is_some_and(|tally| tally.effective > 0)
+    };
+    if needed.is_empty() || needed.without(unused).iter().any(took_effect) {
+        return None;
+    }
+    let advice = match needed.without(unused).is_empty() {
+        true => "no node uses the clock or the disk that they affect, so choose other faults",
+        false => "run more cases, or choose other faults",
+    };
+    Some(format!("vacuous: no fault took effect in {cases}: {advice}"))
+}
+
 impl Stats {
     /// Creates empty totals for a block that starts at this case index.
     pub(super) fn starting_at(first: u64) -> Self {
@@ -195,6 +217,7 @@ impl Stats {
     ) -> Report {
         let shape = scenario.shape();
         let (vacuous, late) = (self.vacuous(&shape, budget), self.late());
+        let unused = self.unused_kinds();
         let mut findings: Vec<Finding> = self.findings.into_values().collect();
         findings.sort_by_key(|finding| finding.index);
         let known = |finding: &mut Finding| budget.excepts(&finding.anomaly);
@@ -203,7 +226,7 @@ impl Stats {
             shape.marks.iter().map(|mark| ((*mark).to_owned(), 0)).collect();
         marks.extend(self.marks.into_iter().map(|(mark, of)| (mark.into_owned(), of.cases)));
         let kinds = world::FaultKind::ALL.iter().zip(self.faults);
-        Report {
+        let mut report = Report {
             scenario: scenario.name(),
             mutant: budget.narrow.mutant.as_ref().map(ToString::to_string),
             campaign: budget.campaign_for(scenario),
@@ -230,7 +253,11 @@ impl Stats {
             interrupted,
             elapsed,
             expected: scenario.expected(budget.narrow.mutant.as_ref()),
+        };
+        if budget.only.is_none() && report.verdict().holds() {
+            report.vacuous.extend(lacks_evidence(&report, budget.fault_kinds(&shape), unused));
         }
+        report
     }
 
     /// Returns the marks first reached in the last tenth of the cases, given at least 100 cases.
@@ -270,7 +297,7 @@ impl Stats {
         // the messages below name it.
         let strategy = budget.effective_strategy();
         let alone = (strategy.random_prefix() == 0).then(|| strategy.name());
-        let allowed = shape.kinds().only(budget.narrow.faults.unwrap_or(Faults::ALL));
+        let allowed = budget.fault_kinds(shape);
         let calm = self.cases >= 100 && self.faults.iter().all(|tally| tally.drawn == 0);
         if let Some(strategy) = alone.filter(|_| allowed != Faults::NONE)
             && self.swept.map_or(calm, |swept| swept.singles == 0)

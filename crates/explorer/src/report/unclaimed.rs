@@ -69,13 +69,30 @@ impl Sources {
     }
 }
 
+/// Returns whether the package can have a test program with this crate name.
+pub fn has_test_program(package: &Path, name: &str) -> bool {
+    let manifest = fs::read_to_string(package.join("Cargo.toml")).unwrap_or_default();
+    let entries = ["tests", "src/bin"].map(|folder| fs::read_dir(package.join(folder)));
+    let mut files = entries.into_iter().flatten().flatten().flatten().map(|entry| entry.path());
+    let is_program = |path: PathBuf| {
+        path.file_stem().is_some_and(|stem| stem.to_string_lossy().replace('-', "_") == name)
+            && (path.is_file() || path.join("main.rs").is_file())
+    };
+    files.any(is_program) || manifest.replace('-', "_").contains(&format!("\"{name}\""))
+}
+
+/// Returns each saved case below `root` with its header. Cases of planted bugs and unreadable files
+/// are left out.
+pub fn headers(root: &Path) -> Vec<(PathBuf, repro::Header)> {
+    let paths = repro::below(root).into_iter().filter(|it| !it.starts_with(root.join("mutants")));
+    let header = |path: &Path| repro::header(path, &repro::read(path).ok()?).ok();
+    paths.filter_map(|path| header(&path).map(|header| (path, header))).collect()
+}
+
 /// Returns each saved case below `root` with the name of its scenario, unless `is_run` accepts that
-/// name. Cases of planted bugs and unreadable files are left out.
+/// name.
 pub fn saved_cases(root: &Path, mut is_run: impl FnMut(&str) -> bool) -> Vec<(PathBuf, String)> {
-    let named = repro::below(root).into_iter().filter_map(|path| {
-        let name = repro::header(&path, &repro::read(&path).ok()?).ok()?.case.scenario;
-        (!path.starts_with(root.join("mutants"))).then_some((path, name))
-    });
+    let named = headers(root).into_iter().map(|(path, header)| (path, header.case.scenario));
     named.filter(|(_, name)| !is_run(name)).collect()
 }
 

@@ -1,0 +1,118 @@
+//! A trial passes only on evidence, names the saved cases that it does not vouch for, and leaves no
+//! fault behind after `heal`.
+
+use super::green::{once, report, reports};
+use super::{asks, count, counted, named, no_number_twice};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+use tribunal::Trial;
+use tribunal::explorer::repro;
+use tribunal::service::{Options, Test, tell};
+
+reports!(faults_without_effect_prove_nothing, {seeds: 2, faults: "full_disk,failed_sync"}, {},
+    |trial| once(trial, async || ()),
+    ["UNKNOWN", "no fault took effect in 32 cases", "full_disk: it took effect in no case"]);
+
+reports!(a_wrong_clock_that_nobody_reads_proves_nothing, {seeds: 2, faults: "wall_jump"}, {},
+    |trial| once(trial, async || ()),
+    ["UNKNOWN", "no fault took effect"]);
+
+reports!(a_short_trial_runs_until_a_fault_takes_effect, {seeds: 1, faults: "crash"}, {},
+    |trial| once(trial, async || ()),
+    ["HOLDS"]);
+
+reports!(a_trial_can_ask_for_no_faults, {seeds: 1, faults: "none"}, {},
+    |trial| once(trial, async || ()),
+    ["HOLDS", "1 case", "no fault"]);
+
+/// After the heal, requests are prompt: on new connections, and on one that was busy throughout.
+#[tribunal::test(seeds = 150, faults = "delay,loss,cut,slow_link,pause", finish_timeout = "10s")]
+async fn nothing_is_slow_after_the_heal(trial: Trial) {
+    let (server, relay) = (trial.node("server"), trial.node("relay"));
+    server.serve(count);
+    let address = server.address();
+    // The relay forwards each request on one connection, which it also keeps busy.
+    relay.serve(move |own| async move {
+        let listener = tokio::net::TcpListener::bind(own).await?;
+        let mut upstream = loop {
+            match TcpStream::connect(address).await {
+                Ok(stream) => break stream,
+                Err(_) => sleep(Duration::from_millis(10)).await,
+            }
+        };
+        loop {
+            let caller = timeout(Duration::from_millis(100), listener.accept()).await;
+            upstream.write_u8(0).await?;
+            let answer = upstream.read_u32().await?;
+            if let Ok(caller) = caller {
+                let _gone = caller?.0.write_u32(answer).await;
+            }
+        }
+        #[expect(unreachable_code, reason = "it gives the future its type")]
+        std::io::Result::Ok(())
+    });
+    let direct = move |client, op| counted(tribunal::Client { server: address, ..client }, op);
+    trial.clients(2, asks, direct).await;
+    trial.heal().await;
+    for _ in 0..5 {
+        let ask = async { TcpStream::connect(relay.address()).await?.read_u32().await };
+        timeout(Duration::from_millis(300), ask).await.expect("prompt").expect("an answer");
+    }
+}
+
+/// Runs one of this program's tests as a user would, and returns its standard error.
+fn as_user(test: &str, package: &Path, variables: &[(&str, &str)]) -> (bool, String) {
+    let mut command = Command::new(std::env::current_exe().expect("a path"));
+    command.args([test, "--exact"]).env("AS_USER", package).env_remove("CI");
+    let output = command.envs(variables.iter().copied()).output().expect("it runs");
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
+}
+
+#[test]
+fn saved_cases_are_named_unless_they_pass() {
+    const NAME: &str = "service::evidence::saved_cases_are_named_unless_they_pass";
+    if let Ok(repros) = std::env::var("AS_USER") {
+        let faults = std::env::var("FAULTS").unwrap_or_default().leak();
+        let test = Test { repros: repros.leak(), faults, ..named(NAME) };
+        return println!(
+            "{}",
+            tell(&test, no_number_twice).unwrap_or_else(|text| panic!("{text}"))
+        );
+    }
+    let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("repros-evidence");
+    let _absent = fs::remove_dir_all(&root);
+    let run = |faults| as_user(&NAME["service::".len()..], &root, &[("FAULTS", faults)]);
+    assert!(!run("crash").0);
+    let [saved] = &repro::below(&root)[..] else { panic!("expected one saved case") };
+
+    // Without crashes, the search finds nothing new.
+    let (passes, text) = run("pause");
+    assert!(passes && text.contains("still fails: given twice"), "{text}");
+
+    // The test has moved into another module, or another test program.
+    let case = fs::read_to_string(saved).expect("a case");
+    for old in [NAME.replace("::evidence", ""), NAME.replace("service::", "earlier::")] {
+        fs::remove_dir_all(&root).expect("it exists");
+        let moved = repro::folder(&root, &old, None).join("moved.toml");
+        repro::write(&moved, &case.replace(NAME, &old)).expect("a file");
+        let (passes, text) = run("pause");
+        assert!(passes && text.contains("moved.toml: no test runs this saved case"), "{text}");
+        repro::write(&moved, &case.replace(NAME, &old).replace("\"open\"", "\"fixed\""))
+            .expect("a file");
+        let (passes, text) = run("pause");
+        assert!(!passes && text.contains("it fails again"), "{text}");
+    }
+}
+
+#[test]
+fn no_case_is_no_pass() {
+    let test = Test { seeds: 0, ..named("service::evidence::no_case_is_no_pass") };
+    let text = report(&test, &Options::default(), no_number_twice);
+    assert!(text.contains("UNKNOWN") && text.contains("no case was tried"), "{text}");
+}
